@@ -25,7 +25,7 @@ func checkKeys(w *world) error {
 		return brokenInvariant("keys", "one ended at %s, above the present %s", VersionFromPB(w.cluster.KeyEnded), present)
 	}
 	for _, r := range w.revokedKeys {
-		if _, alive := findRow(w.clientKeys, r.key); alive || len(r.row) > 0 || validateKeyID(string(r.key)) != nil {
+		if _, alive := findRow(w.clientKeys, r.key); alive || len(r.row) > 0 || validateStandbyID(string(r.key)) != nil {
 			return brokenInvariant("keys", "the tombstone %q is damaged, or its key exists", r.key)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -36,22 +37,49 @@ func (a *applier) guardSecondSite(c *record.Command) error {
 	return nil
 }
 
+// maxStandbyKeys bounds the keys and identities of other clusters, and maxStandbyPage the bytes after which a page ends.
+const (
+	maxStandbyKeys = protocol.MaxKeys + protocol.MaxUserKeys + protocol.MaxIdentities
+	maxStandbyPage = protocol.MaxMetaAnswer / 2
+)
+
+// validateStandbyID accepts the id of a key, and what stands for an identity among keys.
+func validateStandbyID(id string) error {
+	if identities.FromStandbyID(id) != "" {
+		return nil
+	}
+	return validateKeyID(id)
+}
+
 func validatePutStandbyKey(q *record.PutStandbyKey) error {
-	if err := validateKeyID(q.Id); err != nil || q.Row == nil {
+	if err := validateStandbyID(q.Id); err != nil || q.Row == nil {
 		return err
 	}
 	s, key := q.Row.Standby, q.Row.Standby.GetKey()
 	switch {
 	case key.GetId() != q.Id || len(s.Source) != len(protocol.ID{}):
 		return protocol.Errorf(protocol.InvalidArgument, "a standby key has its id, and that of its cluster")
-	case s.Revoked && len(q.Row.Sealed) > 0:
-		return protocol.Errorf(protocol.InvalidArgument, "a revoked key has no secret")
+	case s.Revoked && (len(q.Row.Sealed) > 0 || s.Identity != nil):
+		return protocol.Errorf(protocol.InvalidArgument, "a revoked key has no secret and no identity")
 	case s.Revoked:
 		return nil
+	case s.Identity != nil || identities.FromStandbyID(q.Id) != "":
+		return validateStandbyIdentity(q)
 	case GrantsFromPB(key.Grants).AllowSomewhere(access.OfCluster): // The source would be an operator here.
 		return protocol.Errorf(protocol.InvalidArgument, "the key %s has the grant admin, gateway, replicate or secrets, which holds only in its own cluster", q.Id)
 	}
 	return cmp.Or(validateKeyRights(key, 0), validateSealed(q.Row.Sealed))
+}
+
+func validateStandbyIdentity(q *record.PutStandbyKey) error {
+	x := q.Row.Standby.Identity
+	switch {
+	case q.Id != identities.StandbyID(x.GetId()) || len(q.Row.Sealed) > 0:
+		return protocol.Errorf(protocol.InvalidArgument, "a standby identity is stored under its id, and has no secret")
+	case GrantsFromPB(x.Grants).AllowSomewhere(access.OfCluster):
+		return protocol.Errorf(protocol.InvalidArgument, "the %s has the grant admin, which holds only in its own cluster", identities.Title(x))
+	}
+	return validatePutIdentity(&record.PutIdentity{Identity: x})
 }
 
 // putStandbyKey stores, replaces or removes a standby key.
@@ -66,21 +94,34 @@ func (a *applier) putStandbyKey(q *record.PutStandbyKey) *record.Result {
 		a.cluster.StandbyKeys--
 		a.delete(key)
 		return a.success()
-	case !exists && a.cluster.StandbyKeys >= protocol.MaxKeys:
-		return a.refuse(protocol.LimitExceeded, "there are %d keys of other clusters, which is the limit", a.cluster.StandbyKeys)
+	case !exists && a.cluster.StandbyKeys >= maxStandbyKeys:
+		return a.refuse(protocol.LimitExceeded, "there are %d keys and identities of other clusters, which is the limit", a.cluster.StandbyKeys)
 	case !exists:
 		a.cluster.StandbyKeys++
 	}
 	a.takeVersion()
 	a.store(key, q.Row)
-	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_STANDBY, q.Id)
+	if x := q.Row.Standby.Identity; x != nil {
+		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_KEY_STANDBY, Identity: identities.Ref(x)})
+	} else {
+		a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_STANDBY, q.Id)
+	}
 	return a.success()
 }
 
-func validateNoteKeyExport(q *record.NoteKeyExport) error { return validateKeyID(q.Id) }
+func validateNoteKeyExport(q *record.NoteKeyExport) error { return validateStandbyID(q.Id) }
 
-// noteKeyExport comes before a secret leaves the cluster, so that none leaves without an audit row.
+// noteKeyExport comes before a secret or an identity leaves the cluster, so that none leaves without an audit row.
 func (a *applier) noteKeyExport(q *record.NoteKeyExport) *record.Result {
+	if id := identities.FromStandbyID(q.Id); id != "" {
+		x, err := IdentityByID(a, id)
+		if err != nil {
+			return a.refuseWith(err)
+		}
+		a.takeVersion()
+		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, Identity: identities.Ref(x.Identity)})
+		return a.success()
+	}
 	row := &record.Key{}
 	if !a.load(keyClientKey(q.Id), row) {
 		return a.refuseMissingKey(q.Id)
@@ -89,7 +130,7 @@ func (a *applier) noteKeyExport(q *record.NoteKeyExport) *record.Result {
 		return a.refuse(protocol.Unauthorized, "the secret of the key %s never leaves the cluster, because it has the grant admin, gateway, replicate or secrets", q.Id)
 	}
 	a.takeVersion()
-	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, q.Id)
+	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, q.Id, row)
 	return a.success()
 }
 
@@ -105,16 +146,17 @@ func FindStandbyKey(r Reader, id string) (*record.StandbyKey, error) {
 
 // ListStandbyKeys returns one page of the keys of other clusters, by id and without their secrets.
 func ListStandbyKeys(r Reader, q *pb.KeyStandbyListRequest) (*pb.KeyStandbyListAnswer, error) {
-	ans := &pb.KeyStandbyListAnswer{}
+	ans, size := &pb.KeyStandbyListAnswer{}, 0
 	return ans, scanRowsBetween(r, append(keyStandbyKey(q.After), 0), prefixEnd([]byte{tableStandbyKeys}), func(_ []byte, row *record.StandbyKey) bool {
-		if ans.More = len(ans.Keys) == protocol.MaxKeyPage; !ans.More {
-			ans.Keys = append(ans.Keys, row.Standby)
+		if ans.More = len(ans.Keys) == protocol.MaxKeyPage || size > maxStandbyPage; !ans.More {
+			ans.Keys, size = append(ans.Keys, row.Standby), size+row.SizeVT()
 		}
 		return !ans.More
 	})
 }
 
-// ListRevokedKeys returns up to limit ids of revoked keys above after, and whether there are more.
+// ListRevokedKeys returns up to limit ids of revoked keys above after, and whether there are more. Deleted identities are
+// among them, by their identities.StandbyID.
 func ListRevokedKeys(r Reader, after string, limit int) (ids []string, more bool, err error) {
 	err = r.Scan(append(keyRevokedKey(after), 0), prefixEnd([]byte{tableRevokedKeys}), func(key, _ []byte) bool {
 		if more = len(ids) == limit; !more {

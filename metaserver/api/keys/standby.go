@@ -1,9 +1,12 @@
 package keys
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -11,9 +14,13 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Export lists keys for a second site, or returns one with its secret.
+// Export lists keys or identities for a second site, or returns one; a key then has its secret.
 func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
 	switch {
+	case q.GetIdentities() && q.GetId() != "":
+		return v.exportIdentity(ctx, q.GetId())
+	case q.GetIdentities():
+		return v.exportIdentities(ctx, q.GetAfter())
 	case q.GetId() != "":
 		return v.exportSecret(ctx, q.GetId())
 	case !q.GetRevoked():
@@ -31,12 +38,50 @@ func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExpo
 	})
 }
 
+func (v *Verbs) exportIdentities(ctx context.Context, after string) (*pb.KeyExportAnswer, error) {
+	cursor, err := hex.DecodeString(after)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "after must be the field next of the previous page")
+	}
+	ans := &pb.KeyExportAnswer{}
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
+		page, err := state.ListIdentities(r, &pb.IdentityListRequest{AllOwners: true, After: cursor})
+		ans.Identities, ans.Next = page.GetIdentities(), hex.EncodeToString(page.GetNext())
+		return err
+	})
+}
+
+func (v *Verbs) noteExport(ctx context.Context, id string) (protocol.Version, error) {
+	noted, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_NoteKeyExport{NoteKeyExport: &record.NoteKeyExport{Id: id}}})
+	return state.VersionFromPB(noted.GetVersion()), err
+}
+
+func (v *Verbs) exportIdentity(ctx context.Context, id string) (*pb.KeyExportAnswer, error) {
+	noted, err := v.noteExport(ctx, identities.StandbyID(id))
+	if err != nil {
+		return nil, err
+	}
+	ans := &pb.KeyExportAnswer{}
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
+		x, err := state.IdentityByID(r, id)
+		if err != nil {
+			return err
+		}
+		if noted.Less(state.VersionFromPB(x.Version)) {
+			return protocol.Errorf(protocol.Busy, "the %s has changed while the request was on its way; send it again", identities.Title(x.Identity))
+		}
+		described, err := state.DescribeIdentity(r, x)
+		ans.Identities = []*pb.Identity{described}
+		return err
+	})
+}
+
 func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswer, error) {
 	sealer, err := v.cfg.Sealer()
 	if err != nil {
 		return nil, err
 	}
-	noted, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_NoteKeyExport{NoteKeyExport: &record.NoteKeyExport{Id: id}}})
+	noted, err := v.noteExport(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +91,7 @@ func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswe
 		if err != nil {
 			return err
 		}
-		if state.VersionFromPB(noted.GetVersion()).Less(state.VersionFromPB(k.Version)) {
+		if noted.Less(state.VersionFromPB(k.Version)) {
 			return protocol.Errorf(protocol.Busy, "the key %s has changed while the request was on its way; send it again", id)
 		}
 		key, err := sealer.OpenKey(id, k.Sealed)
@@ -64,7 +109,7 @@ func (v *Verbs) PutStandby(ctx context.Context, q *pb.KeyStandbyRequest) (*pb.Ke
 	if !q.GetRemove() {
 		put.Row = &record.StandbyKey{Standby: q.GetStandby()}
 	}
-	if !q.GetRemove() && !q.GetStandby().GetRevoked() {
+	if !q.GetRemove() && !q.GetStandby().GetRevoked() && q.GetStandby().GetIdentity() == nil {
 		key, err := access.NewKey(put.Id, q.GetSecret())
 		if err == nil && info.GetPolicy() != "" {
 			// The source has stored it, so it stays even if a new one like it would be refused.
@@ -112,6 +157,9 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 	if err != nil {
 		return "", nil, err
 	}
+	if identities.FromStandbyID(q.GetId()) != "" {
+		return "", nil, protocol.Errorf(protocol.InvalidArgument, "this is an identity; `ashlar replicate promote` puts it in force")
+	}
 	own, err := state.FindKey(r, q.GetId())
 	exists := err == nil
 	if !exists && protocol.KindOf(err) != protocol.NotFound {
@@ -119,6 +167,10 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 	}
 	theirs := row.Standby.Key
 	expired := theirs.Ended || theirs.EndsUnixMs > 0 && theirs.EndsUnixMs <= now.UnixMs
+	userID, noUser := findUserOfStandby(r, theirs)
+	if noUser != nil && protocol.KindOf(noUser) != protocol.NotFound {
+		return "", nil, noUser
+	}
 	// Operators and gateways must outlast a promotion, whatever the source says.
 	mayReplace := !state.GrantsFromPB(own.Grants).AllowSomewhere(access.OfCluster) &&
 		(q.GetOverwrite() || !state.VersionFromPB(q.GetRejoined()).Less(state.VersionFromPB(own.Version)))
@@ -129,16 +181,18 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 		return protocol.KeyUnchanged, nil, nil
 	case !exists && !q.GetOverwrite() && state.CheckNotRevoked(r, q.GetId()) != nil:
 		return protocol.KeyKept, nil, nil
-	case exists && !expired && !row.Standby.Revoked && v.isSameKey(own, row):
+	case exists && !expired && !row.Standby.Revoked && noUser == nil && own.UserId == userID && v.isSameKey(own, row):
 		return protocol.KeyUnchanged, nil, nil
 	case exists && !mayReplace:
 		return protocol.KeyKept, nil, nil
 	case expired || row.Standby.Revoked:
 		return protocol.KeyRevoked, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: q.GetId()}}}, nil
+	case noUser != nil && !q.GetDryRun(): // Without its user, the key's limit would become a right.
+		return "", nil, noUser
 	}
 	put := &record.ImportKey{
 		Id: theirs.Id, Name: theirs.Name, Grants: theirs.Grants, Owner: theirs.Owner, Policy: theirs.Policy, Sealed: row.Sealed,
-		SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
+		UserId: userID, SelfMade: theirs.SelfMade, Inactive: theirs.Inactive, SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
 	}
 	if theirs.EndsUnixMs > 0 {
 		put.KeepMs = min(uint64(theirs.EndsUnixMs-now.UnixMs), protocol.MaxKeyKeepMs)
@@ -147,6 +201,18 @@ func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state
 		outcome = protocol.KeyChanged
 	}
 	return outcome, &record.Command{Body: &record.Command_ImportKey{ImportKey: put}}, nil
+}
+
+// findUserOfStandby returns the id that the user of a standby key has here; "" for a key without a user.
+func findUserOfStandby(r state.Reader, key *pb.KeyInfo) (string, error) {
+	if key.UserId == "" && key.User == "" {
+		return "", nil
+	}
+	user, err := state.IdentityByID(r, key.UserId)
+	if protocol.KindOf(err) == protocol.NotFound {
+		user, err = state.FindIdentity(r, identities.User, cmp.Or(key.Owner, protocol.DefaultOwner), key.User)
+	}
+	return user.GetId(), err
 }
 
 // sameEndMs is how far apart two clusters may end the same key. Each dates the end by its own clock.
@@ -160,5 +226,6 @@ func (v *Verbs) isSameKey(own state.ClientKey, row *record.StandbyKey) bool {
 	theirs := row.Standby.Key
 	key, err := sealer.OpenKey(own.ID, row.Sealed)
 	return err == nil && v.hasSecret(own, key.Secret) && own.Name == theirs.Name && own.Owner == theirs.Owner && own.Policy == theirs.Policy &&
+		own.Inactive == theirs.Inactive && own.SelfMade == theirs.SelfMade &&
 		slices.Equal(state.GrantsFromPB(own.Grants), state.GrantsFromPB(theirs.Grants)) && max(own.DueUnixMs-theirs.EndsUnixMs, theirs.EndsUnixMs-own.DueUnixMs) <= sameEndMs
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"

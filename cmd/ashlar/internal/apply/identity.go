@@ -65,7 +65,9 @@ func parseIdentities(sections map[string]node, around Surroundings) (all []wante
 }
 
 func declares(all []wantedIdentity, kind *identitysetting.Kind, owner, name string) bool {
-	return slices.ContainsFunc(all, func(w wantedIdentity) bool { return w.kind == kind && w.owner == owner && strings.EqualFold(w.name, name) })
+	return slices.ContainsFunc(all, func(w wantedIdentity) bool {
+		return w.kind == kind && w.owner == owner && strings.EqualFold(w.name, name)
+	})
 }
 
 // spelling is one way to write a field in a file.

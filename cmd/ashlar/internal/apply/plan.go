@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"

@@ -48,7 +48,7 @@ func commandGroups(a *app.App) []commandGroup {
 		{
 			title: "Access",
 			daily: list{keyCommand(a), loginCommand(a)},
-			rare:  list{
+			rare: list{
 				userCommand(a), groupCommand(a), roleCommand(a), policyCommand(a), providerCommand(a), sessionCommand(a),
 				logoutCommand(a), tokenCommand(a), certificateCommand(a), rootKeyCommand(a), auditCommand(a),
 			},

@@ -82,8 +82,8 @@ func bindSave(cmd *cobra.Command, save *string) {
 // keyRights are the flags that describe a key.
 type keyRights struct {
 	name, expires, owner, user string
-	allow                []string
-	policies             policyFiles
+	allow                      []string
+	policies                   policyFiles
 }
 
 func (r *keyRights) bind(cmd *cobra.Command) {

@@ -53,7 +53,7 @@ func replicateCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only show what would be copied, and the conflicts")
 	flags.DurationVar(&f.Trash, "trash", replicate.DefaultTrash, "give new replica buckets a trash that keeps objects for this `time`")
 	flags.StringVar(&f.Hold, "hold", "", "let the source's lifecycle rules wait for this replication, as the feed's reader with this `name`")
-	flags.BoolVar(&f.Keys, "keys", false, "also copy the keys of clients, with their secrets; the source's key needs the grant secrets")
+	flags.BoolVar(&f.Keys, "keys", false, "also copy users, groups, roles, policies, providers, and the keys of clients with their secrets; the source's key needs the grant secrets")
 	flags.BoolVar(&f.AllowUnencrypted, "allow-unencrypted", false, "copy from a cluster that requires encryption at rest, although this one does not")
 	flags.BoolVar(&f.VisibleOnly, "visible-only", false, "accept that the source has buckets which its key does not see")
 	flags.BoolVar(&f.Purge, "purge", false, "also delete the versions that the source deletes by their id, or by lifecycle rules")
@@ -203,6 +203,9 @@ func printReplicated(a *app.App, outcome replicate.Outcome, dryRun bool) (err er
 }
 
 func printSurvey(a *app.App, s replicate.Survey, dryRun bool) {
+	if s.Identities > 0 {
+		a.Screen.Printf("users, groups, roles, policies and providers kept for the promotion: %d\n", s.Identities)
+	}
 	if s.Keys > 0 {
 		a.Screen.Printf("keys kept for the promotion: %d\n", s.Keys)
 	}

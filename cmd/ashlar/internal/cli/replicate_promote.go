@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -26,8 +27,8 @@ func replicatePromoteCommand(a *app.App) *cobra.Command {
 		Long: "promote stops the replication into buckets of this cluster. Afterwards no replicator can change them,\n" +
 			"also none that is still running. It does not need the source.\n\n" +
 			"It activates the owners, policies, ACLs, lifecycle rules and other settings that the source had. The\n" +
-			"keys from `replicate --keys` follow with the last bucket of their source. What was set in this cluster\n" +
-			"stays. It exits with 10 if something could not be activated; repeat it when the cause is gone.\n\n" +
+			"keys and identities from `replicate --keys` follow with the last bucket of their source. What was set in\n" +
+			"this cluster stays. It exits with 10 if something could not be activated; repeat it when the cause is gone.\n\n" +
 			"It prints the version for `ashlar replicate --rejoin`, with which the old source follows this cluster.",
 		Example: "  ashlar replicate promote --all --dry-run\n  ashlar replicate promote photos",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,7 +43,7 @@ func replicatePromoteCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&f.all, "all", false, "promote all replicated buckets")
 	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "only show what would be activated")
-	cmd.Flags().BoolVar(&f.Overwrite, "overwrite", false, "also replace the settings and keys that were made in this cluster")
+	cmd.Flags().BoolVar(&f.Overwrite, "overwrite", false, "also replace the settings, keys and identities that were made in this cluster")
 	return cmd
 }
 
@@ -106,7 +107,11 @@ func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, k
 		if k.Why != "" {
 			line += "; " + k.Why
 		}
-		a.Screen.Printf("key %s: %s\n", text.SafeName(strings.TrimSpace(k.ID+" "+k.Name)), text.SafeName(line))
+		subject := "key " + strings.TrimSpace(k.ID+" "+k.Name)
+		if k.Kind != "" {
+			subject = k.Kind + " " + k.Name + report.OfOwner(k.Owner)
+		}
+		a.Screen.Printf("%s: %s\n", text.SafeName(subject), text.SafeName(line))
 	}
 	if waiting > 0 {
 		a.Screen.Printf("keys that are not valid until all buckets of their source are promoted: %d\n", waiting)

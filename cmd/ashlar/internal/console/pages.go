@@ -6,6 +6,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/bucketsettings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/cluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/explain"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/identity"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/keys"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -17,6 +18,7 @@ func Sections(history *overview.History) []web.Section {
 		overview.Section(history),
 		browse.Section(),
 		keys.Section(),
+		identity.Section(),
 		cluster.Section(),
 		explain.Section(),
 		bucketsettings.Section(),

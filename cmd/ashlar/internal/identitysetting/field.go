@@ -35,9 +35,9 @@ const (
 type Field struct {
 	// Name is that of the field in a setup file and in a form, and Label what a page calls it.
 	Name, Label string
-	// Usage is the help of its flag.
-	Usage string
-	Shape Shape
+	// Usage is the help of its flag, and Hint that in a form.
+	Usage, Hint string
+	Shape       Shape
 	// flag is the name of the flag, if that is another.
 	flag string
 	// Undo is the flag that removes items from the list. If it is set, the field's own flag adds them.

@@ -21,45 +21,76 @@ import (
 const DefaultInline = "inline"
 
 var (
-	name = word(Field{Name: "name", Label: "name", Usage: "new `name`; policies that name the old one no longer match", IsLater: true},
-		func(x *pb.Identity) *string { return &x.Name })
+	name = word(Field{
+		Name: "name", Label: "name", Usage: "new `name`; policies that name the old one no longer match", IsLater: true,
+		Hint: "Policies that name the old one no longer match.",
+	}, func(x *pb.Identity) *string { return &x.Name })
 	description = word(Field{Name: "description", Label: "description", Usage: "a `text` for people"},
 		func(x *pb.Identity) *string { return &x.Description })
-	groups = list(Field{Name: "groups", flag: "group", Undo: "leave", Label: "groups", Usage: "make it a member of this `group`", ignoresCase: true},
-		func(x *pb.Identity) *[]string { return &x.Groups })
-	attach = list(Field{Name: "attach", Undo: "detach", Label: "attached policies", Usage: "attach this named or built-in `policy`, such as readonly", ignoresCase: true},
-		func(x *pb.Identity) *[]string { return &x.Attached })
-	trust = word(Field{Name: "trust", Label: "trust policy", Usage: "`file` with the policy that says who may assume it", Shape: Document, IsNeeded: true, ParsePolicy: checked(access.ParseTrustPolicy)},
-		func(x *pb.Identity) *string { return &x.TrustPolicy })
+	groups = list(Field{
+		Name: "groups", flag: "group", Undo: "leave", Label: "groups", Usage: "make it a member of this `group`", ignoresCase: true,
+		Hint: "One name in each line.",
+	}, func(x *pb.Identity) *[]string { return &x.Groups })
+	attach = list(Field{
+		Name: "attach", Undo: "detach", Label: "attached policies", Usage: "attach this named or built-in `policy`, such as readonly", ignoresCase: true,
+		Hint: "One name in each line, such as `readonly` or `readwrite`.",
+	}, func(x *pb.Identity) *[]string { return &x.Attached })
+	trust = word(Field{
+		Name: "trust", Label: "trust policy", Usage: "`file` with the policy that says who may assume it", Shape: Document, IsNeeded: true, ParsePolicy: checked(access.ParseTrustPolicy),
+		Hint: "Who may assume the role, in the JSON of IAM.",
+	}, func(x *pb.Identity) *string { return &x.TrustPolicy })
 
-	issuer = word(Field{Name: "issuer", Label: "issuer", Usage: "`URL` in the claim iss of its tokens, exactly", IsNeeded: true},
-		func(x *pb.Identity) *string { return &providerOf(x).Issuer })
-	audiences = list(Field{Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud"},
-		func(x *pb.Identity) *[]string { return &providerOf(x).Audiences })
-	ca = file(Field{Name: "ca", Label: "CA certificates", Usage: "`file` with the CA certificates of its addresses, in PEM (default: the system's)"},
-		func(x *pb.Identity) *[]byte { return &providerOf(x).Ca })
-	jwksURL = word(Field{Name: "jwks-url", Label: "JWKS URL", Usage: "`URL` of its public keys (default: found by discovery)"},
-		func(x *pb.Identity) *string { return &providerOf(x).JwksUrl })
-	jwks = file(Field{Name: "jwks", Label: "JWKS", Usage: "`file` with its public keys, if the metaservers cannot fetch them"},
-		func(x *pb.Identity) *[]byte { return &providerOf(x).Jwks })
-	claims = list(Field{Name: "claims", flag: "claim", Label: "claims for policies", Usage: "let policies use this `claim` as ${jwt:CLAIM}"},
-		func(x *pb.Identity) *[]string { return &providerOf(x).Claims })
-	clientID = word(Field{Name: "client-id", Label: "client id", Usage: "the console's `id` at the provider; with it, the console offers a sign-in"},
-		func(x *pb.Identity) *string { return &providerOf(x).ClientId })
-	scopes = list(Field{Name: "scopes", flag: "scope", Label: "scopes", Usage: "ask for this `scope` at a sign-in"},
-		func(x *pb.Identity) *[]string { return &providerOf(x).Scopes })
-	groupsClaim = word(Field{Name: "groups-claim", Label: "groups claim", Usage: "`claim` with a person's groups"},
-		func(x *pb.Identity) *string { return &providerOf(x).GroupsClaim })
-	nameClaim = word(Field{Name: "name-claim", Label: "name claim", Usage: "`claim` that names a new user"},
-		func(x *pb.Identity) *string { return &providerOf(x).NameClaim })
-	displayName = word(Field{Name: "display-name", Label: "display name", Usage: "`text` for its link on the sign-in page"},
-		func(x *pb.Identity) *string { return &providerOf(x).DisplayName })
+	issuer = word(Field{
+		Name: "issuer", Label: "issuer", Usage: "`URL` in the claim iss of its tokens, exactly", IsNeeded: true,
+		Hint: "The URL in the claim `iss` of its tokens, exactly.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).Issuer })
+	audiences = list(Field{
+		Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud",
+		Hint: "The accepted values of the claim `aud`, one in each line.",
+	}, func(x *pb.Identity) *[]string { return &providerOf(x).Audiences })
+	ca = file(Field{
+		Name: "ca", Label: "CA certificates", Usage: "`file` with the CA certificates of its addresses, in PEM (default: the system's)",
+		Hint: "In PEM. Empty: those of the system.",
+	}, func(x *pb.Identity) *[]byte { return &providerOf(x).Ca })
+	jwksURL = word(Field{
+		Name: "jwks-url", Label: "JWKS URL", Usage: "`URL` of its public keys (default: found by discovery)",
+		Hint: "Where its public keys are. Empty: found by discovery.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).JwksUrl })
+	jwks = file(Field{
+		Name: "jwks", Label: "JWKS", Usage: "`file` with its public keys, if the metaservers cannot fetch them",
+		Hint: "Its public keys, if the metaservers cannot fetch them.",
+	}, func(x *pb.Identity) *[]byte { return &providerOf(x).Jwks })
+	claims = list(Field{
+		Name: "claims", flag: "claim", Label: "claims for policies", Usage: "let policies use this `claim` as ${jwt:CLAIM}",
+		Hint: "One in each line. Policies can use them as `${jwt:CLAIM}`.",
+	}, func(x *pb.Identity) *[]string { return &providerOf(x).Claims })
+	clientID = word(Field{
+		Name: "client-id", Label: "client id", Usage: "the console's `id` at the provider; with it, the console offers a sign-in",
+		Hint: "With it, the console offers a sign-in at this provider.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).ClientId })
+	scopes = list(Field{
+		Name: "scopes", flag: "scope", Label: "scopes", Usage: "ask for this `scope` at a sign-in",
+		Hint: "Asked for at a sign-in, one in each line.",
+	}, func(x *pb.Identity) *[]string { return &providerOf(x).Scopes })
+	groupsClaim = word(Field{
+		Name: "groups-claim", Label: "groups claim", Usage: "`claim` with a person's groups",
+		Hint: "The claim with a person's groups.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).GroupsClaim })
+	nameClaim = word(Field{
+		Name: "name-claim", Label: "name claim", Usage: "`claim` that names a new user",
+		Hint: "The claim that names a new user.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).NameClaim })
+	displayName = word(Field{
+		Name: "display-name", Label: "display name", Usage: "`text` for its link on the sign-in page",
+		Hint: "The text of its link on the sign-in page.",
+	}, func(x *pb.Identity) *string { return &providerOf(x).DisplayName })
 )
 
 // ClientSecret is the one field that nobody can read.
 var ClientSecret = &Field{
 	Name: "client-secret", flag: "client-secret-file", Label: "client secret", Usage: "`file` with the console's secret at the provider", Shape: Secret,
-	get: func(x *pb.Identity) []string { return onlyIf(x.GetProvider().GetHasClientSecret(), "(secret)") },
+	Hint: "Nobody can read it again.",
+	get:  func(x *pb.Identity) []string { return onlyIf(x.GetProvider().GetHasClientSecret(), "(secret)") },
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
 		q.ClientSecret, providerOf(q.Identity).HasClientSecret = new(cmp.Or(texts...)), len(texts) > 0
 		return nil
@@ -68,7 +99,8 @@ var ClientSecret = &Field{
 
 var allow = &Field{
 	Name: "allow", Label: "permissions", Usage: "what it may do, as `VERBS:PLACE`", Shape: List,
-	get: func(x *pb.Identity) []string { return report.DescribeGrants(x.GetGrants()) },
+	Hint: "One in each line, such as `read,list:docs/2026/` or `all:*`.",
+	get:  func(x *pb.Identity) []string { return report.DescribeGrants(x.GetGrants()) },
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
 		q.Identity.Grants = nil
 		for _, text := range texts {
@@ -84,7 +116,8 @@ var allow = &Field{
 
 var disabled = &Field{
 	Name: "disabled", Label: "disabled", Usage: "it stays, and gives no access; --disabled=false enables it again", Shape: Switch,
-	get: func(x *pb.Identity) []string { return onlyIf(x.GetDisabled(), "true") },
+	Hint: "It stays, and gives no access.",
+	get:  func(x *pb.Identity) []string { return onlyIf(x.GetDisabled(), "true") },
 	set: func(q *pb.IdentityPutRequest, texts []string) (err error) {
 		if q.Identity.Disabled, err = strconv.ParseBool(cmp.Or(cmp.Or(texts...), "false")); err != nil {
 			return fmt.Errorf("expected true or false, not %s", protocol.Quote(texts[0]))
@@ -95,7 +128,10 @@ var disabled = &Field{
 
 var mirror = &Field{
 	Name: "mirror", Label: "mirror", Usage: "its members are those who sign in with this group of a provider, as `PROVIDER:GROUP`", Shape: Word,
-	get: func(x *pb.Identity) []string { return onlyIf(x.GetMirror() != nil, report.DescribeMirror(x.GetMirror())) },
+	Hint: "`PROVIDER:GROUP`: its members are those who sign in with that group.",
+	get: func(x *pb.Identity) []string {
+		return onlyIf(x.GetMirror() != nil, report.DescribeMirror(x.GetMirror()))
+	},
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
 		// A provider that IAM has named after its URL may have a colon before its port.
 		known := q.Identity.GetMirror().GetProvider()
@@ -121,6 +157,7 @@ func splitMirror(text, known string) (provider, group string) {
 
 var maxSession = &Field{
 	Name: "max-session", Label: "longest session", Usage: "its sessions last this `time` at most, from 1h to 12h (default: 1h)", Shape: Word,
+	Hint: "From `1h` to `12h`.",
 	get: func(x *pb.Identity) []string {
 		return []string{text.Duration(time.Duration(cmp.Or(x.GetMaxSessionSeconds(), protocol.DefaultSessionSeconds)) * time.Second)}
 	},
@@ -139,6 +176,7 @@ var maxSession = &Field{
 
 var document = &Field{
 	Name: "document", Label: "document", Usage: "`file` with the policy in S3's JSON; a change makes a new version, and five are kept",
+	Hint:  "In S3's JSON. A change makes a new version, and five are kept.",
 	Shape: Document, IsNeeded: true, ParsePolicy: checked(access.ParseIdentityPolicy),
 	get: func(x *pb.Identity) []string { return nonEmpty(identities.Document(x)) },
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
@@ -149,7 +187,10 @@ var document = &Field{
 
 var defaultVersion = &Field{
 	Name: "default-version", Label: "version in force", Usage: "put the version with this `number` in force again", Shape: Word, IsLater: true,
-	get: func(x *pb.Identity) []string { return onlyIf(x.GetDefaultVersion() > 0, fmt.Sprint(x.GetDefaultVersion())) },
+	Hint: "The number of an earlier version puts it in force again.",
+	get: func(x *pb.Identity) []string {
+		return onlyIf(x.GetDefaultVersion() > 0, fmt.Sprint(x.GetDefaultVersion()))
+	},
 	set: func(q *pb.IdentityPutRequest, texts []string) error {
 		n, err := strconv.ParseUint(strings.TrimPrefix(cmp.Or(texts...), "v"), 10, 32)
 		if q.Identity.DefaultVersion = uint32(n); err != nil || n == 0 {
@@ -163,6 +204,7 @@ var defaultVersion = &Field{
 func Inline(name string) *Field {
 	f := &Field{
 		Name: "policy", flag: "policy", Label: "inline policy", Usage: "`file` with a policy of its own, in S3's JSON",
+		Hint:  "Optional, in S3's JSON. It can allow more, deny, and set conditions.",
 		Shape: Document, ParsePolicy: checked(access.ParseIdentityPolicy),
 	}
 	if !strings.EqualFold(name, DefaultInline) {

@@ -34,13 +34,16 @@ func References(x *pb.Identity) iter.Seq2[*Kind, string] {
 			{Groups, x.GetAccount().GetMirroredGroups()},
 		} {
 			for _, name := range some.names {
-				if _, isBuiltIn := access.BuiltinPolicy(name); name != "" && (some.kind != Policies || !isBuiltIn) && !yield(some.kind, name) {
+				if name != "" && (some.kind != Policies || !hasName(access.BuiltinPolicies(), name)) && !yield(some.kind, name) {
 					return
 				}
 			}
 		}
 	}
 }
+
+// RefersTo returns the kind of the identities that the field names, or nil.
+func (f *Field) RefersTo() *Kind { return map[*Field]*Kind{groups: Groups, attach: Policies}[f] }
 
 // ListUsing iterates over the identities that refer to x.
 func (k *Kind) ListUsing(ctx context.Context, c *admin.Client, x *pb.Identity) iter.Seq2[*pb.Identity, error] {

@@ -4,8 +4,8 @@
 // the versions up to that cursor. Then it follows the feed. A new pass begins only if the cursor has expired, the filter
 // has changed, the run can bring more than earlier ones, or the operator asks for one.
 //
-// Package carry says what is copied. Settings (settings.go) and keys (keys.go) wait in the target's log, without effect,
-// until a promotion (promote.go).
+// Package carry says what is copied. Settings (settings.go), keys (keys.go) and identities (identities.go) wait in the
+// target's log, without effect, until a promotion (promote.go).
 //
 // All state lies in cursors of the target's bucket (cursors.go), so a replicator has no disk, and any other can continue.
 // Planning turns names or events into a batch of steps. Their blocks are fetched at the same time. Their commits go
@@ -20,6 +20,7 @@
 //   - The source destroys nothing: its deletes by version id are followed only with Purge, and all else goes through
 //     the target's versions or its trash. Before a promotion, none of its policies, lifecycle rules, ACLs, owners
 //     or keys has an effect. It takes over no bucket that has objects. A source that has gone back in time stops the bucket.
+//   - Same rights: a user's key becomes valid only if the user, its groups and their policies are as at the source.
 //   - Conflicts: an object that was written at the target is replaced, hidden or deleted only on request.
 //   - Buckets are apart: an error of one never stops another.
 //   - Clocks only pace retries and date reports.

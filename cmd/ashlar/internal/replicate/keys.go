@@ -11,14 +11,18 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// maxRevokedKeys bounds the source's list of revoked keys, which only grows.
-const maxRevokedKeys = 100 * protocol.MaxKeys
+const (
+	// maxListedKeys bounds the source's list of keys, and maxRevokedKeys that of revoked ones, which only grows.
+	maxListedKeys  = protocol.MaxKeys + protocol.MaxUserKeys
+	maxRevokedKeys = 10 * maxListedKeys
+)
 
 // keyCopy makes the target's standby keys follow the source's keys. It fetches a secret only if its key has changed.
 type keyCopy struct {
@@ -31,11 +35,19 @@ type keyCopy struct {
 	ofCluster []string
 	// stillValid has the ids that the source has revoked, and that the target keeps as its own.
 	stillValid []string
+
+	// listed has the ids of the source's identities, of which waitingIdentities wait here.
+	listed            map[string]bool
+	waitingIdentities int
+	// adminGroups and clientSecrets name the identities of which a part stays at the source.
+	adminGroups, clientSecrets []string
+	// stillInForce is stillValid for users and roles.
+	stillInForce []string
 }
 
 // copyKeys continues after an error with a single key, and returns the first.
 func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
-	k = &keyCopy{replicator: r, source: r.Source.Cluster()}
+	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]bool{}}
 	for _, c := range []*client.Client{r.Source, r.Target} {
 		if ok, err := hasLevel4(ctx, c); !ok {
 			return k, cmp.Or(err, refuse("both clusters need feature level 4; upgrade all metaservers"))
@@ -48,10 +60,14 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 	if err := listKeys(ctx, k.askSource, false, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
 		return k, err
 	}
+	all, err := k.listIdentities(ctx) // after the keys, so that it has their users
+	if err != nil {
+		return k, err
+	}
 	if err := k.checkNotRestored(ctx, source); err != nil {
 		return k, err
 	}
-	var failed error
+	failed := k.copyIdentities(ctx, all)
 	for _, key := range keys {
 		if err := k.copyKey(ctx, key); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("key %s: %w", protocol.Quote(key.GetId()), err))
@@ -91,7 +107,7 @@ func (k *keyCopy) askSource(ctx context.Context, q *pb.KeyExportRequest) (*pb.Ke
 
 // listKeys passes the source's valid or revoked keys to fn. The buckets wait for it, so it ends whatever the source sends.
 func listKeys(ctx context.Context, ask func(context.Context, *pb.KeyExportRequest) (*pb.KeyExportAnswer, error), revoked bool, fn func(*pb.KeyInfo)) error {
-	most := protocol.MaxKeys
+	most := maxListedKeys
 	if revoked {
 		most = maxRevokedKeys
 	}
@@ -118,7 +134,7 @@ func listKeys(ctx context.Context, ask func(context.Context, *pb.KeyExportReques
 
 func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 	id := key.GetId()
-	if i := slices.IndexFunc(key.GetGrants(), func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfCluster != 0 }); i >= 0 {
+	if i := slices.IndexFunc(key.GetGrants(), isOfCluster); i >= 0 {
 		if access.Verbs(key.GetGrants()[i].GetVerbs())&access.OfSite == 0 {
 			k.ofCluster = append(k.ofCluster, protocol.Quote(cmp.Or(key.GetName(), id)))
 		}
@@ -129,7 +145,8 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 	switch {
 	case stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) && !k.StartOver:
 		return refuse("cluster %x has a key with the same id; --start-over replaces it", stored.GetSource())
-	case k.DryRun, stored != nil && bytes.Equal(stored.GetSource(), k.source[:]) && pbversion.From(stored.GetKey().GetVersion()) == pbversion.From(key.GetVersion()):
+	case k.DryRun, stored != nil && bytes.Equal(stored.GetSource(), k.source[:]) && stored.GetKey().GetUser() == key.GetUser() &&
+		pbversion.From(stored.GetKey().GetVersion()) == pbversion.From(key.GetVersion()):
 		k.waiting++
 		return nil
 	}
@@ -163,8 +180,11 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 		valid[key.GetId()] = true
 	}
 	var revoked []string
+	deleted := map[string]bool{}
 	err := listKeys(ctx, k.askSource, true, func(key *pb.KeyInfo) {
-		if valid[key.GetId()] {
+		if id := identities.FromStandbyID(key.GetId()); id != "" {
+			deleted[id] = true
+		} else if valid[key.GetId()] {
 			revoked = append(revoked, key.GetId())
 		}
 	})
@@ -189,7 +209,7 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 			k.stillValid = append(k.stillValid, protocol.Quote(id))
 		}
 	}
-	return nil
+	return k.followDeletions(ctx, deleted, rejoined)
 }
 
 func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb.StandbyKey, error) {
@@ -229,15 +249,18 @@ const (
 	KeyFailed  = "failed"
 )
 
-// KeyPromotion is what a promotion has done with a key of the source.
+// KeyPromotion is what a promotion has done with a key or an identity of the source.
 type KeyPromotion struct {
+	// Kind and Owner are those of an identity, and empty for a key.
+	Kind    string `json:"kind,omitempty"`
+	Owner   string `json:"owner,omitempty"`
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
 	Outcome string `json:"outcome"`
 	Why     string `json:"why,omitempty"`
 }
 
-// promoteKeys makes the keys of those sources valid whose buckets are all promoted, or are in promoting.
+// promoteKeys makes the identities and keys of those sources valid whose buckets are all promoted, or are in promoting.
 func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []KeyPromotion, err error) {
 	if ok, err := hasLevel4(ctx, p.Target); !ok {
 		return nil, err
@@ -259,39 +282,93 @@ func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []K
 			head.Promoted = true
 		}
 	}
-	sources := map[string]following{}
+	bySource := map[string][]*pb.StandbyKey{}
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
-		s := keys[id]
-		source, known := sources[string(s.GetSource())]
-		if !known {
-			source = describeFollowing(heads, s.GetSource())
-			sources[string(s.GetSource())] = source
-		}
-		switch {
+		source := string(keys[id].GetSource())
+		bySource[source] = append(bySource[source], keys[id])
+	}
+	for _, id := range slices.Sorted(maps.Keys(bySource)) {
 		// Keys arrive before the first bucket does. The promotion of another source's buckets is not meant for them.
-		case len(source.replicated) > 0, source.promoted == 0 && len(promoting) > 0:
-			done = append(done, KeyPromotion{ID: id, Name: s.GetKey().GetName(), Outcome: KeyWaiting})
-		case unsent[id] && !s.GetRevoked():
-			done = append(done, p.promoteKey(ctx, s.GetKey(), client.Version{}))
-		default:
-			done = append(done, p.promoteKey(ctx, s.GetKey(), source.rejoined))
+		if source := describeFollowing(heads, []byte(id)); len(source.replicated) > 0 || source.promoted == 0 && len(promoting) > 0 {
+			done = append(done, listWaiting(bySource[id])...)
+		} else {
+			more, err := p.promoteKeysOf(ctx, bySource[id], source.rejoined, unsent)
+			if done = append(done, more...); err != nil {
+				return done, err
+			}
 		}
 	}
 	return done, ctx.Err()
 }
 
-// findUnsentKeys returns the keys whose last change no second site has fetched, as far as the audit log goes back. The
+func listWaiting(standby []*pb.StandbyKey) (all []KeyPromotion) {
+	for _, s := range standby {
+		one := KeyPromotion{ID: s.GetKey().GetId(), Name: s.GetKey().GetName()}
+		if s.GetIdentity() != nil {
+			one = describePromotion(s.GetIdentity())
+		}
+		one.Outcome = KeyWaiting
+		all = append(all, one)
+	}
+	return all
+}
+
+// promoteKeysOf promotes the identities of one source, and then its keys.
+func (p Promoter) promoteKeysOf(ctx context.Context, standby []*pb.StandbyKey, rejoined client.Version, unsent map[string]bool) ([]KeyPromotion, error) {
+	m := p.newIdentityPromotion(rejoined, unsent, standby)
+	if err := m.run(ctx); err != nil {
+		return m.done, err
+	}
+	all := m.done
+	for _, s := range standby {
+		key, known := s.GetKey(), rejoined
+		if identities.FromStandbyID(key.GetId()) != "" {
+			continue
+		}
+		if unsent[key.GetId()] && !s.GetRevoked() {
+			known = client.Version{}
+		}
+		done, mayProceed := KeyPromotion{}, m.hasUserOf(key)
+		if !mayProceed {
+			done, mayProceed = p.tryWithoutUser(ctx, key, known)
+		}
+		if mayProceed {
+			done = p.promoteKey(ctx, key, known)
+		}
+		if done.Outcome == KeyFailed || done.Outcome == protocol.KeyKept {
+			m.keepStandby(m.theirs.byID[key.GetUserId()])
+		}
+		all = append(all, done)
+	}
+	return all, m.forgetStandby(ctx)
+}
+
+// tryWithoutUser is for a key whose user is not here as at the source. Its promotion may proceed only if it gives nothing.
+func (p Promoter) tryWithoutUser(ctx context.Context, key *pb.KeyInfo, rejoined client.Version) (done KeyPromotion, mayProceed bool) {
+	p.DryRun = true
+	switch done = p.promoteKey(ctx, key, rejoined); done.Outcome {
+	case KeyFailed:
+	case protocol.KeyAdded, protocol.KeyChanged:
+		done.Outcome, done.Why = KeyFailed, fmt.Sprintf("it is left out, because its user %s is not here as at the source", protocol.Quote(key.GetUser()))
+	default:
+		return done, true
+	}
+	return done, false
+}
+
+// findUnsentKeys returns the keys and identities whose last change no second site has fetched, as far as the audit log goes back. The
 // version for a rejoin does not show them, because keys are copied less often than objects.
 func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, error) {
 	unsent := map[string]bool{}
 	kinds := []pb.AuditKind{
 		pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, pb.AuditKind_AUDIT_KIND_KEY_ROTATED, pb.AuditKind_AUDIT_KIND_KEY_CHANGED, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED,
+		pb.AuditKind_AUDIT_KIND_IDENTITY_CREATED, pb.AuditKind_AUDIT_KIND_IDENTITY_CHANGED,
 	}
 	for row, err := range c.Audit(ctx, client.AuditFilter{Kinds: kinds}) {
 		if err != nil {
 			return nil, err
 		}
-		unsent[row.GetKey()] = row.GetKind() != pb.AuditKind_AUDIT_KIND_KEY_EXPORTED
+		unsent[cmp.Or(row.GetKey(), identities.StandbyID(row.GetIdentity().GetId()))] = row.GetKind() != pb.AuditKind_AUDIT_KIND_KEY_EXPORTED
 	}
 	return unsent, nil
 }

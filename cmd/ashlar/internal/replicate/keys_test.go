@@ -102,7 +102,7 @@ func TestListOfKeysEnds(t *testing.T) {
 		pages := 0
 		ask := func(context.Context, *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
 			pages++
-			return &pb.KeyExportAnswer{Keys: []*pb.KeyInfo{{Id: next(pages)}}, More: pages < 2*protocol.MaxKeys}, nil
+			return &pb.KeyExportAnswer{Keys: []*pb.KeyInfo{{Id: next(pages)}}, More: pages < 2*maxListedKeys}, nil
 		}
 		if err := listKeys(t.Context(), ask, false, func(*pb.KeyInfo) {}); protocol.KindOf(err) != want {
 			t.Errorf("after %d pages: %v, want %v", pages, err, want)

@@ -42,7 +42,7 @@ type Config struct {
 	Every time.Duration
 	// DryRun changes nothing on either side, and counts what a run would do.
 	DryRun bool
-	// Keys also copies the keys of clients, for which Source needs the grant secrets.
+	// Keys also copies the keys of clients and the identities, for which Source needs the grant secrets.
 	Keys bool
 	// VisibleOnly accepts that the source has buckets which its key does not see.
 	VisibleOnly bool

@@ -21,8 +21,9 @@ type Survey struct {
 	// Lacks names what should have arrived and has not. Notes names what is left out by design.
 	Lacks Lines `json:"lacks,omitempty"`
 	Notes Lines `json:"notes,omitempty"`
-	// Keys counts the source's keys that wait here for a promotion.
-	Keys int `json:"keys,omitempty"`
+	// Keys counts the source's keys that wait here for a promotion, and Identities its users, groups, roles, policies and providers.
+	Keys       int `json:"keys,omitempty"`
+	Identities int `json:"identities,omitempty"`
 }
 
 // survey returns the chosen buckets, and copies the keys. It includes buckets that the source should have and has not,
@@ -63,7 +64,7 @@ func (r *replicator) survey(ctx context.Context) (names []string, err error) {
 		return nil, err
 	}
 	keys, keysLack, keysNote := r.surveyKeys(ctx, source)
-	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, onlyHereNote, keysNote), Keys: keys}
+	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, onlyHereNote, keysNote), Keys: keys.waiting, Identities: keys.waitingIdentities}
 	if before := r.surveyed.Swap(found); r.isService() && found.Lacks != "" && found.Lacks != before.Lacks {
 		r.Logger.Warn("replication is incomplete", "lacks", string(found.Lacks))
 	}
@@ -113,14 +114,14 @@ func (r *replicator) findHidden(ctx context.Context) (lack, note string, err err
 		"name the buckets with --include, or accept it with --visible-only", "", nil
 }
 
-func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting int, lack, note string) {
+func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCopy, lack, note string) {
 	switch {
 	case !r.Keys && len(source.replicated) > 0 && r.hasStandbyKeys(ctx):
-		return 0, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
+		return &keyCopy{}, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
 	case !r.Keys:
-		return 0, "", "access keys are not copied without --keys"
+		return &keyCopy{}, "", "access keys are not copied without --keys, nor are users, groups, roles, policies and providers"
 	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:
-		return 0, "", "" // The buckets say why.
+		return &keyCopy{}, "", "" // The buckets say why.
 	}
 	k, err := r.copyKeys(ctx, source)
 	if err != nil {
@@ -133,7 +134,16 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting 
 	if len(k.ofCluster) > 0 {
 		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
 	}
-	return k.waiting, lack, strings.Join(notes, "; ") // A report has space for one.
+	if len(k.stillInForce) > 0 {
+		notes = append(notes, "the source has deleted these, and they stay in force until you delete them here: "+nameSome(k.stillInForce))
+	}
+	if len(k.adminGroups) > 0 {
+		notes = append(notes, "groups are copied without the grant admin: "+nameSome(k.adminGroups))
+	}
+	if len(k.clientSecrets) > 0 {
+		notes = append(notes, "providers are copied without their client secret: "+nameSome(k.clientSecrets))
+	}
+	return k, lack, strings.Join(notes, "; ") // A report has space for one.
 }
 
 // following is what the heads of a cluster say about one source.

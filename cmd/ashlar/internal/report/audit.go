@@ -82,7 +82,7 @@ type AuditActor struct {
 
 // Text names the actor in a few words.
 func (a AuditActor) Text() string {
-	words := strings.Replace(a.Name, "/", " ", 1) + ofOwner(a.Owner)
+	words := strings.Replace(a.Name, "/", " ", 1) + OfOwner(a.Owner)
 	if a.Session != "" {
 		words += ", session " + a.Session
 	}
@@ -92,7 +92,8 @@ func (a AuditActor) Text() string {
 	return words
 }
 
-func ofOwner(owner string) string {
+// OfOwner follows the name of an identity, unless it has the default owner.
+func OfOwner(owner string) string {
 	if owner == "" || owner == protocol.DefaultOwner {
 		return ""
 	}

@@ -29,7 +29,7 @@ func (r Audit) Subject() string {
 		parts = append(parts, text.SafeName(r.Bucket+"/"+r.Prefix))
 	}
 	if x := r.Identity; x != nil {
-		parts = append(parts, text.SafeName(x.Kind+" "+x.Name+ofOwner(x.Owner)))
+		parts = append(parts, text.SafeName(x.Kind+" "+x.Name+OfOwner(x.Owner)))
 	} else if r.Kind == "sessions-revoked" {
 		parts = append(parts, "all sessions")
 	}

@@ -75,7 +75,7 @@ type Provider struct {
 // IdentityOf converts the response of a metaserver.
 func IdentityOf(x *pb.Identity) Identity {
 	out := Identity{
-		Kind: identities.KindName(x.GetKind()), Owner: x.GetOwner(), Name: x.GetName(), ID: x.GetId(), ARN: identities.ARN(x),
+		Kind: identities.KindName(x.GetKind()), Owner: x.GetOwner(), Name: x.GetName(), ID: x.GetId(), ARN: arnOf(x).String(),
 		CreatedUnixMs: x.GetCreatedUnixMs(), Description: x.GetDescription(), Disabled: x.GetDisabled(), Tags: map[string]string{},
 		Allow: DescribeGrants(x.GetGrants()), Attached: x.GetAttached(), InlinePolicies: map[string]string{}, Groups: x.GetGroups(),
 		Mirror: DescribeMirror(x.GetMirror()), Trust: x.GetTrustPolicy(), MaxSessionSeconds: x.GetMaxSessionSeconds(),
@@ -104,6 +104,16 @@ func IdentityOf(x *pb.Identity) Identity {
 		}
 	}
 	return out
+}
+
+func arnOf(x *pb.Identity) access.ARN {
+	switch {
+	case x.GetBuiltIn():
+		return access.ARN{Account: access.BuiltinAccount, Kind: access.KindPolicy, Name: x.GetName()}
+	case x.GetKind() == identities.Provider:
+		return access.NewARN(x.GetOwner(), access.KindProvider, "", access.IssuerName(x.GetProvider().GetIssuer()))
+	}
+	return access.NewARN(x.GetOwner(), identities.KindName(x.GetKind()), x.GetPath(), x.GetName())
 }
 
 // Rights lists the identity's own grants and policies.

@@ -1,0 +1,182 @@
+package replicate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Users, groups, roles, named policies and providers travel with the keys, and wait among the standby keys. Two things stay
+// at the source: the grant admin, which would make the source an operator here, and the client secret of a provider.
+
+// listIdentities returns those of the source. The buckets wait for it, so it ends whatever the source sends.
+func (k *keyCopy) listIdentities(ctx context.Context) (all []*pb.Identity, err error) {
+	for q := (&pb.KeyExportRequest{Identities: true}); ; {
+		resp, err := k.askSource(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if all = append(all, resp.GetIdentities()...); len(all) > protocol.MaxIdentities {
+			return nil, protocol.Errorf(protocol.LimitExceeded, "the source lists more than %d identities", protocol.MaxIdentities)
+		}
+		if q.After = resp.GetNext(); q.After == "" || len(resp.GetIdentities()) == 0 {
+			return all, nil
+		}
+	}
+}
+
+// copyIdentities continues after an error with a single identity, and returns the first.
+func (k *keyCopy) copyIdentities(ctx context.Context, all []*pb.Identity) (failed error) {
+	for _, x := range all {
+		k.listed[x.GetId()] = true
+		if err := k.copyIdentity(ctx, x); err != nil {
+			failed = cmp.Or(failed, fmt.Errorf("%s: %w", identities.Title(x), err))
+		} else {
+			k.waitingIdentities++
+		}
+		if hasAdmin(x) {
+			k.adminGroups = append(k.adminGroups, protocol.Quote(x.GetName()))
+		}
+		if x.GetProvider().GetHasClientSecret() {
+			k.clientSecrets = append(k.clientSecrets, protocol.Quote(x.GetName()))
+		}
+	}
+	return failed
+}
+
+func (k *keyCopy) copyIdentity(ctx context.Context, x *pb.Identity) error {
+	id := identities.StandbyID(x.GetId())
+	stored := k.stored[id]
+	delete(k.stored, id)
+	isOurs := stored != nil && bytes.Equal(stored.GetSource(), k.source[:])
+	switch {
+	case stored != nil && !isOurs && !k.StartOver:
+		return refuse("cluster %x has one with the same id; --start-over replaces it", stored.GetSource())
+	case k.DryRun, isOurs && proto.Equal(stored.GetIdentity(), withoutAdmin(x)):
+		return nil
+	}
+	// Asked for alone, it gets a row in the source's audit log. On the way back, that shows which changes had left.
+	resp, err := k.askSource(ctx, &pb.KeyExportRequest{Identities: true, Id: x.GetId()})
+	if err != nil {
+		return err
+	}
+	if len(resp.GetIdentities()) != 1 || resp.GetIdentities()[0].GetId() != x.GetId() {
+		return atSource(errors.New("the response is about another identity"))
+	}
+	return k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Identity: withoutAdmin(resp.GetIdentities()[0])}, "")
+}
+
+func isOfCluster(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfCluster != 0 }
+
+func hasAdmin(x *pb.Identity) bool { return slices.ContainsFunc(x.GetGrants(), isOfCluster) }
+
+func withoutAdmin(x *pb.Identity) *pb.Identity {
+	x = proto.CloneOf(x)
+	x.Grants = slices.DeleteFunc(x.Grants, isOfCluster)
+	return x
+}
+
+// followDeletions is for identities that are in force here since an earlier failover, and that the source has deleted. A
+// user or a role goes at once, because that opens nothing. The others may have a Deny, and wait for the promotion.
+func (k *keyCopy) followDeletions(ctx context.Context, deleted map[string]bool, rejoined client.Version) error {
+	if len(deleted) == 0 {
+		return nil
+	}
+	here, err := readIdentities(ctx, k.Target)
+	if err != nil {
+		return err
+	}
+	for _, own := range here.all {
+		id := identities.StandbyID(own.GetId())
+		stored := k.stored[id]
+		if !deleted[own.GetId()] || k.listed[own.GetId()] || stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
+			continue
+		}
+		if delete(k.stored, id); !stored.GetRevoked() {
+			if err := k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, ""); err != nil {
+				return err
+			}
+		}
+		switch {
+		case !isPrincipal(own):
+		case hasChangedSince(own, rejoined):
+			k.stillInForce = append(k.stillInForce, identities.Title(own))
+		default:
+			if err := deleteIdentity(ctx, k.Target, own); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func isPrincipal(x *pb.Identity) bool {
+	return x.GetKind() == identities.User || x.GetKind() == identities.Role
+}
+
+func hasChangedSince(x *pb.Identity, v client.Version) bool {
+	return v.Less(pbversion.From(x.GetVersion()))
+}
+
+func deleteIdentity(ctx context.Context, c *client.Client, x *pb.Identity) error {
+	return admin.New(c).DeleteIdentity(ctx, &pb.IdentityDeleteRequest{Identity: identities.Ref(x), IfVersion: x.GetVersion()})
+}
+
+// identitySet finds identities by id, and by the name under which others refer to them.
+type identitySet struct {
+	all    []*pb.Identity
+	byID   map[string]*pb.Identity
+	byName map[identityName]*pb.Identity
+}
+
+type identityName struct {
+	kind        pb.IdentityKind
+	owner, name string
+}
+
+func nameOf(kind pb.IdentityKind, owner, name string) identityName {
+	return identityName{kind, owner, strings.ToLower(name)}
+}
+
+func newIdentitySet() *identitySet {
+	return &identitySet{byID: map[string]*pb.Identity{}, byName: map[identityName]*pb.Identity{}}
+}
+
+// add keeps the later of two with one name. A copy that was interrupted can have both.
+func (s *identitySet) add(x *pb.Identity) {
+	s.all, s.byID[x.GetId()] = append(s.all, x), x
+	name := nameOf(x.GetKind(), x.GetOwner(), x.GetName())
+	if other := s.byName[name]; other == nil || hasChangedSince(x, pbversion.From(other.GetVersion())) {
+		s.byName[name] = x
+	}
+}
+
+func (s *identitySet) remove(x *pb.Identity) {
+	delete(s.byID, x.GetId())
+	delete(s.byName, nameOf(x.GetKind(), x.GetOwner(), x.GetName()))
+}
+
+func readIdentities(ctx context.Context, c *client.Client) (*identitySet, error) {
+	set := newIdentitySet()
+	for x, err := range admin.New(c).Identities(ctx, &pb.IdentityListRequest{AllOwners: true}) {
+		if err != nil {
+			return nil, err
+		}
+		set.add(x)
+	}
+	return set, nil
+}

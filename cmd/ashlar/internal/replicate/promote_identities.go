@@ -1,0 +1,249 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// IdentityDeleted is the outcome for an identity that the source has deleted.
+const IdentityDeleted = "deleted"
+
+// identityPromotion puts the identities of one source in force.
+//
+// An identity arrives only if all that it refers to is here as at the source, and the key of a user only if the user is. So
+// nobody gets other rights than at the source, for example from a group of this cluster that has the same name.
+type identityPromotion struct {
+	Promoter
+	rejoined client.Version
+	// unsent and revoked are by standby id: what has changed here after the last copy, and what was deleted here.
+	unsent, revoked map[string]bool
+	theirs, here    *identitySet
+	// deleted has the ids of the identities that the source has deleted.
+	deleted []string
+	// ofOperators has the ids of the groups with the grant admin, and of their providers.
+	ofOperators map[string]bool
+	// arrived has the ids of the source's identities that are here as they are there. A repeated promotion needs those
+	// in needed.
+	arrived, needed map[string]bool
+	done            []KeyPromotion
+}
+
+func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[string]bool, standby []*pb.StandbyKey) *identityPromotion {
+	m := &identityPromotion{
+		Promoter: p, rejoined: rejoined, unsent: unsent, revoked: map[string]bool{}, theirs: newIdentitySet(),
+		ofOperators: map[string]bool{}, arrived: map[string]bool{}, needed: map[string]bool{},
+	}
+	for _, s := range standby {
+		if id := identities.FromStandbyID(s.GetKey().GetId()); s.GetIdentity() != nil {
+			m.theirs.add(s.GetIdentity())
+		} else if id != "" {
+			m.deleted = append(m.deleted, id)
+		}
+	}
+	slices.SortFunc(m.theirs.all, compareIdentities)
+	return m
+}
+
+// compareIdentities orders identities so that each refers only to earlier ones.
+func compareIdentities(a, b *pb.Identity) int {
+	rank := func(x *pb.Identity) int { return slices.Index(identitysetting.All, identitysetting.KindOf(x)) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.GetOwner(), b.GetOwner()), cmp.Compare(a.GetName(), b.GetName()))
+}
+
+func (m *identityPromotion) run(ctx context.Context) (err error) {
+	if len(m.theirs.all)+len(m.deleted) == 0 {
+		return nil
+	}
+	if m.here, err = readIdentities(ctx, m.Target); err != nil {
+		return err
+	}
+	if err := listKeys(ctx, admin.New(m.Target).ExportKeys, true, func(key *pb.KeyInfo) { m.revoked[key.GetId()] = true }); err != nil {
+		return err
+	}
+	var gone []*pb.Identity
+	for _, x := range m.here.all {
+		if hasAdmin(x) {
+			m.ofOperators[x.GetId()], m.ofOperators[x.GetMirror().GetProviderId()] = true, true
+		}
+	}
+	for _, id := range m.deleted {
+		if own := m.here.byID[id]; own != nil {
+			gone = append(gone, own)
+		}
+	}
+	slices.SortFunc(gone, func(a, b *pb.Identity) int { return compareIdentities(b, a) })
+	// Users and roles go first, so that a new one with the same name inherits nothing. The others are still in use.
+	for _, own := range gone {
+		if isPrincipal(own) {
+			m.delete(ctx, own)
+		}
+	}
+	for _, x := range m.theirs.all {
+		done := describePromotion(x)
+		if done.Outcome, done.Why, err = m.promote(ctx, x); err != nil {
+			done.Outcome, done.Why = KeyFailed, err.Error()
+		}
+		if m.arrived[x.GetId()] = done.Outcome != KeyFailed && done.Outcome != protocol.KeyKept; !m.arrived[x.GetId()] {
+			m.keepStandby(x)
+		}
+		m.done = append(m.done, done)
+	}
+	for _, own := range gone {
+		// One with the same name has taken its place.
+		if !isPrincipal(own) && m.theirs.byName[nameOf(own.GetKind(), own.GetOwner(), own.GetName())] == nil {
+			m.delete(ctx, own)
+		}
+	}
+	return ctx.Err()
+}
+
+func describePromotion(x *pb.Identity) KeyPromotion {
+	return KeyPromotion{Kind: identities.KindName(x.GetKind()), Owner: x.GetOwner(), ID: x.GetId(), Name: x.GetName()}
+}
+
+// whyKept returns why an identity of this cluster must stay as it is, or "".
+func (m *identityPromotion) whyKept(own *pb.Identity) string {
+	switch {
+	case m.ofOperators[own.GetId()]: // Operators must outlast a promotion, and the source must not choose them.
+		return "operators of this cluster sign in through it, so only they change it"
+	case !m.Overwrite && (hasChangedSince(own, m.rejoined) || m.unsent[identities.StandbyID(own.GetId())]):
+		return "this cluster has its own, or has changed it; --overwrite takes the source's"
+	}
+	return ""
+}
+
+func (m *identityPromotion) delete(ctx context.Context, own *pb.Identity) {
+	done := describePromotion(own)
+	var err error
+	if done.Outcome, done.Why = protocol.KeyKept, m.whyKept(own); done.Why == "" && !m.DryRun {
+		err = deleteIdentity(ctx, m.Target, own)
+	}
+	switch {
+	case err != nil:
+		done.Outcome, done.Why = KeyFailed, "the source has deleted it: "+err.Error()
+	case done.Why != "":
+		done.Why = "the source has deleted it, but " + done.Why
+	default:
+		done.Outcome = IdentityDeleted
+		m.here.remove(own)
+	}
+	m.needed[own.GetId()] = done.Outcome != IdentityDeleted
+	m.done = append(m.done, done)
+}
+
+func (m *identityPromotion) promote(ctx context.Context, x *pb.Identity) (outcome, why string, err error) {
+	name := nameOf(x.GetKind(), x.GetOwner(), x.GetName())
+	if m.theirs.byName[name] != x {
+		return KeyFailed, "the copy was interrupted, and has a later one with this name", nil
+	}
+	own := cmp.Or(m.here.byID[x.GetId()], m.here.byName[name])
+	for kind, name := range identitysetting.References(x) {
+		if other := m.theirs.byName[nameOf(kind.Kind, x.GetOwner(), name)]; !m.arrived[other.GetId()] {
+			return KeyFailed, fmt.Sprintf("it is left out, because its %s %s is not here as at the source", kind.Name(), protocol.Quote(name)), nil
+		}
+	}
+	next := proto.CloneOf(x)
+	switch outcome = protocol.KeyChanged; {
+	case own == nil && m.revoked[identities.StandbyID(x.GetId())]:
+		if !m.Overwrite {
+			return protocol.KeyKept, "this cluster has deleted it; --overwrite brings it back", nil
+		}
+		outcome, next.Id = protocol.KeyAdded, identities.NewID(x.GetKind()) // No id is used twice.
+	case own == nil:
+		outcome = protocol.KeyAdded
+	case isSameIdentity(own, x):
+		if own.GetAccount().GetSignedInUnixMs() >= x.GetAccount().GetSignedInUnixMs() {
+			return protocol.KeyUnchanged, "", nil
+		}
+		// Only the later sign-in arrives. Without it, the person's keys could pause.
+		outcome, next = protocol.KeyUnchanged, proto.CloneOf(own)
+		next.Account = x.GetAccount()
+	case m.whyKept(own) != "":
+		return protocol.KeyKept, m.whyKept(own), nil
+	case own.GetId() != x.GetId() && own.GetKind() == identities.User && !m.Overwrite:
+		return protocol.KeyKept, "this cluster has its own user with this name, whose keys would get other rights; --overwrite takes the source's", nil
+	default:
+		next.Id, next.PolicyVersions, next.DefaultVersion, next.LastVersion = own.GetId(), own.GetPolicyVersions(), own.GetDefaultVersion(), own.GetLastVersion()
+		if next = proto.CloneOf(next); x.GetKind() == identities.Policy {
+			identities.SetDocument(next, identities.Document(x))
+		}
+	}
+	if x.GetProvider().GetHasClientSecret() && !own.GetProvider().GetHasClientSecret() {
+		why = fmt.Sprintf("sign-ins need `ashlar provider set %s --client-secret-file FILE`", x.GetName())
+	}
+	if m.DryRun {
+		return outcome, why, nil
+	}
+	resp, err := admin.New(m.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: next, IfVersion: own.GetVersion()})
+	if err == nil && !isSameIdentity(resp.GetIdentity(), x) {
+		return protocol.KeyKept, "the person has signed in here later, with other groups", nil
+	}
+	return outcome, why, err
+}
+
+// keepStandby keeps the copy of x and of all that it refers to, so that the promotion can be repeated.
+func (m *identityPromotion) keepStandby(x *pb.Identity) {
+	if x == nil || m.needed[x.GetId()] {
+		return
+	}
+	m.needed[x.GetId()] = true
+	for kind, name := range identitysetting.References(x) {
+		m.keepStandby(m.theirs.byName[nameOf(kind.Kind, x.GetOwner(), name)])
+	}
+}
+
+// hasUserOf reports whether a key has no user, or its user is here as at the source.
+func (m *identityPromotion) hasUserOf(key *pb.KeyInfo) bool {
+	return key.GetUserId() == "" || m.arrived[key.GetUserId()] && strings.EqualFold(m.theirs.byID[key.GetUserId()].GetName(), key.GetUser())
+}
+
+// forgetStandby removes the copies that nothing needs any more. Those that refer to others go first.
+func (m *identityPromotion) forgetStandby(ctx context.Context) error {
+	ids := slices.Clone(m.deleted)
+	for _, x := range slices.Backward(m.theirs.all) {
+		ids = append(ids, x.GetId())
+	}
+	for _, id := range ids {
+		if !m.needed[id] && !m.DryRun {
+			if err := forgetStandbyKey(ctx, m.Target, identities.StandbyID(id)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isSameIdentity compares all but what each cluster sets by itself, and what is never copied. A field that is added later
+// counts by itself.
+func isSameIdentity(a, b *pb.Identity) bool { return proto.Equal(carriedPart(a), carriedPart(b)) }
+
+func carriedPart(x *pb.Identity) *pb.Identity {
+	x = withoutAdmin(x)
+	x.Id, x.Version, x.Created, x.CreatedUnixMs, x.ChangedUnixMs, x.RightsChanged, x.SessionsEnded = "", nil, nil, 0, 0, nil, nil
+	x.AttachedIds, x.GroupIds = nil, nil
+	slices.Sort(x.Attached)
+	slices.Sort(x.Groups)
+	x.PolicyVersions, x.DefaultVersion, x.LastVersion = []*pb.PolicyVersion{{Document: identities.Document(x)}}, 0, 0
+	if a := x.GetAccount(); a != nil {
+		a.ProviderId, a.SignedInUnixMs, a.SignedInElapsedMs = "", 0, 0
+	}
+	if x.Mirror != nil {
+		x.Mirror.ProviderId = ""
+	}
+	if x.Provider != nil {
+		x.Provider.HasClientSecret = false
+	}
+	return x
+}
