@@ -55,12 +55,17 @@ func (a *Client) Identity(ctx context.Context, ref *pb.IdentityRef) (*pb.Identit
 	return resp.GetIdentity(), err
 }
 
+// ListIdentities returns one page of the identities that q chooses.
+func (a *Client) ListIdentities(ctx context.Context, q *pb.IdentityListRequest) (*pb.IdentityListAnswer, error) {
+	return callIdentities[pb.IdentityListAnswer](ctx, a, protocol.PathIdentityList, q)
+}
+
 // Identities iterates over the identities that q chooses. An error ends the iteration and comes with a nil identity.
 func (a *Client) Identities(ctx context.Context, q *pb.IdentityListRequest) iter.Seq2[*pb.Identity, error] {
 	return func(yield func(*pb.Identity, error) bool) {
 		q := cmp.Or(proto.CloneOf(q), &pb.IdentityListRequest{})
 		for {
-			resp, err := callIdentities[pb.IdentityListAnswer](ctx, a, protocol.PathIdentityList, q)
+			resp, err := a.ListIdentities(ctx, q)
 			if err != nil {
 				yield(nil, err)
 				return

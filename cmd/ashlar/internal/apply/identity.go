@@ -184,11 +184,14 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, c *admin.Cl
 	trial := proto.CloneOf(q)
 	trial.DryRun = true
 	tried, err := c.PutIdentity(ctx, trial)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("%s %s: %w", subject.Kind, protocol.Quote(w.name), err)
-	case changes == nil && !tried.GetChanged(): // It has this secret already.
-		return nil
+	}
+	if !tried.GetChanged() { // It exists, and keeps its secret.
+		differences = slices.DeleteFunc(differences, func(d identitysetting.Change) bool { return d.Setting == identitysetting.ClientSecret.Name })
+		if len(differences) == 0 {
+			return nil
+		}
 	}
 	for _, d := range differences {
 		change := subject

@@ -3,6 +3,8 @@ package apply
 import (
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 )
 
 const (

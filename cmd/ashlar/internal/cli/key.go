@@ -47,7 +47,8 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			"These verbs are not part of all: purge (delete a version by its id), retain (set object locks), bypass\n" +
 			"(override governance mode), configure (policy, versioning, object lock and lifecycle of a bucket), and\n" +
 			"history (list and read versions, snapshots and the past). For a second site, --allow replicate reads\n" +
-			"the buckets of all owners, and --allow secrets the secrets of clients' keys.\n\n" +
+			"the buckets of all owners, and --allow secrets the secrets of clients' keys. --allow identity manages\n" +
+			"the users, groups, roles and policies of the key's owner, and their keys.\n\n" +
 			"--policy gives the key a policy in S3's JSON, beside its grants or in their place. --owner puts it into\n" +
 			"a tenant of its own: * then means only the buckets of that owner.\n\n" +
 			"With --user, the key has the rights of that user and its groups. --allow and --policy then only limit them.",

@@ -160,7 +160,7 @@ func (m *identityPromotion) promote(ctx context.Context, x *pb.Identity) (outcom
 		if !m.Overwrite {
 			return protocol.KeyKept, "this cluster has deleted it; --overwrite brings it back", nil
 		}
-		outcome, next.Id = protocol.KeyAdded, identities.NewID(x.GetKind()) // No id is used twice.
+		outcome, next.Id = protocol.KeyAdded, "" // No id is used twice.
 	case own == nil:
 		outcome = protocol.KeyAdded
 	case isSameIdentity(own, x):

@@ -82,7 +82,7 @@ type AuditActor struct {
 
 // Text names the actor in a few words.
 func (a AuditActor) Text() string {
-	words := strings.Replace(a.Name, "/", " ", 1) + OfOwner(a.Owner)
+	words := a.Name + OfOwner(a.Owner)
 	if a.Session != "" {
 		words += ", session " + a.Session
 	}

@@ -22,13 +22,18 @@ func createKey(r *web.Request) (err error) {
 	case "custom":
 		q.Owner, q.Policy = readTrimmed(r, "owner"), readPolicy(r)
 		q.Grants, err = parseGrants(r.PostFormValue("allow"))
+	case "user":
+		if q.Owner, q.User = readTrimmed(r, "owner"), readTrimmed(r, "user"); q.User == "" {
+			return protocol.Errorf(protocol.InvalidArgument, "name the user of the key")
+		}
+		q.Grants, err = parseGrants(r.PostFormValue("allow"))
 	default:
 		q.Grants, err = readChosenGrant(r)
 	}
 	if err != nil {
 		return err
 	}
-	if q.Grants == nil && q.Owner == "" && q.Policy == "" {
+	if q.Grants == nil && q.Owner == "" && q.Policy == "" && q.User == "" {
 		return protocol.Errorf(protocol.InvalidArgument, "say what the key may do, for example `read,list:docs`")
 	}
 	if q.KeepMs, err = readTime(r, "expires"); err != nil {

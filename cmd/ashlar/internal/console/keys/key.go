@@ -29,6 +29,8 @@ func (k key) Title() string { return cmp.Or(k.Name, k.ID) }
 
 func (k key) URL() string { return web.URL("/keys/view", "id", k.ID) }
 
+func (k key) UserURL() string { return web.URL("/users/view", "owner", k.OwnerName(), "name", k.User) }
+
 func (k key) OwnerName() string { return cmp.Or(k.Owner, protocol.DefaultOwner) }
 
 // readKey returns the key that the address names.

@@ -50,5 +50,5 @@ func findKeys(r *web.Request, text, after string) iter.Seq2[key, error] {
 }
 
 func (k key) matches(text string) bool {
-	return strings.Contains(strings.ToLower(strings.Join(append([]string{k.ID, k.Name, k.Owner}, k.Allow...), "\n")), strings.ToLower(text))
+	return strings.Contains(strings.ToLower(strings.Join(append([]string{k.ID, k.Name, k.Owner, k.User}, k.Allow...), "\n")), strings.ToLower(text))
 }

@@ -122,6 +122,7 @@ func listPlaces(who Identity, current string) (places []place) {
 		{Link{Text: "Buckets", URL: "/buckets"}, "bucket"},
 		{Link{Text: "My keys", URL: "/my-keys"}, "key"},
 		{Link{Text: "Keys", URL: "/keys"}, "key"},
+		{Link{Text: "Users", URL: "/users"}, "user"},
 		{Link{Text: "Cluster", URL: "/cluster"}, "cluster"},
 		{Link{Text: "Audit", URL: "/audit"}, "audit"},
 	} {
