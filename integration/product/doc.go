@@ -2,7 +2,7 @@
 // `ashlar server`, through the command and S3 only. So the test can run against any build.
 //
 // A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
-// keys of two tenants. A step is one entry in the table of its family: objects, buckets, copies, faults or sites.
+// keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies, faults or sites.
 //
 // Invariants:
 //

@@ -78,14 +78,29 @@ func (s *site) giveRootKey() {
 	}
 }
 
+// The key of one tenant has all its rights from a user, a group and a policy, so these must survive all that keys do. A user
+// needs an Allow of its own to read what another owner shares.
+const (
+	tenantGrants   = `allow: ["all,configure,purge,retain,bypass,history:*"]`
+	tenantWithUser = "finance"
+	userSetup      = `users: {clerk: {owner: finance, groups: [staff]}}
+groups: {staff: {owner: finance, attach: [shared], ` + tenantGrants + `}}
+policies: {shared: {owner: finance, document: {Version: "2012-10-17", Statement: [{Effect: Allow, Action: "s3:GetObject", Resource: "arn:aws:s3:::*/*"}]}}}
+`
+)
+
 func (s *site) writeSetup(hasTenants bool) string {
 	keys := maps.Clone(commonKeys)
 	for _, tenant := range tenants {
 		if hasTenants {
-			keys[tenant] = "owner: " + tenant + `, allow: ["all,configure,purge,retain,bypass,history:*"]`
+			keys[tenant] = "owner: " + tenant + ", " + tenantGrants
 		}
 	}
-	setup := "cluster: {code-after: 1s, gc-grace: 1s}\nkeys:\n"
+	setup := "cluster: {code-after: 1s, gc-grace: 1s}\n"
+	if hasTenants {
+		setup, keys[tenantWithUser] = setup+userSetup, "owner: "+tenantWithUser+", user: clerk"
+	}
+	setup += "keys:\n"
 	for key, settings := range keys {
 		setup += fmt.Sprintf("  %s: {key-file: %s, %s}\n", key, s.writeKey(key), settings)
 	}
