@@ -33,6 +33,7 @@ var rooms = []room{
 	{program + "convert", withSDK("metaserver/state")},
 	{program + "heal", withSDK("blockserver/store/...")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
+	{program + "minio", withSDK(program + "apply")},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
 	{program + "transfer/filter", withSDK()},
 	{program + "transfer/location", withSDK()},

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/carry"
@@ -26,6 +27,7 @@ const maxHeldProblems = 10_000
 // importFlags are the flags of `ashlar import` that s3.Import does not have as they are.
 type importFlags struct {
 	keyFile, caFile, into string
+	identities, rootUser  string
 	fromEnv, forget       bool
 }
 
@@ -45,12 +47,20 @@ func importCommand(a *app.App) *cobra.Command {
 			"`ashlar doctor` warns of them, and a run without differences clears that record.\n\n" +
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
-			"A bucket remembers its sources. `ashlar import --forget BUCKET` clears that, and deletes no object.",
+			"A bucket remembers its sources. `ashlar import --forget BUCKET` clears that, and deletes no object.\n\n" +
+			"With --identities there is no URL. import then reads the archive of `mc admin cluster iam export`, and\n" +
+			"creates MinIO's policies, groups, users and service accounts, with their secrets. It translates the\n" +
+			"policies, so that they decide as in MinIO, and lists what cannot come. What exists here with other\n" +
+			"content stays, unless you give --overwrite.",
 		Example: "  ashlar import http://127.0.0.1:9000 --source-key /etc/default/minio --dry-run\n" +
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
-			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify",
-		Args: cobra.MinimumNArgs(1),
+			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify\n" +
+			"  ashlar import --identities old-iam-info.zip --root-user admin",
+		Args: checkImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("identities") {
+				return importIdentities(cmd.Context(), a, f.identities, minio.Import{RootUser: f.rootUser, DryRun: m.DryRun, Overwrite: m.Overwrite})
+			}
 			if f.forget {
 				return withClient(cmd, a, func(c *client.Client) error { return forgetImports(cmd.Context(), a, c, args, m.DryRun) })
 			}
@@ -81,9 +91,11 @@ func importCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.Verify, "verify", false, "copy nothing; read every version on both sides, list the differences, and record them for ashlar doctor")
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")
-	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects and settings that were written in this cluster")
+	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects, settings and identities that were written in this cluster")
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
+	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")
+	flags.StringVar(&f.rootUser, "root-user", "", "with --identities, the `name` of MinIO's root user, whose service accounts then come too")
 	flags.BoolVar(&f.forget, "forget", false, "only remove what the named buckets remember of their sources")
 	return cmd
 }

@@ -1,0 +1,321 @@
+package minio
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// description marks what an import has made.
+const description = "imported from MinIO"
+
+// Problem is something that did not come, or with Warning, that came in another form.
+type Problem struct {
+	// Kind is policy, group, user, key or archive. Name is the one in MinIO.
+	Kind    string `json:"kind"`
+	Name    string `json:"name,omitempty"`
+	What    string `json:"problem"`
+	Warning bool   `json:"warning,omitempty"`
+}
+
+// item is a policy, group or user of MinIO.
+type item struct {
+	// name is the one in MinIO, and want has the one here.
+	name string
+	want *pb.Identity
+	// needs has its groups and policies.
+	needs []*item
+	keys  []*key
+	// policy is nil for a user or a group.
+	policy *translation
+
+	// failed is set once it is known that the item does not come. isIdle marks a policy without statements.
+	failed, isIdle bool
+	// replaces is set if it exists here with other content, which the run replaces.
+	replaces bool
+}
+
+func (x *item) kind() string { return identities.KindName(x.want.Kind) }
+
+// plan is what a cluster should have for an archive. It does not depend on the cluster.
+type plan struct {
+	archive                 *Archive
+	now                     time.Time
+	policies, groups, users []*item
+	policyOf, groupOf       map[string]*item
+	problems                []Problem
+	// lostKeys counts the keys that are in no item.
+	lostKeys int
+	// limits has the translations of the policies of service accounts. Many have the same one.
+	limits map[[2]string]*limit
+}
+
+func newPlan(a *Archive, rootUser string, now time.Time) *plan {
+	p := &plan{archive: a, now: now, policyOf: map[string]*item{}, groupOf: map[string]*item{}, limits: map[[2]string]*limit{}}
+	p.planPolicies()
+	p.planGroups()
+	p.planUsers(rootUser)
+	for _, name := range a.unknownFiles {
+		p.leaveOut("archive", name, "this release does not know the file, and has not read it")
+	}
+	const signIn = "has policies in MinIO for a sign-in by LDAP or OIDC; attach them to a group that mirrors one of an OIDC provider"
+	for _, name := range sortedSet(slices.Concat(sortedNames(a.userPolicies), sortedNames(a.stsPolicies))) {
+		if _, isLocal := a.users[name]; !isLocal {
+			p.leaveOut("user", name, signIn)
+		}
+	}
+	for _, name := range sortedSet(slices.Concat(sortedNames(a.groupPolicies), sortedNames(a.stsGroupPolicies))) {
+		if p.groupOf[name] == nil {
+			p.leaveOut("group", name, signIn)
+		}
+	}
+	return p
+}
+
+func (p *plan) leaveOut(kind, name, what string) {
+	p.problems = append(p.problems, Problem{Kind: kind, Name: clip(name), What: what})
+}
+
+func (p *plan) warn(kind, name, format string, args ...any) {
+	p.problems = append(p.problems, Problem{Kind: kind, Name: clip(name), What: fmt.Sprintf(format, args...), Warning: true})
+}
+
+func (p *plan) fail(x *item, format string, args ...any) {
+	x.failed = true
+	p.leaveOut(x.kind(), x.name, "is left out: "+fmt.Sprintf(format, args...))
+}
+
+func (p *plan) addRemarks(kind, name, prefix string, t *translation) {
+	for _, r := range t.remarks {
+		p.problems = append(p.problems, Problem{Kind: kind, Name: clip(name), What: prefix + r.text, Warning: r.warning})
+	}
+}
+
+// chooseNames returns a name here for each one in MinIO, which allows any characters and tells upper from lower case.
+func chooseNames(kind pb.IdentityKind, names, reserved []string) map[string]string {
+	chosen, taken := map[string]string{}, map[string]bool{}
+	take := func(name, here string) bool {
+		isFree := identities.CheckName(kind, here) == nil && !taken[strings.ToLower(here)]
+		if isFree {
+			chosen[name], taken[strings.ToLower(here)] = here, true
+		}
+		return isFree
+	}
+	for _, name := range reserved {
+		taken[strings.ToLower(name)] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return take(name, name) })
+	tries := map[string]int{}
+	for _, name := range others {
+		stem := "minio-" + strings.Map(func(c rune) rune {
+			if identities.CheckName(kind, string(c)) != nil {
+				return '-'
+			}
+			return c
+		}, clip(name))
+		stem = stem[:min(len(stem), identities.MaxName-len("-100000"))]
+		for here, n := stem, strings.ToLower(stem); !take(name, here); here = fmt.Sprintf("%s-%d", stem, 1+tries[n]) {
+			tries[n]++
+		}
+	}
+	return chosen
+}
+
+func newItem(kind pb.IdentityKind, name, here string) *item {
+	return &item{name: name, want: &pb.Identity{Kind: kind, Name: here, Description: description}}
+}
+
+func (p *plan) warnOfName(x *item) {
+	if x.want.Name != x.name && !x.failed {
+		p.warn(x.kind(), x.name, "is named %s here, because its name is taken or not allowed", x.want.Name)
+	}
+}
+
+// adminPolicies are in every archive, and of use only to those who have them.
+var adminPolicies = []string{"consoleAdmin", "diagnostics"}
+
+func (p *plan) planPolicies() {
+	a, used := p.archive, map[string]bool{}
+	for _, mappings := range []map[string]mappingEntry{a.userPolicies, a.groupPolicies} {
+		for _, m := range mappings {
+			for _, name := range m.names() {
+				used[name] = true
+			}
+		}
+	}
+	names := sortedNames(a.policies)
+	here := chooseNames(identities.Policy, names, access.BuiltinPolicies())
+	for _, name := range names {
+		if slices.Contains(adminPolicies, name) && !used[name] {
+			continue
+		}
+		x := newItem(identities.Policy, name, here[name])
+		p.policyOf[name] = x
+		t, err := translate(a.policies[name], "")
+		if x.policy = t; err != nil {
+			p.policies = append(p.policies, x)
+			p.fail(x, "%v", err)
+			continue
+		}
+		p.addRemarks("policy", name, "", t)
+		switch {
+		case t.policy == nil:
+			x.isIdle = true
+		case isBuiltIn(name, t):
+			x.want.Name = name
+		default:
+			identities.SetDocument(x.want, t.text)
+			p.policies = append(p.policies, x)
+			p.warnOfName(x)
+		}
+	}
+}
+
+// isBuiltIn reports whether the built-in policy of this name has the same statements. MinIO's can be changed.
+func isBuiltIn(name string, t *translation) bool {
+	text, _ := access.BuiltinPolicy(name)
+	d, err := parseDocument([]byte(text))
+	return err == nil && reflect.DeepEqual(d.Statement, t.statements)
+}
+
+// attach gives x the policies of a mapping.
+func (p *plan) attach(x *item, m mappingEntry) {
+	for _, name := range m.names() {
+		switch policy := p.policyOf[name]; {
+		case policy == nil:
+			p.warn(x.kind(), x.name, "has the policy %s, which is not in the archive; MinIO ignores a policy that is gone", quote(name))
+		case !policy.isIdle:
+			x.needs, x.want.Attached = append(x.needs, policy), append(x.want.Attached, policy.want.Name)
+		}
+	}
+	if n := len(x.want.Attached); n > protocol.MaxAttachedPolicies {
+		p.fail(x, "it has %d policies, and the limit is %d; join some of them", n, protocol.MaxAttachedPolicies)
+	}
+}
+
+func (p *plan) planGroups() {
+	names := sortedNames(p.archive.groups)
+	here := chooseNames(identities.Group, names, nil)
+	for _, name := range names {
+		x := newItem(identities.Group, name, here[name])
+		x.want.Disabled = p.archive.groups[name].Status != "enabled"
+		p.attach(x, p.archive.groupPolicies[name])
+		p.warnOfName(x)
+		p.groups, p.groupOf[name] = append(p.groups, x), x
+	}
+}
+
+// rootName is the user who gets the service accounts of MinIO's root. That root's own name is often the id of a key here.
+const rootName = "minio-root"
+
+func (p *plan) planUsers(rootUser string) {
+	a, groupsOf, accountsOf := p.archive, map[string][]*item{}, map[string][]string{}
+	for _, g := range p.groups {
+		for _, member := range sortedSet(a.groups[g.name].Members) {
+			groupsOf[member] = append(groupsOf[member], g)
+		}
+	}
+	for _, id := range sortedNames(a.serviceAccounts) {
+		s := a.serviceAccounts[id]
+		if why := p.findObstacle(id, s, rootUser); why != "" {
+			p.loseKey(id, why)
+		} else {
+			accountsOf[s.Parent] = append(accountsOf[s.Parent], id)
+		}
+	}
+	names := sortedNames(a.users)
+	here := chooseNames(identities.User, names, []string{rootName})
+	for _, name := range names {
+		x := newItem(identities.User, name, here[name])
+		x.want.Disabled = a.users[name].Status != "enabled"
+		p.attach(x, a.userPolicies[name])
+		p.join(x, groupsOf[name])
+		p.addKey(x, &key{id: name, secret: a.users[name].SecretKey})
+		p.finishUser(x, accountsOf[name])
+		p.warnOfName(x)
+	}
+	if _, isUser := a.users[rootUser]; !isUser && accountsOf[rootUser] != nil {
+		x := newItem(identities.User, rootUser, rootName)
+		x.want.Attached = []string{"readwrite"}
+		p.warn("user", rootUser, "its service accounts belong to the user %s here, who has all rights in S3 and is no operator", rootName)
+		p.finishUser(x, accountsOf[rootUser])
+	}
+	p.warnOfKeys()
+}
+
+func (p *plan) join(x *item, groups []*item) {
+	if len(groups) > protocol.MaxGroupsOfUser {
+		p.fail(x, "it is in %d groups, and the limit is %d; leave some of them", len(groups), protocol.MaxGroupsOfUser)
+		return
+	}
+	for _, g := range groups {
+		x.needs, x.want.Groups = append(x.needs, g), append(x.want.Groups, g.want.Name)
+		if g.want.Disabled && !x.want.Disabled {
+			x.want.Disabled = true
+			p.warn("user", x.name, "is disabled here, because MinIO refuses every member of the disabled group %s", quote(g.name))
+		}
+	}
+}
+
+// policiesOf returns those of a user and of its groups.
+func policiesOf(x *item) (all []*translation) {
+	for _, needed := range x.needs {
+		if needed.failed {
+			continue
+		}
+		if all = append(all, policiesOf(needed)...); needed.policy != nil {
+			all = append(all, needed.policy)
+		}
+	}
+	return all
+}
+
+func (p *plan) finishUser(x *item, serviceAccounts []string) {
+	p.users = append(p.users, x)
+	for _, id := range serviceAccounts {
+		p.addServiceAccount(x, id)
+	}
+	if x.failed {
+		return
+	}
+	policies, rights := policiesOf(x), access.Rights{}
+	for _, t := range policies {
+		rights.Policies = append(rights.Policies, access.NamedPolicy{Policy: t.policy})
+	}
+	if hidesBuckets(policies...) {
+		x.want.InlinePolicies = []*pb.InlinePolicy{{Name: "minio-no-list-of-buckets", Document: render(noListOfBuckets)}}
+	}
+	switch err := (&access.Actor{User: x.name, Rights: []access.Rights{rights}}).Check(); {
+	case err != nil:
+		p.fail(x, "%s", protocol.AsError(err).Detail)
+	case x.want.Name != x.name && slices.ContainsFunc(policies, func(t *translation) bool { return strings.Contains(t.text, userName) }):
+		why := "that is taken, because upper and lower case are the same here"
+		if err := identities.CheckName(identities.User, x.name); err != nil {
+			why = protocol.AsError(err).Detail
+		}
+		p.fail(x, "its policies depend on its name, and %s", why)
+	case len(x.keys) > protocol.MaxKeysOfUser:
+		p.fail(x, "it has %s, and the limit is %d; remove service accounts", text.Count(len(x.keys), "key"), protocol.MaxKeysOfUser)
+	}
+}
+
+var noListOfBuckets = statement{Effect: deny, Action: texts{access.ListAllMyBuckets.String()}, Resource: texts{resourcePrefix + "*"}}
+
+// hidesBuckets reports whether these policies take a Deny to keep the names of buckets from their holder. Here, the list
+// of buckets needs no Allow, and has all in which the holder may do something.
+func hidesBuckets(policies ...*translation) bool {
+	allows := func(actions ...access.Action) bool {
+		return slices.ContainsFunc(policies, func(t *translation) bool {
+			return slices.ContainsFunc(actions, func(a access.Action) bool { return t.policy.MayAllow(&access.Principal{}, a) })
+		})
+	}
+	return !allows(access.ListAllMyBuckets, access.ListBucket, access.GetBucketLocation) && allows(access.Actions()...)
+}

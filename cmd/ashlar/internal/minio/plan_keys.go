@@ -1,0 +1,147 @@
+package minio
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// maxKeyLife is how long a key that has an expiry can last.
+const maxKeyLife = protocol.MaxKeyKeepMs * time.Millisecond
+
+// key is the access key of a user, or a service account.
+type key struct {
+	id, name string
+	secret   access.ImportedSecret
+	// limit is a policy, or empty.
+	limit    string
+	inactive bool
+	// ends is zero if it does not.
+	ends           time.Time
+	hasDescription bool
+
+	// isHere is set if the cluster has it just so, and replaces if the run changes the one that it has.
+	isHere, replaces, failed bool
+}
+
+// limit is the policy of a service account.
+type limit struct {
+	*translation
+	err error
+}
+
+func (p *plan) loseKey(id, why string) {
+	p.lostKeys++
+	p.leaveOut("key", id, "is left out: "+why)
+}
+
+// findObstacle says why a service account can belong to no user; "" if it can.
+func (p *plan) findObstacle(id string, s serviceAccountEntry, rootUser string) string {
+	_, hasUser := p.archive.users[s.Parent]
+	_, isUser := p.archive.users[id]
+	switch {
+	case s.Claims.LDAPUser != "" || s.Claims.Subject != "":
+		return fmt.Sprintf("it belongs to %s, who signs in by LDAP or OIDC; people make their own keys in the console here", quote(s.Parent))
+	case isUser:
+		return "a user has the same access key"
+	case id == "site-replicator-0":
+		return "it serves MinIO's site replication"
+	case !hasUser && (s.Parent != rootUser || rootUser == ""):
+		// A former root's service accounts look the same, and have no rights in MinIO.
+		return fmt.Sprintf("its parent %s is no user of the archive; if that is MinIO's root, name it with --root-user", quote(s.Parent))
+	}
+	return ""
+}
+
+func (p *plan) addKey(x *item, k *key) {
+	if _, err := access.NewKey(k.id, string(k.secret)); err != nil {
+		p.loseKey(k.id, protocol.AsError(err).Detail+"; `ashlar key create --user` makes a new one")
+		return
+	}
+	x.keys = append(x.keys, k)
+}
+
+func (p *plan) addServiceAccount(x *item, id string) {
+	s := p.archive.serviceAccounts[id]
+	k := &key{id: id, secret: s.SecretKey, inactive: s.Status != "on" && s.Status != "enabled", hasDescription: s.Description != ""}
+	if len(s.Name) <= protocol.MaxKeyNameLength && protocol.CheckPlainText("", s.Name) == nil {
+		k.name = s.Name
+	}
+	if s.Expiration.Unix() > 0 { // MinIO writes the year 1970 for none
+		if k.ends = s.Expiration; !k.ends.After(p.now) {
+			p.warn("key", id, "has expired, and is not imported")
+			return
+		} else if k.ends.Sub(p.now) > maxKeyLife {
+			p.warn("key", id, "expires in ten years, which is the most here, and not on %s", k.ends.Format(time.DateOnly))
+		}
+	}
+	for _, name := range s.Groups {
+		if g := p.groupOf[name]; g == nil || !slices.Contains(x.needs, g) {
+			p.loseKey(id, fmt.Sprintf("it is in the group %s, and its user is not", quote(name)))
+			return
+		}
+	}
+	switch d, err := parseDocument(s.SessionPolicy); {
+	case len(s.SessionPolicy) > 0 && (err != nil || d.Version != "" || len(d.Statement) > 0):
+		l := p.translateLimit(x, s.SessionPolicy)
+		if l.err != nil {
+			p.loseKey(id, "its policy cannot come: "+l.err.Error())
+			return
+		}
+		k.limit = l.text
+		p.addRemarks("key", id, "in its policy, ", l.translation)
+	case s.Claims.Policy == "embedded-policy":
+		p.loseKey(id, "it has a policy of its own, which is not in the archive")
+		return
+	}
+	p.addKey(x, k)
+}
+
+func (p *plan) translateLimit(x *item, source []byte) *limit {
+	user := ""
+	if x.want.Name != x.name {
+		user = x.name
+	}
+	at := [2]string{user, string(source)}
+	if l := p.limits[at]; l != nil {
+		return l
+	}
+	l := &limit{}
+	p.limits[at] = l
+	switch l.translation, l.err = translate(source, user); {
+	case l.err != nil:
+	case l.policy == nil: // without a limit, the key would have all rights of its user
+		l.statements = []statement{{Effect: deny, Action: texts{"s3:*"}, Resource: texts{resourcePrefix + "*"}}}
+		l.err = l.finish()
+	case hidesBuckets(l.translation):
+		l.statements = append(l.statements, noListOfBuckets)
+		l.err = l.finish()
+	}
+	return l
+}
+
+// warnOfKeys counts what holds for many keys.
+func (p *plan) warnOfKeys() {
+	weak, described := 0, 0
+	for _, x := range p.users {
+		for _, k := range x.keys {
+			if apply.WarnOfSecret(k.id, string(k.secret)) != "" {
+				weak++
+			}
+			if k.hasDescription {
+				described++
+			}
+		}
+	}
+	if weak > 0 {
+		p.warn("archive", "", "it has %s short enough to be guessed; `ashlar key rotate` gives a key a strong one", text.Count(weak, "secret"))
+	}
+	if described > 0 {
+		p.warn("archive", "", "it has %s with a description; keys here have only a name", text.Count(described, "service account"))
+	}
+}

@@ -1,0 +1,231 @@
+package minio
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// maxSourcePolicySize bounds a policy before its translation, without white space. MinIO stores half of it at most.
+const maxSourcePolicySize = 2 * access.MaxPolicySize
+
+const allow, deny = "Allow", "Deny"
+
+type document struct {
+	Version   string
+	ID        string `json:"Id,omitempty"`
+	Statement []statement
+}
+
+type statement struct {
+	Sid                   string `json:",omitempty"`
+	Effect                string
+	Action, NotAction     texts                       `json:",omitempty"`
+	Resource, NotResource texts                       `json:",omitempty"`
+	Condition             map[string]map[string]texts `json:",omitempty"`
+}
+
+// texts is a value or a list of values. It is sorted, because MinIO writes them in any order.
+type texts []string
+
+func (t *texts) UnmarshalJSON(b []byte) error {
+	items := []json.RawMessage{b}
+	if b[0] == '[' || b[0] == 'n' {
+		items = nil
+		if err := json.Unmarshal(b, &items); err != nil {
+			return err
+		}
+	}
+	for _, item := range items {
+		text := string(item)
+		if strings.ContainsAny(text[:1], `"[{`) {
+			if err := json.Unmarshal(item, &text); err != nil {
+				return err
+			}
+		}
+		*t = append(*t, text)
+	}
+	*t = sortedSet(*t)
+	return nil
+}
+
+func parseDocument(text []byte) (d document, err error) {
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, text); err != nil {
+		return d, err
+	}
+	if compact.Len() > maxSourcePolicySize {
+		return d, fmt.Errorf("it has %d bytes, and a policy here has at most %d", compact.Len(), access.MaxPolicySize)
+	}
+	decoder := json.NewDecoder(&compact)
+	decoder.DisallowUnknownFields() // one of a later release may narrow an Allow
+	if err := decoder.Decode(&d); err != nil {
+		return d, fmt.Errorf("it is not a policy that this release can read: %s", clip(strings.TrimPrefix(err.Error(), "json: ")))
+	}
+	return d, nil
+}
+
+// render returns the policy with these statements, indented if it has room for that.
+func render(statements ...statement) string {
+	d := document{Version: "2012-10-17", Statement: statements}
+	text, _ := json.MarshalIndent(d, "", "  ") // it has only strings
+	if len(text) > access.MaxPolicySize/4 {
+		text, _ = json.Marshal(d)
+	}
+	return string(text)
+}
+
+// parseHere returns what a policy means in a cluster, or why that would not store it.
+func parseHere(text string) (*access.Policy, error) {
+	p, err := access.ParseIdentityPolicy([]byte(text))
+	if err == nil {
+		err = p.Check()
+	}
+	if refused := (*access.PolicyError)(nil); errors.As(err, &refused) {
+		return nil, errors.New(refused.Reason)
+	} else if err != nil {
+		return nil, errors.New(protocol.AsError(err).Detail)
+	}
+	return p, nil
+}
+
+// remark is something that a translation has left out, or with warning, that is stricter or without effect.
+type remark struct {
+	text    string
+	warning bool
+}
+
+// translation is a policy that decides here as its source does in MinIO, apart from its remarks and the Differences.
+type translation struct {
+	statements []statement
+	// text is empty and policy is nil if there are no statements.
+	text    string
+	policy  *access.Policy
+	remarks []remark
+}
+
+// translator translates the statements of one policy.
+type translator struct {
+	translation
+	// user stands for ${aws:username} if it is not empty: the user has another name here.
+	user   string
+	number int
+	source statement
+}
+
+func translate(text []byte, user string) (*translation, error) {
+	d, err := parseDocument(text)
+	if err != nil {
+		return nil, err
+	}
+	t := &translator{user: user}
+	for i, s := range d.Statement {
+		t.number, t.source = i+1, s
+		if s.Effect != allow && s.Effect != deny || (s.Action == nil) == (s.NotAction == nil) || s.Resource != nil && s.NotResource != nil {
+			return nil, fmt.Errorf("statement %d needs the Effect Allow or Deny, one of Action and NotAction, and at most one of Resource and NotResource", t.number)
+		}
+		t.translateStatement()
+	}
+	return &t.translation, t.finish()
+}
+
+func (t *translation) finish() (err error) {
+	if len(t.statements) > 0 {
+		t.text = render(t.statements...)
+		if t.policy, err = parseHere(t.text); err != nil {
+			return fmt.Errorf("its translation is refused: %w", err)
+		}
+	}
+	return nil
+}
+
+func (t *translator) denies() bool { return t.source.Effect == deny }
+
+func (t *translator) remark(warning bool, format string, args ...any) {
+	r := remark{fmt.Sprintf("statement %d ", t.number) + fmt.Sprintf(format, args...), warning}
+	if !slices.Contains(t.remarks, r) {
+		t.remarks = append(t.remarks, r)
+	}
+}
+
+// part is what a statement says about some of its actions.
+type part struct {
+	actions    []access.Action
+	places     []string
+	conditions []condition
+}
+
+// translateStatement takes a statement apart by the scopes of its actions, and joins the parts again where it can.
+func (t *translator) translateStatement() {
+	actions := t.findActions()
+	if actions == nil {
+		return
+	}
+	remarks, statements := len(t.remarks), len(t.statements)
+	if conditions, holds := t.readConditions(); holds {
+		var parts []part
+		places := t.readPlaces()
+		for s := range scopes {
+			p := part{actions: slices.DeleteFunc(slices.Clone(actions), func(a access.Action) bool { return scopeOf(a) != s })}
+			if p.places = t.placesFor(s, places); len(p.actions) == 0 || len(p.places) == 0 && t.source.NotResource == nil {
+				continue
+			}
+			if p.conditions, holds = t.adaptToTags(s, conditions); holds {
+				parts = addPart(parts, p)
+			}
+		}
+		for _, p := range parts {
+			t.addStatement(p)
+		}
+	}
+	if len(t.remarks) == remarks && len(t.statements) == statements {
+		t.remark(true, "has no effect in MinIO, and is left out")
+	}
+}
+
+// addPart joins p to the first of the parts with which it can share its resources and conditions.
+func addPart(parts []part, p part) []part {
+	for i, other := range parts {
+		both := simplifyPlaces(slices.Concat(other.places, p.places))
+		if reflect.DeepEqual(other.conditions, p.conditions) && other.gainsNothingBy(both) && p.gainsNothingBy(both) {
+			parts[i].actions, parts[i].places = slices.Concat(other.actions, p.actions), both
+			return parts
+		}
+	}
+	return append(parts, p)
+}
+
+func (p part) gainsNothingBy(places []string) bool {
+	return !slices.ContainsFunc(places, func(place string) bool {
+		return !isCovered(place, p.places) && slices.ContainsFunc(p.actions, func(a access.Action) bool { return mayApply(a, place) })
+	})
+}
+
+func (t *translator) addStatement(p part) {
+	conditions, holds := foldAbsentKeys(p.actions, p.conditions)
+	if !holds {
+		return
+	}
+	s := statement{Sid: t.source.Sid, Effect: t.source.Effect}
+	for _, c := range conditions {
+		c.addTo(&s)
+	}
+	for _, place := range p.places {
+		s.Resource = append(s.Resource, resourcePrefix+place)
+	}
+	if t.source.NotResource != nil {
+		if s.Resource, s.NotResource = nil, s.Resource; s.NotResource == nil {
+			s.Resource = texts{resourcePrefix + "*"}
+		}
+	}
+	t.nameActions(&s, p)
+	t.warnOfStricterDeny(p)
+	t.statements = append(t.statements, s)
+}

@@ -1,0 +1,181 @@
+package minio
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// scope is a set of actions for which MinIO reads the resources and conditions of a statement alike.
+type scope int
+
+const (
+	ofBucket scope = iota
+	// ofTaggedObject: MinIO reads the object's tags before it decides.
+	ofTaggedObject
+	// ofUpload: it takes the tags of the request for those of the object.
+	ofUpload
+	ofOtherObject
+	// ofObjectACL: it decides as about the policy of the object's bucket.
+	ofObjectACL
+	scopes
+)
+
+func scopeOf(a access.Action) scope {
+	switch name := a.String(); {
+	case !a.IsOnObject():
+		return ofBucket
+	case strings.HasSuffix(name, "Acl"):
+		return ofObjectACL
+	case a == access.PutObject:
+		return ofUpload
+	case a == access.ReadPast || strings.HasSuffix(name, "Tagging") || slices.Contains(guards[a], "GetObject"):
+		return ofTaggedObject
+	}
+	return ofOtherObject
+}
+
+// guards has the actions by which MinIO decides the requests of an action, where that is not just the one of the same name.
+var guards = map[access.Action][]string{
+	access.GetObject:                  {"GetObject"},
+	access.GetObjectVersion:           {"GetObject"},
+	access.GetObjectAttributes:        {"GetObject"},
+	access.GetObjectVersionAttributes: {"GetObject"},
+	access.GetObjectVersionTagging:    {"GetObjectTagging"},
+	access.PutObjectVersionTagging:    {"PutObjectTagging"},
+	access.DeleteObjectVersionTagging: {"DeleteObjectTagging"},
+	access.DeleteObjectVersion:        {"DeleteObject"},
+	access.HeadBucket:                 {"ListBucket"},
+	access.ListBucketVersions:         {"ListBucket", "ListBucketVersions"},
+	access.ListenBucketNotification:   {"ListBucket", "ListenBucketNotification"},
+	access.GetBucketCORS:              {"GetBucketCors"},
+	access.PutBucketCORS:              {"PutBucketCors"},
+
+	access.GetObjectACL:               {"GetBucketPolicy"},
+	access.GetObjectVersionACL:        {"GetBucketPolicy"},
+	access.GetBucketACL:               {"GetBucketPolicy"},
+	access.GetBucketPublicAccessBlock: {"GetBucketPolicy"},
+	access.GetBucketOwnershipControls: {"GetBucketPolicy"},
+	access.GetAccelerateConfiguration: {"GetBucketPolicy"},
+	access.GetBucketLogging:           {"GetBucketPolicy"},
+	access.GetBucketRequestPayment:    {"GetBucketPolicy"},
+	access.GetBucketWebsite:           {"GetBucketPolicy"},
+	access.PutObjectACL:               {"PutBucketPolicy"},
+	access.PutObjectVersionACL:        {"PutBucketPolicy"},
+	access.PutBucketACL:               {"PutBucketPolicy"},
+	access.PutBucketPublicAccessBlock: {"PutBucketPolicy"},
+	access.PutBucketOwnershipControls: {"PutBucketPolicy"},
+	access.DeleteBucketWebsite:        {"PutBucketPolicy"},
+}
+
+// vetoes has further actions whose Deny refuses the requests of an action. Their Allow is not enough.
+var vetoes = map[access.Action][]string{
+	access.GetObjectAttributes:        {"GetObjectAttributes"},
+	access.GetObjectVersionAttributes: {"GetObjectAttributes", "GetObjectVersionAttributes"},
+	access.DeleteObjectVersion:        {"DeleteObjectVersion"},
+	access.PutBucketCORS:              {"DeleteBucketCors"},
+}
+
+// ownActions are not in MinIO. Only a statement about all actions has them.
+var ownActions = []access.Action{access.ReadPast, access.ListPast, access.ListSnapshots, access.CreateSnapshot, access.DeleteSnapshot}
+
+// idleNames are actions of MinIO that no request has here, or whose Allow gives nothing there.
+var idleNames = strings.Fields(`DeleteBucketCors ForceDeleteBucket ListenNotification PutObjectFanOut ResetBucketReplicationState RestoreObject
+	GetObjectVersionForReplication ReplicateDelete ReplicateObject ReplicateTags`)
+
+// names reports whether the source is about one of MinIO's actions, such as GetObject.
+func (t *translator) names(action string) bool {
+	return slices.ContainsFunc(slices.Concat(t.source.Action, t.source.NotAction), func(pattern string) bool {
+		return matchesAction(pattern, action) || pattern == "s3:GetObjectVersion" && action == "GetObject"
+	}) == (t.source.NotAction == nil)
+}
+
+func matchesAction(pattern, action string) bool {
+	matches, _ := path.Match(pattern, "s3:"+action) // no action has the characters that make a pattern malformed
+	return matches
+}
+
+// findActions returns the actions here that the source is about.
+func (t *translator) findActions() (found []access.Action) {
+	isAll := slices.Contains(t.source.Action, "s3:*") || slices.Contains(t.source.Action, "*")
+	for _, a := range access.Actions() {
+		names := guards[a]
+		if names == nil && !slices.Contains(ownActions, a) {
+			names = []string{strings.TrimPrefix(a.String(), "s3:")}
+		}
+		if isAll || slices.ContainsFunc(names, t.names) || t.denies() && slices.ContainsFunc(vetoes[a], t.names) {
+			found = append(found, a)
+		}
+	}
+	if t.denies() {
+		return found
+	}
+	var foreign []string
+	for _, pattern := range t.source.Action {
+		service, _, _ := strings.Cut(pattern, ":")
+		isIdle := func(name string) bool { return matchesAction(pattern, name) }
+		switch {
+		case service != "s3" && !strings.ContainsAny(service, "*?"):
+			foreign = append(foreign, service+":")
+		case !strings.ContainsAny(pattern, "*?") && access.FindAction(pattern) == 0 && !slices.ContainsFunc(idleNames, isIdle):
+			t.remark(false, "allows %s, which does not exist here", quote(pattern))
+		}
+	}
+	for _, service := range sortedSet(foreign) {
+		next := ""
+		if service == "admin:" {
+			next = "; `ashlar key create --allow admin` makes a key for an operator"
+		}
+		t.remark(false, "allows %s actions, which do not exist here%s", quote(service), next)
+	}
+	return found
+}
+
+// nameActions gives s the shortest way to name the actions of p. It must have its resources.
+func (t *translator) nameActions(s *statement, p part) {
+	for _, short := range []statement{{Action: t.source.Action}, {Action: texts{"s3:*"}}, {NotAction: texts{"s3:*Acl"}}} {
+		s.Action, s.NotAction = short.Action, short.NotAction
+		if !slices.Contains(s.Action, "*") && isAbout(*s, p) { // * would let the user assume roles
+			return
+		}
+	}
+	s.Action, s.NotAction = nil, nil
+	has := func(a access.Action) bool { return slices.Contains(p.actions, a) }
+	for _, a := range p.actions {
+		isImplied := (a == access.GetObjectAttributes || a == access.GetObjectVersionAttributes) && has(access.GetObject) ||
+			(a == access.HeadBucket || a == access.ListenBucketNotification) && has(access.ListBucket)
+		if !isImplied {
+			s.Action = append(s.Action, a.String())
+		}
+	}
+	slices.Sort(s.Action)
+}
+
+// isAbout reports whether s is here about just the actions of p, as far as its resources let it apply.
+func isAbout(s statement, p part) bool {
+	policy, err := parseHere(render(s))
+	return err == nil && !slices.ContainsFunc(access.Actions(), func(a access.Action) bool {
+		applies := s.NotResource != nil || len(p.places) == 0 || slices.ContainsFunc(p.places, func(place string) bool { return mayApply(a, place) })
+		return applies && slices.Contains(p.actions, a) != (policy.MayAllow(&access.Principal{}, a) || policy.MayDeny(&access.Principal{}, a))
+	})
+}
+
+// warnOfStricterDeny names the requests that get around a Deny in MinIO, and cannot here.
+func (t *translator) warnOfStricterDeny(p part) {
+	if !t.denies() {
+		return
+	}
+	if slices.Contains(p.actions, access.ListBucketVersions) && t.names("ListBucket") != t.names("ListBucketVersions") {
+		t.remark(true, "denies listing versions here; MinIO lists them if either s3:ListBucket or s3:ListBucketVersions is allowed")
+	}
+	if slices.Contains(p.actions, access.PutObjectTagging) && !t.names("PutObject") {
+		t.remark(true, "also denies an upload with tags here, which MinIO accepts")
+	}
+	isEverywhere := slices.Contains(p.places, "*") && t.source.NotResource == nil
+	deniesList := slices.Contains(p.actions, access.ListAllMyBuckets) && (isEverywhere || t.source.NotResource != nil && !slices.Contains(p.places, "*"))
+	if deniesList && (!isEverywhere || !t.names("ListBucket") || !t.names("GetBucketLocation")) {
+		t.remark(true, "denies the list of buckets here; MinIO still shows those that the user may list")
+	}
+}

@@ -1,0 +1,201 @@
+package minio
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+const (
+	forAll, forAny = "ForAllValues:", "ForAnyValue:"
+	ifExists       = "IfExists"
+	existingTag    = "s3:ExistingObjectTag/"
+	versionID      = "s3:versionid"
+)
+
+// condition is one key under one operator.
+type condition struct {
+	qualifier, operator, suffix string
+	key                         string
+	values                      texts
+}
+
+func (c condition) name() string    { return c.qualifier + c.operator + c.suffix }
+func (c condition) isNegated() bool { return strings.Contains(c.operator, "Not") }
+
+func (c condition) addTo(s *statement) {
+	if s.Condition == nil {
+		s.Condition = map[string]map[string]texts{}
+	}
+	if s.Condition[c.name()] == nil {
+		s.Condition[c.name()] = map[string]texts{}
+	}
+	s.Condition[c.name()][c.key] = c.values
+}
+
+// holdsWithoutKey returns the result here for a request that does not have the key.
+func (c condition) holdsWithoutKey() bool {
+	if c.operator == "Null" {
+		return c.hasValue("true")
+	}
+	return c.suffix == ifExists || c.qualifier == forAll || c.isNegated() && c.qualifier != forAny
+}
+
+func (c condition) hasValue(value string) bool {
+	return slices.ContainsFunc(c.values, func(v string) bool { return strings.EqualFold(v, value) })
+}
+
+// neverMissing are the keys that are empty in MinIO where they are missing here.
+var neverMissing = []string{"aws:Referer", "aws:UserAgent", versionID}
+
+// readConditions translates those of the source. holds is false if the statement is to be dropped.
+func (t *translator) readConditions() (all []condition, holds bool) {
+	for _, operator := range sortedNames(t.source.Condition) {
+		for _, key := range sortedNames(t.source.Condition[operator]) {
+			c, err := t.translateCondition(operator, key, t.source.Condition[operator][key])
+			if err == nil && slices.ContainsFunc(all, c.collidesWith) {
+				err = fmt.Errorf("it would be the second %s of %s", c.name(), c.key)
+			}
+			switch {
+			case err != nil && t.denies():
+				t.remark(false, "now denies without its condition %s on %s: %v", quote(operator), quote(key), err)
+			case err != nil:
+				t.remark(false, "is left out for its condition %s on %s: %v", quote(operator), quote(key), err)
+				return nil, false
+			case c.operator != "Null" || !slices.Contains(neverMissing, c.key):
+				all = append(all, c)
+			case !c.hasValue("false"):
+				return nil, false
+			}
+		}
+	}
+	return all, true
+}
+
+// collidesWith reports whether one statement cannot have both conditions, also after adaptToTags.
+func (c condition) collidesWith(other condition) bool {
+	return c.name() == other.name() && c.onRequestTag().key == other.onRequestTag().key
+}
+
+func (c condition) onRequestTag() condition {
+	if tag, found := strings.CutPrefix(c.key, existingTag); found {
+		c.key = access.KeyRequestTag + tag
+	}
+	return c
+}
+
+func (t *translator) translateCondition(operator, key string, values texts) (c condition, err error) {
+	if qualifier, rest, found := strings.Cut(operator, ":"); found {
+		c.qualifier, operator = qualifier+":", rest
+	}
+	if c.operator = strings.TrimSuffix(operator, ifExists); c.operator != operator {
+		c.suffix = ifExists
+	}
+	if c.key = access.FindConditionKey(key); c.key == "aws:userid" {
+		c.key = userName
+	}
+	switch {
+	case strings.HasPrefix(c.operator, "Date"):
+		return c, errors.New("no clock decides about rights here")
+	case c.key == "" || c.key == "aws:PrincipalType":
+		return c, errors.New("requests do not have that key here")
+	case c.key == userName && t.user != "":
+		return c, errors.New("the user has another name here")
+	}
+	for _, value := range values {
+		if value, err = t.translateValue(c, value); err != nil {
+			return c, err
+		}
+		c.values = append(c.values, value)
+	}
+	if c.values = sortedSet(c.values); c.operator == "BinaryEquals" {
+		c.operator = "StringEquals"
+	}
+	c.adaptToMissingKey()
+	trial := statement{Effect: allow, Action: texts{"s3:*"}, Resource: texts{resourcePrefix + "*"}}
+	c.addTo(&trial)
+	if _, err = parseHere(render(trial)); err == nil && c.values == nil {
+		err = errors.New("it has no value")
+	}
+	return c, err
+}
+
+func (t *translator) translateValue(c condition, value string) (string, error) {
+	if c.operator == "BinaryEquals" {
+		decoded, err := base64.StdEncoding.DecodeString(value)
+		if value = string(decoded); err != nil || strings.ToValidUTF8(value, "") != value {
+			return "", errors.New("its value is no text")
+		}
+	}
+	if c.key == access.KeyCopySource {
+		value = strings.TrimPrefix(value, "/")
+	}
+	value, unknown := t.replaceVariables(value)
+	if unknown != "" {
+		return "", fmt.Errorf("%s does not exist here", quote(unknown))
+	}
+	return value, nil
+}
+
+// adaptToMissingKey chooses the qualifier that gives MinIO's results for a key with no value, or with several.
+func (c *condition) adaptToMissingKey() {
+	switch {
+	case slices.Contains(neverMissing, c.key) && strings.HasPrefix(c.operator, "String"):
+		matchesEmpty := slices.ContainsFunc(c.values, func(v string) bool {
+			return v == "" || strings.HasSuffix(c.operator, "Like") && strings.Trim(v, "*") == ""
+		})
+		if c.qualifier, c.suffix = "", ""; matchesEmpty && c.isNegated() {
+			c.qualifier = forAny
+		} else if matchesEmpty {
+			c.suffix = ifExists
+		}
+	case c.operator == "NumericNotEquals":
+		c.qualifier = forAny
+	// MinIO negates the result for all values, not that for each.
+	case c.isNegated() && c.qualifier == forAll:
+		c.qualifier = forAny
+	case c.isNegated() && c.qualifier == forAny:
+		c.qualifier = forAll
+	}
+}
+
+// adaptToTags returns the conditions for a scope, given whether MinIO reads the tags of an object there.
+func (t *translator) adaptToTags(s scope, conditions []condition) (adapted []condition, holds bool) {
+	for _, c := range conditions {
+		switch {
+		case !strings.HasPrefix(c.key, existingTag) || s == ofTaggedObject || s == ofBucket:
+			adapted = append(adapted, c)
+		case s == ofUpload:
+			adapted = append(adapted, c.onRequestTag())
+		case c.holdsWithoutKey() != t.denies():
+			// To drop it would be MinIO's decision, but would remove a protection that its writer meant.
+			t.remark(true, "also reads the tags of an object for deletes and locks here, and so allows less than in MinIO")
+			adapted = append(adapted, c)
+		case !t.denies():
+			return nil, false
+		}
+	}
+	return adapted, true
+}
+
+// foldAbsentKeys decides the conditions whose key none of the actions has. A cluster would refuse them as mistakes.
+func foldAbsentKeys(actions []access.Action, conditions []condition) (rest []condition, holds bool) {
+	lists, isOnObjects := slices.ContainsFunc(actions, access.Action.IsListing), slices.ContainsFunc(actions, access.Action.IsOnObject)
+	for _, c := range conditions {
+		isOf := func(keys ...string) bool {
+			return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(c.key, key) })
+		}
+		isAbsent := !lists && isOf("s3:prefix", access.KeyDelimiter, access.KeyMaxKeys) ||
+			!isOnObjects && isOf(existingTag, versionID, access.KeyCopySource, "s3:object-lock-", "s3:x-amz-server-side-encryption")
+		if !isAbsent {
+			rest = append(rest, c)
+		} else if !c.holdsWithoutKey() {
+			return nil, false
+		}
+	}
+	return rest, true
+}

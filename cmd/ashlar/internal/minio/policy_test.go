@@ -1,0 +1,242 @@
+package minio
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// source returns a policy. Each statement is EFFECT ACTIONS RESOURCES [CONDITION], with commas in the lists, and ! for Not.
+func source(statements ...string) string {
+	d := document{Version: "2012-10-17"}
+	for _, text := range statements {
+		f := strings.SplitN(text, " ", 4)
+		list := func(text, prefix string) (plain, not texts) {
+			text, negated := strings.CutPrefix(text, "!")
+			for item := range strings.SplitSeq(text, ",") {
+				if prefix == "s3:" && strings.Contains(item, ":") {
+					prefix = ""
+				}
+				plain = append(plain, prefix+item)
+			}
+			if negated {
+				return nil, plain
+			}
+			return plain, nil
+		}
+		s := statement{Effect: f[0]}
+		s.Action, s.NotAction = list(f[1], "s3:")
+		s.Resource, s.NotResource = list(f[2], resourcePrefix)
+		if len(f) == 4 {
+			if err := json.Unmarshal([]byte(f[3]), &s.Condition); err != nil {
+				panic(err)
+			}
+		}
+		d.Statement = append(d.Statement, s)
+	}
+	text, _ := json.Marshal(d)
+	return string(text)
+}
+
+// allows decides a request of the user ann: ACTION BUCKET[/NAME] [KEY=VALUE]... The key tag is one of the object.
+func (t *translation) allows(request string) bool {
+	f := strings.Fields(request)
+	q, o := access.Request{Action: access.FindAction(f[0])}, &access.Object{}
+	q.Bucket, q.Name, _ = strings.Cut(f[1], "/")
+	for _, fact := range f[2:] {
+		if key, value, _ := strings.Cut(fact, "="); key == "tag" {
+			o.Tags = append(o.Tags, access.Fact{Key: "a", Value: value})
+		} else {
+			q.Facts = append(q.Facts, access.Fact{Key: key, Value: value})
+		}
+	}
+	who := &access.Principal{Key: "key", Owner: "o", Actor: &access.Actor{User: "ann", ID: "id", Rights: []access.Rights{{Of: "ann", Policies: []access.NamedPolicy{{Policy: t.policy}}}}}}
+	return access.Decide(who, q, &access.Bucket{Owner: "o"}, o).Allowed
+}
+
+func TestTranslatedDecisions(t *testing.T) {
+	const all, keys = "Allow * *", "s3:RequestObjectTagKeys"
+	for _, c := range []struct{ policy, yes, no, remark string }{
+		{"Allow ListBucket b/*", "ListBucket b;ListBucketVersions b;HeadBucket b", "ListBucket bb", ""},
+		{"Allow * *-logs/*", "ListBucket a-logs;GetObject a-logs/x", "GetObject other/a-logs;GetObjectAcl other/a-logs/x", "warning: ACLs"},
+		{"Allow ListBucket *-logs", "", "ListBucket a-logs", "warning: no effect"},
+		{"Allow * b/ann/*", "DeleteObjectVersion b/ann/x", "PutObjectAcl b/ann/x;ListBucket b", ""},
+		{"Allow DeleteObjectVersion,GetObjectVersionTagging,GetObjectAttributes *", "", "DeleteObjectVersion b/x;GetObjectVersionTagging b/x;GetObjectAttributes b/x", ""},
+		{"Allow List* *", "ListBucket b", "ListPast b;ListSnapshots b", ""},
+		{"Allow GetBucketPolicy b", "GetObjectAcl b/x;GetBucketAcl b", "GetObject b/x", ""},
+		{all + ";Deny GetObjectVersion b/*", "GetObject c/x", "GetObject b/x", ""},
+		{all + ";Deny DeleteObjectVersion *", "DeleteObject b/x", "DeleteObjectVersion b/x", ""},
+		{all + ";Deny PutObject b/d", "PutObject b/d/x", "PutObject b/d;PutObject b/d/", ""},
+		{all + ";Deny ListBucket b", "", "ListBucketVersions b", "warning: listing versions"},
+		{all + ";Deny ListAllMyBuckets *", "", "ListAllMyBuckets /", "warning: list of buckets"},
+		{"Allow * !b/*", "ListBucket c", "ListBucket b;GetObject b/x", ""},
+		{"Allow !PutObject *", "GetObject b/x", "PutObject b/x;ReadPast b/x", ""},
+		{"Allow admin:* *;Deny admin:CreateUser *", "", "GetObject b/x", "problem: admin:"},
+		{"Allow GetObject b/${aws:userid}/*", "GetObject b/ann/x", "GetObject b/id/x", ""},
+		{"Allow GetObject b/${ldap:user}/*,c/*", "GetObject c/x", "GetObject b/ann/x", "problem: ${ldap:user}"},
+		{all + ";Deny GetObject b/${ldap:user}/*", "GetObject b/x", "GetObject b/bob/x", "problem: any text"},
+		{"Allow GetObject !b/${ldap:user}/*", "GetObject b/x", "GetObject b/bob/x", "problem: any text"},
+		{`Allow GetObject * {"DateLessThan":{"aws:CurrentTime":"2040-01-01T00:00:00Z"}}`, "", "GetObject b/x", "problem: no clock"},
+		{all + `;Deny GetObject * {"StringEquals":{"aws:groups":"a"},"Bool":{"aws:SecureTransport":false}}`, "GetObject b/x", "GetObject b/x aws:SecureTransport=false", "problem: without its condition"},
+		{`Allow * * {"StringLike":{"s3:prefix":"a*"}}`, "ListBucket b/ab", "GetObject b/ab;ListBucket b/c", ""},
+		{`Allow * b/d/* {"StringNotLike":{"s3:prefix":"a*"}}`, "GetObject b/d/x", "", ""},
+		{`Allow ListBucket b {"NumericNotEquals":{"s3:max-keys":5}}`, "ListBucket b s3:max-keys=4", "ListBucket b", ""},
+		{`Allow GetObject * {"Null":{"aws:Referer":true}}`, "", "GetObject b/x", "warning: no effect"},
+		{`Allow GetObject * {"ForAllValues:StringEquals":{"aws:Referer":"r"}}`, "GetObject b/x aws:Referer=r", "GetObject b/x", ""},
+		{all + `;Deny GetObject * {"StringLike":{"aws:Referer":"*"}}`, "", "GetObject b/x", ""},
+		{`Allow GetObject * {"StringNotEquals":{"aws:UserAgent":""}}`, "GetObject b/x aws:UserAgent=u", "GetObject b/x", ""},
+		{`Allow PutObject * {"ForAllValues:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x " + keys + "=a " + keys + "=b", "PutObject b/x", ""},
+		{`Allow PutObject * {"ForAnyValue:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x", "PutObject b/x " + keys + "=a " + keys + "=b", ""},
+		{`Allow * * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "GetObject b/x tag=b;PutObject b/x s3:RequestObjectTag/a=b", "DeleteObject b/x tag=b;PutObject b/x tag=b", ""},
+		{all + `;Deny DeleteObject * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "DeleteObject b/x", "DeleteObject b/x tag=b", "warning: reads the tags"},
+		{all + `;Deny PutObject * {"StringLike":{"s3:x-amz-copy-source":"/c/*"}}`, "PutObject b/x", "PutObject b/x s3:x-amz-copy-source=c/x", ""},
+		{`Allow GetObject * {"BinaryEquals":{"aws:username":"YW5u"}}`, "GetObject b/x", "", ""},
+	} {
+		got, err := translate([]byte(source(strings.Split(c.policy, ";")...)), "")
+		if err != nil {
+			t.Errorf("%s: %v", c.policy, err)
+			continue
+		}
+		for want, requests := range map[bool]string{true: c.yes, false: c.no} {
+			for request := range strings.SplitSeq(requests, ";") {
+				if request != "" && got.allows(request) != want {
+					t.Errorf("%s: %s is not decided as %t by\n%s", c.policy, request, want, got.text)
+				}
+			}
+		}
+		kind, part, _ := strings.Cut(c.remark, ": ")
+		isNamed := func(r remark) bool { return r.warning == (kind == "warning") && strings.Contains(r.text, part) }
+		if c.remark == "" && got.remarks != nil || c.remark != "" && !slices.ContainsFunc(got.remarks, isNamed) {
+			t.Errorf("%s has the remarks %v; want %q", c.policy, got.remarks, c.remark)
+		}
+	}
+}
+
+func TestTranslationsStayReadable(t *testing.T) {
+	for policy, want := range map[string]string{
+		"Allow * b/*":                    "Allow * b,b/*",
+		"Allow * *":                      "Allow * *",
+		"Allow * b/d/*":                  "Allow !*Acl b/d/*",
+		"Allow PutObject,ListBucket b/*": "Allow ListBucket,ListBucketVersions,PutObject b,b/*",
+		"Deny Delete* team-*":            "Deny DeleteBucket,DeleteBucketPolicy,DeleteObject,DeleteObjectTagging,DeleteObjectVersion,DeleteObjectVersionTagging,PutBucketCORS team-*",
+	} {
+		got, err := translate([]byte(source(policy)), "")
+		noError(t, err)
+		d, err := parseDocument([]byte(source(want)))
+		noError(t, err)
+		if got.text != render(d.Statement...) {
+			t.Errorf("%s becomes\n%s", policy, got.text)
+		}
+	}
+}
+
+// modelAllows is what MinIO was seen to do, in its own terms and without conditions.
+func modelAllows(d document, request string) bool {
+	matches := func(pattern, text string) bool {
+		return regexp.MustCompile("^" + strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(pattern)) + "$").MatchString(text)
+	}
+	action, resource, _ := strings.Cut(request, " ")
+	if !strings.Contains(resource, "/") {
+		resource += "/"
+	}
+	says := func(effect, action string) bool {
+		return slices.ContainsFunc(d.Statement, func(s statement) bool {
+			hasAction := slices.ContainsFunc(slices.Concat(s.Action, s.NotAction), func(a string) bool {
+				return matches(a, "s3:"+action) || a == "s3:GetObjectVersion" && action == "GetObject"
+			})
+			hasResource := slices.ContainsFunc(slices.Concat(s.Resource, s.NotResource), func(r string) bool {
+				r = strings.ReplaceAll(strings.TrimPrefix(r, resourcePrefix), "${aws:username}", "ann")
+				return matches(r, resource) || r == strings.TrimSuffix(resource, "/")
+			})
+			return s.Effect == effect && hasAction == (s.NotAction == nil) && hasResource == (s.NotResource == nil)
+		})
+	}
+	may := func(action string) bool { return says(allow, action) && !says(deny, action) }
+	switch action {
+	case "GetObjectVersion":
+		return may("GetObject")
+	case "GetObjectVersionTagging":
+		return may("GetObjectTagging")
+	case "DeleteObjectVersion":
+		return may("DeleteObject") && !says(deny, action)
+	case "ListBucketVersions":
+		return may(action) || may("ListBucket")
+	case "HeadBucket":
+		return may("ListBucket")
+	case "PutObjectAcl":
+		resource = resource[:strings.Index(resource, "/")+1]
+		return may("PutBucketPolicy")
+	}
+	return may(action)
+}
+
+func TestRandomPoliciesKeepTheirDecisions(t *testing.T) {
+	seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64)
+	if err != nil {
+		seed = rand.Uint64()
+	}
+	t.Logf("ASHLAR_SEED=%d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	some := func(choices string) string {
+		list := strings.Fields(choices)
+		random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+		return []string{"", "", "", "", "!"}[random.IntN(5)] + strings.Join(list[:1+random.IntN(3)], ",")
+	}
+	var requests []string
+	for _, bucket := range []string{"a", "ab", "ann", "b-a"} {
+		for _, action := range strings.Fields("ListBucket ListBucketVersions HeadBucket DeleteBucket PutBucketPolicy") {
+			requests = append(requests, action+" "+bucket)
+		}
+		for _, action := range strings.Fields("GetObject GetObjectVersion GetObjectVersionTagging PutObject PutObjectAcl DeleteObject DeleteObjectVersion") {
+			for _, name := range []string{"d", "d/", "d/b-a", "b-a/x"} {
+				requests = append(requests, action+" "+bucket+"/"+name)
+			}
+		}
+	}
+	for range 100 {
+		var statements []string
+		for _, effect := range []string{allow, allow, deny}[:1+random.IntN(3)] {
+			statements = append(statements, fmt.Sprint(effect, " ",
+				some("* * Get* *Object Put* List* GetObject GetObjectVersion GetObjectTagging DeleteObject DeleteObjectVersion ListBucket ListBucketVersions PutBucketPolicy"), " ",
+				some("* a a/ a/* a* a*/* a? a?* */* *-a *-a/* */d a/d a/d/* ab/d* ${aws:username} ${aws:username}/*")))
+		}
+		text := []byte(source(statements...))
+		got, err := translate(text, "")
+		if err != nil {
+			t.Fatalf("%q: %v", statements, err)
+		}
+		d, _ := parseDocument(text)
+		for _, request := range requests {
+			isNamed := slices.ContainsFunc(got.remarks, func(r remark) bool {
+				return strings.HasPrefix(request, "ListBucketVersions") && strings.Contains(r.text, "listing versions") ||
+					strings.HasPrefix(request, "PutObjectAcl") && strings.Contains(r.text, "ACLs")
+			})
+			if here, there := got.allows(request), modelAllows(d, request); here != there && (here || !isNamed) {
+				t.Fatalf("%q: %s is %t here and %t in MinIO, with the remarks %v, by\n%s", statements, request, here, there, got.remarks, got.text)
+			}
+		}
+	}
+}
+
+func FuzzTranslate(f *testing.F) {
+	f.Add(source("Allow * b/${aws:username}/*,*-a/*", `Deny !GetObject !b {"ForAllValues:StringNotLike":{"s3:ExistingObjectTag/a":["b",1]},"Null":{"s3:versionid":true}}`), "")
+	f.Add(source(`Allow ListBucket,admin:* b? {"StringLike":{"s3:prefix":"${aws:username}/*"}}`), "root$")
+	f.Fuzz(func(t *testing.T, policy, user string) {
+		got, err := translate([]byte(policy), user)
+		if err != nil || got.policy == nil {
+			return
+		}
+		d, _ := parseDocument([]byte(policy))
+		if !slices.ContainsFunc(d.Statement, func(s statement) bool { return s.Effect == allow }) && got.allows("GetObject b/x") {
+			t.Fatalf("a policy without an Allow becomes\n%s", got.text)
+		}
+	})
+}
