@@ -312,10 +312,6 @@ var noListOfBuckets = statement{Effect: deny, Action: texts{access.ListAllMyBuck
 // hidesBuckets reports whether these policies take a Deny to keep the names of buckets from their holder. Here, the list
 // of buckets needs no Allow, and has all in which the holder may do something.
 func hidesBuckets(policies ...*translation) bool {
-	allows := func(actions ...access.Action) bool {
-		return slices.ContainsFunc(policies, func(t *translation) bool {
-			return slices.ContainsFunc(actions, func(a access.Action) bool { return t.policy.MayAllow(&access.Principal{}, a) })
-		})
-	}
-	return !allows(access.ListAllMyBuckets, access.ListBucket, access.GetBucketLocation) && allows(access.Actions()...)
+	return slices.ContainsFunc(policies, func(t *translation) bool { return t.hasAllow }) &&
+		!slices.ContainsFunc(policies, func(t *translation) bool { return t.showsBuckets })
 }

@@ -109,6 +109,8 @@ type translation struct {
 	text    string
 	policy  *access.Policy
 	remarks []remark
+	// hasAllow is set if it allows something, and showsBuckets if MinIO may then list buckets for its holder.
+	hasAllow, showsBuckets bool
 }
 
 // translator translates the statements of one policy.
@@ -226,6 +228,11 @@ func (t *translator) addStatement(p part) {
 		}
 	}
 	t.nameActions(&s, p)
-	t.warnOfStricterDeny(p)
+	if t.warnOfStricterDeny(p); !t.denies() {
+		t.hasAllow = true
+		t.showsBuckets = t.showsBuckets || slices.ContainsFunc(p.actions, func(a access.Action) bool {
+			return a == access.ListBucket || a == access.GetBucketLocation || a == access.ListAllMyBuckets && slices.Contains(p.places, "*") == (t.source.NotResource == nil)
+		})
+	}
 	t.statements = append(t.statements, s)
 }

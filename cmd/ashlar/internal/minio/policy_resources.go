@@ -72,9 +72,11 @@ func (t *translator) placesFor(s scope, places []string) (found []string) {
 		case ofObjectACL:
 			for _, bucket := range bucketsOf(place) {
 				// Another star than the last could match the slash, and so the objects of other buckets.
-				if t.isWiderSafe() || !hasWildcard(strings.TrimRight(bucket, "*")) {
+				isExact := !hasWildcard(strings.TrimRight(bucket, "*"))
+				if isExact || t.isWiderSafe() {
 					found = append(found, objectsIn(bucket))
-				} else if t.names("GetBucketPolicy") || t.names("PutBucketPolicy") {
+				}
+				if !isExact && (t.names("GetBucketPolicy") || t.names("PutBucketPolicy")) {
 					t.remark(true, "allows less about the ACLs of objects here, because of the wildcard in %s", quote(bucket))
 				}
 			}
