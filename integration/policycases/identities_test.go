@@ -52,20 +52,23 @@ func (c *cluster) testPassesOfUsers(t *testing.T) {
 	plain := c.setUp(t, "blocks", Case{Keys: []Key{own}})["own"]
 	c.addIdentity(t, &pb.Identity{Kind: identities.User, Name: "pat", Grants: parseGrants(t, "all:*")})
 	whole, narrow := c.openAsUser(t, "pat", Key{Name: "pat-whole"}), c.openAsUser(t, "pat", Key{Name: "pat-narrow", Allow: "list:* read:blocks/open/"})
-	hidden, err := whole.Put(ctx, "blocks", "secret", bytes.NewReader(oneBlock(1)))
-	must(t, err)
 	must(t, errorOf(whole.Put(ctx, "blocks", "open/a", bytes.NewReader(oneBlock(2)))))
-	must(t, errorOf(plain.GetBlock(ctx, hidden.Digest)))
-	wantKind(t, "a block by its hash", errorOf(narrow.GetBlock(ctx, hidden.Digest)), protocol.Unauthorized)
+	passOf := func(who *client.Client) string {
+		var layout pb.Layout
+		must(t, who.Ask(ctx, protocol.PathLayout, &pb.LayoutRequest{}, &layout))
+		return string(layout.GetPass())
+	}
+	if access.IsLimited(passOf(plain)) || !access.IsLimited(passOf(whole)) {
+		t.Errorf("the pass of the key is limited: %t; that of the user: %t", access.IsLimited(passOf(plain)), access.IsLimited(passOf(whole)))
+	}
 	if got, err := readAll(ctx, narrow, "blocks", "open/a"); err != nil || !bytes.Equal(got, oneBlock(2)) {
 		t.Errorf("read %d bytes within the limit: %v", len(got), err)
 	}
-	var layout pb.Layout
-	if must(t, narrow.Ask(ctx, protocol.PathLayout, &pb.LayoutRequest{}, &layout)); len(layout.GetPass()) > 0 {
+	if passOf(narrow) != "" {
 		t.Error("a limit without write gets a pass to store blocks")
 	}
 	wantKind(t, "an upload", narrow.Ask(ctx, protocol.PathUploadCreate, &pb.UploadCreateRequest{Bucket: "blocks"}, &pb.UploadCreateAnswer{}), protocol.Unauthorized)
-	_, err = admin.New(c.operator).SigningKeys(ctx, "pat-narrow", "20260102", "here", "s3")
+	_, err := admin.New(c.operator).SigningKeys(ctx, "pat-narrow", "20260102", "here", "s3")
 	wantKind(t, "the key of a user for a released gateway", err, protocol.Unsupported)
 }
 
