@@ -45,13 +45,14 @@ func (w *world) drawIdentities() []*key {
 	stranger := func() string { return draw(w, neighbour, protocol.DefaultOwner) }
 	either := func() kind { return draw(w, userKey, roleSession) }
 	own := func() form { return draw(w, byGrants, byKeyPolicy) }
+	guests := draw(w, [2]kind{userKey, roleSession}, [2]kind{roleSession, userKey})
 	return []*key{
 		{kind: either(), owner: victim},
 		{kind: limitedKey, owner: victim, form: own()},
 		{kind: limitedSession, owner: victim, form: byKeyPolicy},
-		{kind: either(), owner: stranger(), form: own(), lists: everything, reads: openFolder, writes: true, hasWildcard: true, manages: true},
+		{kind: guests[0], owner: stranger(), form: own(), lists: everything, reads: openFolder, writes: true, hasWildcard: true, manages: true},
 		{kind: either(), owner: stranger(), form: byBucketPolicy, hasWildcard: draw(w, false, true)},
-		{kind: either(), owner: stranger(), form: own(), isInvited: true},
+		{kind: guests[1], owner: stranger(), form: own(), isInvited: true},
 	}
 }
 

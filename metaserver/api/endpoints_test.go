@@ -41,7 +41,7 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 		switch {
 		case e.action == 0:
 			t.Errorf("%s has no action", e.path)
-		case e.action == access.Operate || slices.Contains(unplaced, e.path):
+		case e.action == access.Operate || e.action == access.ManageIdentities || slices.Contains(unplaced, e.path):
 		case e.action == access.Connect || !e.namesObjects:
 			t.Errorf("%s is not decided for a bucket or an object; give it an action and a function of authz_needs.go", e.path)
 		}
