@@ -64,7 +64,7 @@ func TestPodWithoutSecret(t *testing.T) {
 	}
 	own := inPod("serviceAccountName") + " --bound-object-kind Pod --bound-object-name backup --audience " + inPod(source+"audience")
 	expect(own, "s3 cp pod.yaml s3://backups/", "")
-	if stored := m.Run("cat", "backups/pod.yaml"); strings.TrimSpace(stored) != strings.TrimSpace(manifest) {
+	if stored := m.Run("get", "backups/pod.yaml", "-"); strings.TrimSpace(stored) != strings.TrimSpace(manifest) {
 		t.Errorf("the object has %q", stored)
 	}
 	expect(own, "s3 ls s3://other", "AccessDenied")
@@ -72,7 +72,7 @@ func TestPodWithoutSecret(t *testing.T) {
 	expect("backup", "s3 ls s3://backups", "InvalidIdentityToken")
 
 	// The other way of docs/reference/oidc.md: the leader fetches the keys from the API server.
-	m.Run("provider", "delete", "kubernetes", "--yes")
+	m.Run("provider", "delete", "kubernetes")
 	k.run("kubectl", "create clusterrolebinding discovery --clusterrole system:service-account-issuer-discovery --group system:unauthenticated")
 	m.Run("provider", "create", "kubernetes", "--issuer", kubernetesIssuer, "--audience", "ashlar", "--jwks-url", "https://127.0.0.1:6443/openid/v1/jwks", "--ca", filepath.Join(k.dir, "apiserver.crt"))
 	expect(own, "s3 ls s3://backups", "")

@@ -243,6 +243,7 @@ func TestOwnKeys(t *testing.T) {
 	other.Get("/my-keys").Expect(200, "shared-from-console")
 
 	b.Get("/audit").Expect(200, "user/one", "user/two")
+	b.Get("/audit?key=" + key.ID).Expect(200, "user/one", "console").ExpectNo("user/two")
 
 	if c.signIn("one", "staff"); !c.mayRead(key, "docs") || c.mayRead(key, "private") {
 		t.Error("the key does not follow the groups of the last sign-in")

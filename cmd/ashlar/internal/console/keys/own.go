@@ -11,13 +11,8 @@ import (
 var ownKeys = web.Link{Text: "My keys", URL: "/my-keys"}
 
 type ownView struct {
-	Rows  []ownKey
+	Rows  []key
 	Pager web.Pager
-}
-
-type ownKey struct {
-	key
-	IsSelfMade, IsInactive, IsPaused bool
 }
 
 // forPeople refuses what the metaservers would refuse too, in the console's words.
@@ -40,7 +35,7 @@ func listOwnKeys(r *web.Request) error {
 		v.Pager = r.Pager(rows[len(rows)-1].GetId())
 	}
 	for _, info := range rows {
-		v.Rows = append(v.Rows, ownKey{describeKey(r, info), info.GetSelfMade(), info.GetInactive(), info.GetPaused()})
+		v.Rows = append(v.Rows, describeKey(r, info))
 	}
 	return r.Render("own.html", web.Page{Title: ownKeys.Text, Nav: ownKeys.Text, Data: v, Lead: "Your programs use these keys in your name. " +
 		"They pause if you do not sign in here for a long time, and resume when you do."})
