@@ -86,7 +86,7 @@ func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswe
 		return nil, err
 	}
 	ans := &pb.KeyExportAnswer{}
-	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, now state.KeyTimes) error {
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) error {
 		k, err := state.FindKey(r, id)
 		if err != nil {
 			return err
@@ -95,9 +95,11 @@ func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswe
 			return protocol.Errorf(protocol.Busy, "the key %s has changed while the request was on its way; send it again", id)
 		}
 		key, err := sealer.OpenKey(id, k.Sealed)
-		if err == nil {
-			ans.Keys, ans.Secret = []*pb.KeyInfo{describeKey(k, now)}, key.SecretText()
+		if err != nil {
+			return err
 		}
+		info, err := describeWithUser(r, cluster, k, now)
+		ans.Keys, ans.Secret = []*pb.KeyInfo{info}, key.SecretText()
 		return err
 	})
 }
