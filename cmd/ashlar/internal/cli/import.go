@@ -56,8 +56,11 @@ func importCommand(a *app.App) *cobra.Command {
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
 			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify\n" +
 			"  ashlar import --identities old-iam-info.zip --root-user admin",
-		Args: checkImportArguments,
+		Args: countImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkKindOfImport(cmd, args); err != nil {
+				return err
+			}
 			if cmd.Flags().Changed("identities") {
 				return importIdentities(cmd.Context(), a, f.identities, minio.Import{RootUser: f.rootUser, DryRun: m.DryRun, Overwrite: m.Overwrite})
 			}

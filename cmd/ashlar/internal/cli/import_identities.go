@@ -23,13 +23,21 @@ type importedIdentities struct {
 	DryRun      bool     `json:"dry_run,omitempty"`
 }
 
-// checkImportArguments refuses what belongs to the other kind of import.
-func checkImportArguments(cmd *cobra.Command, args []string) (err error) {
+// countImportArguments demands the URL, unless there is an archive.
+func countImportArguments(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("identities") {
+		return nil
+	}
+	return cobra.MinimumNArgs(1)(cmd, args)
+}
+
+// checkKindOfImport refuses what belongs to the other kind of import.
+func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	if !cmd.Flags().Changed("identities") {
 		if cmd.Flags().Changed("root-user") {
 			return protocol.Errorf(protocol.InvalidArgument, "--root-user goes with --identities FILE")
 		}
-		return cobra.MinimumNArgs(1)(cmd, args)
+		return nil
 	}
 	if len(args) > 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "--identities reads only its archive; import the buckets with a second command, `ashlar import URL`")

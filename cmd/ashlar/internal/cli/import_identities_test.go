@@ -79,7 +79,7 @@ var minioPrincipals = []minioPrincipal{
 	{id: "operator", policies: "consoleAdmin"},
 	{id: "observer", policies: "diagnostics"},
 	{id: "alice", policies: "home"},
-	{id: "bob", policies: "home finance-read", differs: `^PUT /home/bob/.* x-amz-copy-source`, named: "copying an object with its tags"},
+	{id: "bob", policies: "home finance-read", differs: `^PUT /people/bob/.* x-amz-copy-source`, named: "copying an object with its tags"},
 	{id: "carol", policies: "readwrite no-purge"},
 	{id: "dave", policies: "teams"},
 	{id: "erin", policies: "tagged"},
@@ -178,7 +178,7 @@ func fillBuckets(t *testing.T, endpoint string) (calls []s3Call) {
 	}
 	const tags = "<Tagging><TagSet><Tag><Key>level</Key><Value>%s</Value></Tag></TagSet></Tagging>"
 	add("GET /?")
-	for _, bucket := range []string{"finance", "home", "team-red", "app-logs"} {
+	for _, bucket := range []string{"finance", "people", "team-red", "app-logs"} {
 		do("PUT /%s x-amz-bucket-object-lock-enabled=true", bucket)
 		for _, query := range strings.Fields("list-type=2&prefix= prefix=alice/ prefix=bob/&delimiter=/ prefix=source/ versions&prefix= uploads location versioning tagging acl policy policyStatus lifecycle object-lock notification encryption cors") {
 			add("GET /%s?%s", bucket, query)
@@ -192,7 +192,7 @@ func fillBuckets(t *testing.T, endpoint string) (calls []s3Call) {
 		add("PUT /%s?acl x-amz-acl=private", bucket)
 		add("PUT /%s?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", bucket)
 	}
-	for i, folder := range strings.Fields("finance/2026 finance/audit home/alice home/bob home/source home/alice-home team-red/a app-logs/a home/app-logs") {
+	for i, folder := range strings.Fields("finance/2026 finance/audit people/alice people/bob people/source people/alice-home team-red/a app-logs/a people/app-logs") {
 		level, name := []string{"public", "secret"}[i%2], "/"+folder+"/file"
 		old := do("PUT %s x-amz-tagging=level=%s <old/>", name, level)
 		do("PUT %s x-amz-tagging=level=%s <new/>", name, level)
