@@ -145,6 +145,36 @@ func TestActorsInBuckets(t *testing.T) {
 	}
 }
 
+// Every owner can make a user ann, and so must not gain what a Deny for everybody leaves to the bucket's own ann.
+func TestAStrangersNameLiftsNoDeny(t *testing.T) {
+	toAll := func(statement string) string { return toPrincipal(statement, "*") }
+	ann, onlyAnn := user("ann", allowAll), when(toAll(denyAll), "StringNotEquals", "aws:username", "ann")
+	public := []ACLEntry{{protocol.AnyKey, protocol.PermissionRead}}
+	for _, c := range []struct {
+		name    string
+		p       *Principal
+		owner   string
+		policy  []string
+		acl     []ACLEntry
+		allowed bool
+	}{
+		{"the bucket's own ann", user("ann"), "acme", []string{toAll(allowAll), onlyAnn}, nil, true},
+		{"a stranger", ann, "other", []string{toAll(allowAll), onlyAnn}, nil, false},
+		{"by a variable", ann, "other", []string{toAll(allowAll), toAll(`'Effect':'Deny','Action':'s3:*','NotResource':'S3:docs/${aws:username}/*'`)}, nil, false},
+		{"by a claim", withClaims(roleSession("ci", allowAll), Fact{"team", "a"}), "other", []string{toAll(allowAll), when(toAll(denyAll), "StringNotEquals", "jwt:team", "a")}, nil, false},
+		{"with a public ACL", ann, "other", []string{onlyAnn}, public, false},
+		{"with an ACL for its owner", ann, "other", []string{onlyAnn}, []ACLEntry{{"acme", protocol.PermissionRead}}, true},
+		{"with an Allow for its owner", ann, "other", []string{toAll(allowAll), toPrincipal(allowAll, "acme"), onlyAnn}, nil, true},
+		{"with a Deny for its owner", ann, "other", []string{toAll(allowAll), when(toPrincipal(denyAll, "acme"), "StringNotEquals", "aws:username", "ann")}, nil, true},
+		{"with a Deny for another name", ann, "other", []string{toAll(allowAll), when(toAll(denyAll), "StringEquals", "aws:username", "bob")}, public, true},
+	} {
+		b := &Bucket{Owner: c.owner, Policy: must(ParseBucketPolicy(document(c.policy...), "docs"))}
+		if d := Decide(c.p, Request{Action: GetObject, Bucket: "docs", Name: "ann/a"}, b, &Object{ACL: c.acl}); d.Allowed != c.allowed {
+			t.Errorf("%s: allowed %t: %s", c.name, d.Allowed, d)
+		}
+	}
+}
+
 func TestADecisionNamesThePolicy(t *testing.T) {
 	p := user("ann", "write:docs")
 	p.Actor.Rights = append(p.Actor.Rights, rightsOf("group/staff", allowHome))

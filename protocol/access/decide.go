@@ -220,9 +220,10 @@ func (e *evaluation) findAllow() Decision {
 	// What a bucket gives to an owner or a group, a key gets only as far as its own rights reach. Otherwise the usual
 	// ACL, with full control for the bucket's owner, would lift the limits of all that owner's keys.
 	reaches = reaches || p.IsAnonymous()
-	d := e.decideByBucketPolicy(reaches)
+	isShutOut := e.isExemptByName()
+	d := e.decideByBucketPolicy(reaches, isShutOut)
 	if !d.Allowed && reaches {
-		if byACL := e.decideByACLs(); byACL.By != ByNothing {
+		if byACL := e.decideByACLs(isShutOut); byACL.By != ByNothing {
 			d = byACL
 		}
 	}
@@ -245,10 +246,28 @@ type evaluation struct {
 	role   *Role
 	web    *WebIdentity
 	isSelf bool
+	// hidesLocalNames leaves the keys of isLocalName without a value.
+	hidesLocalNames bool
 }
 
 // isGuest reports whether a user or a role asks for something of another owner.
 func (e *evaluation) isGuest() bool { return e.p.IsUserOrRole() && e.p.Owner != e.b.Owner }
+
+// isExemptByName reports whether a Deny for everybody spares a guest only for a name that its own owner has chosen. Such a
+// guest gets nothing of what the bucket gives to everybody.
+func (e *evaluation) isExemptByName() bool {
+	if !e.isGuest() {
+		return false
+	}
+	nameless := *e
+	nameless.hidesLocalNames = true
+	for i := range e.b.Policy.all() {
+		if s := &e.b.Policy.statements[i]; s.Denies && s.usesLocalNames && s.isForEverybody() && nameless.matches(s) {
+			return true
+		}
+	}
+	return false
+}
 
 // findOwnDeny looks at all policies of the caller, those of its limits too.
 func (e *evaluation) findOwnDeny() (d Decision, denies bool) {
@@ -415,11 +434,12 @@ func (gs Grants) Allows(q Request, b *Bucket) bool {
 	return q.UnlessDenied || q.Action.Verbs() == 0 || slices.ContainsFunc(gs, func(g Grant) bool { return gs.allowBy(g, q, true) })
 }
 
-func (e *evaluation) decideByBucketPolicy(reaches bool) Decision {
+// decideByBucketPolicy skips the statements for everybody if isShutOut is set, as decideByACLs does public entries.
+func (e *evaluation) decideByBucketPolicy(reaches, isShutOut bool) Decision {
 	for i := range e.b.Policy.all() {
 		s := &e.b.Policy.statements[i]
 		// Every owner can have a user ann. An Allow for everybody who is called so means the bucket's own.
-		isForOwn := s.usesLocalNames && e.isGuest() && slices.Contains(s.principals, principalName{})
+		isForOwn := (isShutOut || s.usesLocalNames && e.isGuest()) && s.isForEverybody()
 		if !s.Denies && !isForOwn && s.isFor(e.p, reaches) && e.matches(s) {
 			if e.b.RestrictPublicBuckets && e.p.Owner != e.b.Owner && e.b.Policy.IsPublic() {
 				return Decision{By: ByPublicAccessBlock}
@@ -430,7 +450,7 @@ func (e *evaluation) decideByBucketPolicy(reaches bool) Decision {
 	return Decision{}
 }
 
-func (e *evaluation) decideByACLs() (d Decision) {
+func (e *evaluation) decideByACLs(isShutOut bool) (d Decision) {
 	a := actions[e.q.Action]
 	list, permission, by := e.b.ACL, a.bucketACL, ByBucketACL
 	switch {
@@ -448,7 +468,7 @@ func (e *evaluation) decideByACLs() (d Decision) {
 	for _, entry := range list {
 		isFor := entry.Grantee == protocol.Everybody || !e.p.IsAnonymous() && (entry.Grantee == protocol.AnyKey || entry.Grantee == e.p.Owner)
 		switch {
-		case !isFor || entry.Permission != permission && entry.Permission != protocol.PermissionAll:
+		case !isFor || entry.Permission != permission && entry.Permission != protocol.PermissionAll, isShutOut && entry.IsPublic():
 		case entry.IsPublic() && e.b.IgnorePublicACLs:
 			d.By = ByPublicAccessBlock
 		default:
@@ -457,6 +477,8 @@ func (e *evaluation) decideByACLs() (d Decision) {
 	}
 	return d
 }
+
+func (s *Statement) isForEverybody() bool { return slices.Contains(s.principals, principalName{}) }
 
 // isFor reports whether the statement is about p. Unless byOwner is set, it is not enough that it names p's owner.
 func (s *Statement) isFor(p *Principal, byOwner bool) bool {

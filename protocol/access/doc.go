@@ -36,6 +36,7 @@
 //   - Each limit must allow the request too, whichever rule has allowed it. A Deny in a limit refuses.
 //   - In a bucket of another owner, a user or a role needs its own Allow and the bucket's. Rule 2 alone never does.
 //   - A bare name in a Principal is a key or an owner, and never a user.
+//   - Each owner chooses the names of its users. So in another owner's bucket, a name gains nothing from rules for everybody.
 //   - An actor has no verb of [OfCluster], and a limit removes [Identity].
 //
 // [DecideAssume] and [DecideWebIdentity] say who may begin a session of a [Role], with the same evaluator.

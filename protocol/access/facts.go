@@ -166,6 +166,9 @@ func (e *evaluation) values(key string) []string {
 	if e.p.IsAnonymous() && (key == keyUserID || key == keyAccount) {
 		return []string{anonymous}
 	}
+	if e.hidesLocalNames && isLocalName(key) {
+		return nil
+	}
 	switch key {
 	case keyUserName:
 		return unlessEmpty(e.p.userName())

@@ -136,7 +136,7 @@ func (p *Policy) all() []Statement {
 // IsPublic reports whether the policy allows something to callers that it does not name, by S3's rule.
 func (p *Policy) IsPublic() bool {
 	return slices.ContainsFunc(p.all(), func(s Statement) bool {
-		return !s.Denies && slices.Contains(s.principals, principalName{}) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return c.limitsCallers() })
+		return !s.Denies && s.isForEverybody() && !slices.ContainsFunc(s.conditions, func(c condition) bool { return c.limitsCallers() })
 	})
 }
 
