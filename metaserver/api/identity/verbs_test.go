@@ -126,6 +126,22 @@ func TestLevel3HasNoIdentities(t *testing.T) {
 	w.ok(w.RevokeKey(w.operator, &pb.KeyRevokeRequest{Id: id}))
 }
 
+func TestKeyPoliciesAboutRolesOrClaimsNeedLevel4(t *testing.T) {
+	for level, want := range map[uint32]protocol.Kind{3: protocol.Unsupported, 4: 0} {
+		w := newWorld(t, level)
+		for i, policy := range []string{
+			`{"Statement": {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/${jwt:team}/*"}}`,
+			`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": ["arn:aws:s3:::docs/*", "arn:aws:iam::acme:role/ci"]}}`,
+		} {
+			id := fmt.Sprint("key", i)
+			w.want(want, errOf(w.CreateKey(w.operator, &pb.KeyCreateRequest{Policy: policy})))
+			w.want(want, errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: "new-" + id, Secret: "a secret of MinIO", Policy: &policy})))
+			w.ok(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: id, Secret: "a secret of MinIO", Policy: new(allowRead)}))
+			w.want(want, errOf(w.cfg.Keys.Import(w.operator, &pb.KeyImportRequest{Id: id, Update: true, Policy: &policy})))
+		}
+	}
+}
+
 func TestOwnersStayApart(t *testing.T) {
 	w := newWorld(t, 4)
 	ann := w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "ann"})

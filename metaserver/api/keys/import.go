@@ -45,6 +45,9 @@ func (v *Verbs) tryImport(ctx context.Context, q *pb.KeyImportRequest) (*pb.KeyI
 		if level := cluster.GetSettings().GetFeatureLevel(); level < 3 {
 			return protocol.Errorf(protocol.Unsupported, "importing a key needs feature level 3, and the cluster is at %d; upgrade all metaservers", level)
 		}
+		if err := v.checkLevelOfPolicy(cluster, q.GetPolicy()); err != nil {
+			return err
+		}
 		k, err := state.FindKey(r, cmd.Id)
 		switch {
 		case err == nil:

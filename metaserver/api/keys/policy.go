@@ -55,12 +55,17 @@ func (v *Verbs) checkLevelOfRights(ctx context.Context, put *record.PutKey) erro
 		return nil
 	}
 	return v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(_ state.Reader, cluster *record.Cluster, _ state.KeyTimes) error {
-		switch level := cluster.GetSettings().GetFeatureLevel(); {
-		case level < 4 && v.policies.parse(put.Policy).NamesIdentities():
-			return protocol.Errorf(protocol.Unsupported, "a policy about roles or claims needs feature level 4, and the cluster is at %d; upgrade all metaservers", level)
-		case level < 3:
+		if level := cluster.GetSettings().GetFeatureLevel(); level < 3 {
 			return protocol.Errorf(protocol.Unsupported, "owners, policies and verbs outside of all need feature level 3, and the cluster is at %d; upgrade all metaservers", level)
 		}
-		return nil
+		return v.checkLevelOfPolicy(cluster, put.Policy)
 	})
+}
+
+// checkLevelOfPolicy refuses a policy while some metaserver may be unable to read it, and would refuse the key everything.
+func (v *Verbs) checkLevelOfPolicy(cluster *record.Cluster, text string) error {
+	if level := cluster.GetSettings().GetFeatureLevel(); level < 4 && v.policies.parse(text).NamesIdentities() {
+		return protocol.Errorf(protocol.Unsupported, "a policy about roles or claims needs feature level 4, and the cluster is at %d; upgrade all metaservers", level)
+	}
+	return nil
 }
