@@ -17,8 +17,6 @@ import (
 
 const (
 	actionWebIdentity = "AssumeRoleWithWebIdentity"
-	// ownRole stands for the caller's own rights, for clients that insist on a role.
-	ownRole = "self"
 	// maxChainedSeconds bounds a session that another session has begun.
 	maxChainedSeconds = 3600
 )
@@ -121,7 +119,7 @@ func (c *stsCall) planSession(r state.Reader, q *sessionRequest) (*sessionPlan, 
 		return plan, plan.complete(r, q, most)
 	}
 	// One refusal, so that nobody learns which roles other owners have.
-	refusal := protocol.RefusedGrant.Errorf("%s may not assume %s: there is no such role, it is disabled, or its trust policy or the caller's own policies do not allow it; for the caller's own rights, name no role or role/%s", p.Name(), protocol.Quote(q.role.String()), ownRole)
+	refusal := protocol.RefusedGrant.Errorf("%s may not assume %s: there is no such role, it is disabled, or its trust policy or the caller's own policies do not allow it; for the caller's own rights, name no role or role/%s", p.Name(), protocol.Quote(q.role.String()), access.SelfRole)
 	row, role, err := findRole(r, *q.role, refusal)
 	if err != nil {
 		return nil, err

@@ -60,9 +60,9 @@ func parseSessionRequest(p awsquery.Params, known []string) (q *sessionRequest, 
 	if text := p["RoleArn"]; text != "" {
 		role, err := parseARNOf(access.KindRole, text)
 		if err != nil {
-			return nil, awsquery.Invalid("RoleArn is like arn:aws:iam::ACCOUNT:role/NAME, not %.200q; for the caller's own rights, leave it out or name arn:aws:iam::ashlar:role/%s", text, ownRole)
+			return nil, awsquery.Invalid("RoleArn is like arn:aws:iam::ACCOUNT:role/NAME, not %.200q; for the caller's own rights, leave it out or name arn:aws:iam::ashlar:role/%s", text, access.SelfRole)
 		}
-		if role.Name != ownRole {
+		if role.Name != access.SelfRole {
 			q.role = &role
 		}
 	}

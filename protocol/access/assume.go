@@ -18,8 +18,8 @@ type WebIdentity struct {
 	Claims Facts
 }
 
-// selfRole stands for the caller's own rights, as in MinIO.
-const selfRole = "self"
+// SelfRole stands for the caller's own rights, as in MinIO, for clients that insist on a role. No role has this name.
+const SelfRole = "self"
 
 // DecideAssume says whether p may begin a session of a role. The trust policy must allow it. If that names only p's
 // owner, or the role has another owner, p's own rights must allow sts:AssumeRole too. So must each limit, or
@@ -32,7 +32,7 @@ func DecideAssume(p *Principal, role *Role, facts Facts) Decision {
 	}
 	e := evaluation{p: p, q: Request{Facts: facts}, role: role}
 	if role == nil {
-		e.role, e.isSelf = &Role{Owner: p.Owner, Name: selfRole}, true
+		e.role, e.isSelf = &Role{Owner: p.Owner, Name: SelfRole}, true
 	}
 	e.b = &Bucket{Owner: e.role.Owner}
 	if d, denies := e.findOwnDeny(); denies {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -124,6 +126,9 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	x := put.Identity
 	if err := m.mayChange(x); err != nil {
 		return err
+	}
+	if x.Kind == identities.Role && strings.EqualFold(x.Name, access.SelfRole) {
+		return protocol.Errorf(protocol.InvalidArgument, "role/%s stands for the caller's own rights in STS; choose another name", access.SelfRole)
 	}
 	if had := old.GetAccount(); !m.isOperator {
 		if (x.Account == nil) != (had == nil) || x.Account.GetProvider() != had.GetProvider() || x.Account.GetSubject() != had.GetSubject() {

@@ -251,6 +251,16 @@ func TestDocuments(t *testing.T) {
 	w.want(protocol.InvalidArgument, errOf(w.Delete(w.acme, &pb.IdentityDeleteRequest{Identity: builtin})))
 }
 
+// Whoever assumed such a role would get their own rights instead, which may be wider.
+func TestNoRoleIsNamedSelf(t *testing.T) {
+	w := newWorld(t, 4)
+	const trust = `{"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "acme"}}}`
+	role := w.create(w.acme, &pb.Identity{Kind: identities.Role, Name: "ci", TrustPolicy: trust})
+	w.want(protocol.InvalidArgument, errOf(w.Put(w.acme, &pb.IdentityPutRequest{Identity: &pb.Identity{Kind: identities.Role, Name: "self", TrustPolicy: trust}})))
+	w.want(protocol.InvalidArgument, w.edit(w.acme, role, func(x *pb.Identity) { x.Name = "Self" }))
+	w.create(w.acme, &pb.Identity{Kind: identities.User, Name: "self"})
+}
+
 // TestTotalsAreBounded fills a user's rights, and then tries each way to add more.
 func TestTotalsAreBounded(t *testing.T) {
 	w := newWorld(t, 4)
