@@ -119,5 +119,5 @@ func (v *Verbs) RevokeOwnKey(ctx context.Context, userID string, q *pb.KeyRevoke
 	if err != nil {
 		return nil, err
 	}
-	return paced(v, manager{owner: v.cfg.Sender(ctx).Owner}, func() (*pb.KeyRevokeAnswer, error) { return v.cfg.Keys.Revoke(ctx, q) })
+	return pacedBy(&v.paceOfPeople, v.cfg.Sender(ctx).Owner, func() (*pb.KeyRevokeAnswer, error) { return v.cfg.Keys.Revoke(ctx, q) })
 }

@@ -52,15 +52,19 @@ func (p *pace) giveBack(owner string) {
 }
 
 // paced makes a change within the limit of m's owner. One that is refused does not count.
-func paced[A any](v *Verbs, m manager, change func() (A, error)) (ans A, err error) {
+func paced[A any](v *Verbs, m manager, change func() (A, error)) (A, error) {
 	if m.isOperator {
 		return change()
 	}
-	if err := v.pace.take(m.owner, time.Now()); err != nil {
+	return pacedBy(&v.pace, m.owner, change)
+}
+
+func pacedBy[A any](p *pace, owner string, change func() (A, error)) (ans A, err error) {
+	if err := p.take(owner, time.Now()); err != nil {
 		return ans, err
 	}
 	if ans, err = change(); err != nil && protocol.KindOf(err) != protocol.UnknownOutcome {
-		v.pace.giveBack(m.owner)
+		p.giveBack(owner)
 	}
 	return ans, err
 }

@@ -25,8 +25,9 @@ type Config struct {
 
 // Verbs serves the requests of this package. Make it with New.
 type Verbs struct {
-	cfg  Config
-	pace pace
+	cfg Config
+	// People have a pace of their own, so that none of them can hold up the manager who disables them.
+	pace, paceOfPeople pace
 }
 
 // New returns a Verbs that uses cfg.

@@ -380,6 +380,24 @@ func TestOwnKeys(t *testing.T) {
 	w.ok(w.RevokeOwnKey(ctx, pat, &pb.KeyRevokeRequest{Id: made.Key.Id}))
 }
 
+func TestAPersonCannotHoldUpAManager(t *testing.T) {
+	w := newWorld(t, 4)
+	w.create(w.operator, newProvider("acme"))
+	pat, ctx := w.create(w.operator, newPerson("acme", "pat")), w.as("acme", access.Read)
+	revokeOne := func() error {
+		made, err := w.CreateOwnKey(ctx, pat.Id, &pb.KeyCreateRequest{})
+		w.want(0, err)
+		return errOf(w.RevokeOwnKey(ctx, pat.Id, &pb.KeyRevokeRequest{Id: made.Key.Id}))
+	}
+	w.want(0, revokeOne())
+	if len(w.pace.paid) > 0 {
+		t.Error("a person's change counts for the managers")
+	}
+	w.paceOfPeople.paid["acme"] = time.Now().Add(time.Hour)
+	w.want(protocol.Busy, revokeOne())
+	w.want(0, w.edit(w.acme, pat, func(x *pb.Identity) { x.Disabled = true }))
+}
+
 func TestImportOfAUsersKey(t *testing.T) {
 	w := newWorld(t, 4)
 	for _, name := range []string{"ann", "bob"} {
