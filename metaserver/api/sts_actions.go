@@ -201,7 +201,7 @@ func findPolicyID(r state.Reader, owner string, arn access.ARN) (string, error) 
 
 func (a *API) issue(ctx context.Context, plan *sessionPlan) (sessionResult, error) {
 	key, ends, err := a.keys.Issue(ctx, plan.Session, time.Duration(plan.seconds)*time.Second)
-	if protocol.KindOf(err) == protocol.TooLarge {
+	if kind := protocol.KindOf(err); kind == protocol.TooLarge || kind == protocol.LimitExceeded {
 		err = refusePackedPolicy(protocol.AsError(err).Detail)
 	}
 	if err != nil {

@@ -1,7 +1,9 @@
 package keys_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -220,6 +222,20 @@ func TestALimitDoesNotOutliveItsPolicies(t *testing.T) {
 	}
 	p.apply(&record.Command{Body: &record.Command_RemoveIdentity{RemoveIdentity: &record.RemoveIdentity{Id: policy.Id}}})
 	p.expect("without it", session, "refused")
+}
+
+func TestNoSessionBeginsThatEveryRequestWouldRefuse(t *testing.T) {
+	p := newPeople(t)
+	user := p.put(&pb.Identity{Kind: identities.User, Name: "ann", Grants: everywhere(access.All)})
+	costly := `{"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": ["*", "arn:aws:s3:::` + strings.Repeat("*a", access.MaxPolicyCost) + `*"]}}`
+	var ids []string
+	for i := range access.MaxActorCost/access.MaxPolicyCost + 1 {
+		ids = append(ids, p.put(namedPolicy(fmt.Sprint("costly", i), costly)).Id)
+	}
+	p.expect("with all but one", p.issue(keys.Session{User: user.Id, Limits: []keys.Limit{{Attached: ids[1:]}}}), "rw")
+	if _, _, err := p.verbs.Issue(t.Context(), keys.Session{User: user.Id, Limits: []keys.Limit{{Attached: ids}}}, time.Hour); protocol.KindOf(err) != protocol.LimitExceeded {
+		t.Errorf("with all: %v", err)
+	}
 }
 
 func TestTheLimitOfAUsersKeyIsNoRight(t *testing.T) {

@@ -41,6 +41,10 @@ func (v *Verbs) Issue(ctx context.Context, s Session, lasts time.Duration) (key 
 		// Clients learn the end in whole seconds.
 		s.ends = state.KeyTimes{UnixMs: (now.UnixMs + s.lastsMs) / 1000 * 1000, ElapsedMs: now.ElapsedMs + s.lastsMs}
 		epoch = slices.Clone(cluster.GetSessionEpoch())
+		// Its limits together may be too large for any request.
+		if _, err := v.resolveSession(r, cluster, &s, now); err != nil {
+			return err
+		}
 		return s.addParents(r)
 	}
 	if err = v.read(ctx, pb.Level_LEVEL_STALE, prepare); err == nil && len(epoch) == 0 {
