@@ -100,8 +100,8 @@ func (c *company) mayRead(key access.Key, bucket string) bool {
 func TestSignInAtProvider(t *testing.T) {
 	c := startCompany(t)
 	b := consoletest.NewBrowser(t, c.URL)
-	page := b.Return(c.provider.Begin(b, "/buckets/docs?prefix=p", oidctest.Claims{"sub": "1", "email": "one@example.com", "groups": []string{"staff", "other"}}))
-	if page.Expect(200, "plan", "My keys", "one@example.com").ExpectNo("Audit"); page.URL != "/buckets/docs?prefix=p" {
+	page := b.Return(c.provider.Begin(b, "/buckets/docs?q=p", oidctest.Claims{"sub": "1", "email": "one@example.com", "groups": []string{"staff", "other"}}))
+	if page.Expect(200, "plan", "My keys", "one@example.com").ExpectNo("Audit"); page.URL != "/buckets/docs?q=p" {
 		t.Errorf("the sign-in leads to %s", page.URL)
 	}
 	b.Get("/buckets/private").Expect(403)

@@ -57,7 +57,7 @@ func share(r *web.Request) error {
 	url, err := s3.Share(r.Context(), r.S3.HTTP, r.S3.Endpoint, key, v.Bucket, v.Name, valid)
 	if err != nil {
 		if key != r.S3.Key {
-			_ = revoke(context.WithoutCancel(r.Context()), key.ID) // otherwise it expires
+			_ = revoke(context.WithoutCancel(r.DirectContext()), key.ID) // otherwise it expires
 		}
 		return err
 	}
@@ -72,7 +72,7 @@ func createShareKey(r *web.Request, v objectView, valid time.Duration, create fu
 	if at := strings.IndexFunc(prefix, unicode.IsControl); at >= 0 { // no grant has these
 		prefix = prefix[:at]
 	}
-	made, err := create(r.Context(), &pb.KeyCreateRequest{
+	made, err := create(r.DirectContext(), &pb.KeyCreateRequest{
 		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
 		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
 	})

@@ -26,7 +26,7 @@ func forPeople(handle func(*web.Request) error) func(*web.Request) error {
 }
 
 func listOwnKeys(r *web.Request) error {
-	rows, more, err := web.TakePage(r.Admin.OwnKeys(r.Context(), r.FormValue("after")))
+	rows, more, err := web.TakePage(r.Admin.OwnKeys(r.DirectContext(), r.FormValue("after")))
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func createOwnKey(r *web.Request) (err error) {
 	if q.KeepMs, err = readTime(r, "expires"); err != nil {
 		return err
 	}
-	made, err := r.Admin.CreateOwnKey(r.Context(), q)
+	made, err := r.Admin.CreateOwnKey(r.DirectContext(), q)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func createOwnKey(r *web.Request) (err error) {
 
 func revokeOwnKey(r *web.Request) error {
 	id := r.URL.Query().Get("id")
-	if err := r.Admin.RevokeOwnKey(r.Context(), id); err != nil {
+	if err := r.Admin.RevokeOwnKey(r.DirectContext(), id); err != nil {
 		return err
 	}
 	return r.Done(ownKeys.URL, "Revoked the key "+id)

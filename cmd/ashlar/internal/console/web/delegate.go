@@ -43,7 +43,7 @@ func (s *Server) delegateToBrowser(r *Request) error {
 	return nil
 }
 
-// DirectContext is the context for r.Direct.
+// DirectContext is the context for r.Direct and r.Admin.
 func (r *Request) DirectContext() context.Context { return client.ForDelegate(r.Context(), nil) }
 
 // collectFacts describes the browser's connection.

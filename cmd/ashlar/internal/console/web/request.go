@@ -37,8 +37,8 @@ type Request struct {
 	// Client is for calls that name buckets or objects, with the request's context. The metaservers decide these for Who
 	// and the browser's connection. Unless Who is an operator, any other call may have the rights of the console's process.
 	Client *client.Client
-	// Direct and Admin have the rights of Who in every call, but policies see the console's connection. Direct takes
-	// DirectContext. The frame closes all three.
+	// Direct and Admin have the rights of Who in every call, but policies see the console's connection. They take
+	// DirectContext, unless Who is an operator. The frame closes all three.
 	Direct *client.Client
 	Admin  *admin.Client
 	Who    Identity
