@@ -104,7 +104,8 @@ func TestSignInAtProvider(t *testing.T) {
 	if page.Expect(200, "plan", "My keys", "one@example.com").ExpectNo("Audit"); page.URL != "/buckets/docs?q=p" {
 		t.Errorf("the sign-in leads to %s", page.URL)
 	}
-	b.Get("/buckets/private").Expect(403)
+	b.Get("/buckets/private").Expect(200, "may not list").ExpectNo("plan")
+	b.Get("/buckets/private/object?name=plan").Expect(403)
 	b.Get("/keys").Expect(403)
 
 	t.Run("the subject finds the user again", func(t *testing.T) {
@@ -239,7 +240,7 @@ func TestOwnKeys(t *testing.T) {
 	}); protocol.KindOf(err) != protocol.Unauthorized {
 		t.Errorf("a key makes another: %v", err)
 	}
-	other.Post("/buckets/docs/share?name=plan", "for", "1h").Expect(200, "X-Amz-Signature")
+	other.Post("/buckets/docs/object/share?name=plan", "for", "1h").Expect(200, "X-Amz-Signature")
 	other.Get("/my-keys").Expect(200, "shared-from-console")
 
 	b.Get("/audit").Expect(200, "user/one", "user/two")

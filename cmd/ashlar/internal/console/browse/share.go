@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/internal/text"
@@ -45,19 +46,16 @@ func share(r *web.Request) error {
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
-	key, create, revoke := r.S3.Key, r.Admin.CreateKey, r.Admin.RevokeKey
-	if r.Who.User != "" && !r.Who.Operator {
-		create, revoke = r.Admin.CreateOwnKey, r.Admin.RevokeOwnKey
-	}
+	key := r.S3.Key
 	if key.ID == "" {
-		if key, err = createShareKey(r, v, valid, create); err != nil {
+		if key, err = createShareKey(r, v, valid); err != nil {
 			return err
 		}
 	}
 	url, err := s3.Share(r.Context(), r.S3.HTTP, r.S3.Endpoint, key, v.Bucket, v.Name, valid)
 	if err != nil {
 		if key != r.S3.Key {
-			_ = revoke(context.WithoutCancel(r.DirectContext()), key.ID) // otherwise it expires
+			revokeShareKey(r.DirectContext(), admin.New(r.Direct), r.Who, key.ID)
 		}
 		return err
 	}
@@ -67,14 +65,30 @@ func share(r *web.Request) error {
 
 // createShareKey is for those who have signed in with a link or at a provider. The new key expires with the URL. Nobody learns its
 // secret, so it opens only this object, although its grant is for a prefix.
-func createShareKey(r *web.Request, v objectView, valid time.Duration, create func(context.Context, *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error)) (s3.OneKey, error) {
+func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKey, error) {
 	prefix := v.Name
 	if at := strings.IndexFunc(prefix, unicode.IsControl); at >= 0 { // no grant has these
 		prefix = prefix[:at]
 	}
-	made, err := create(r.DirectContext(), &pb.KeyCreateRequest{
+	made, err := createKeyAs(r.DirectContext(), admin.New(r.Direct), r.Who, &pb.KeyCreateRequest{
 		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
 		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
 	})
 	return s3.OneKey{ID: made.GetKey().GetId(), Secret: made.GetSecret()}, err
+}
+
+func createKeyAs(ctx context.Context, c *admin.Client, who web.Identity, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	if who.Operator {
+		return c.CreateKey(ctx, q)
+	}
+	return c.CreateOwnKey(ctx, q)
+}
+
+// revokeShareKey may fail, because the key expires anyway.
+func revokeShareKey(ctx context.Context, c *admin.Client, who web.Identity, id string) {
+	revoke := c.RevokeOwnKey
+	if who.Operator {
+		revoke = c.RevokeKey
+	}
+	_ = revoke(context.WithoutCancel(ctx), id)
 }
