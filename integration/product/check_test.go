@@ -27,6 +27,11 @@ func (s *site) checkAll() {
 			s.w.fail("%s has a bucket %s, and the model has none", s.name, name)
 		}
 	}
+	if s == s.w.active {
+		for _, p := range s.w.principals {
+			s.checkPrincipal(p)
+		}
+	}
 }
 
 // keyFor returns the key that reads a bucket. Tenants need not have access to a copy before it is promoted.

@@ -2,7 +2,8 @@
 // `ashlar server`, through the command and S3 only. So the test can run against any build.
 //
 // A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
-// keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies, faults or sites.
+// keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies,
+// identities, faults or sites.
 //
 // Invariants:
 //
@@ -10,6 +11,7 @@
 //   - Reports name the difference: a copy may differ only in a bucket that the run names, and the run may name a bucket
 //     only for a cause that the model knows.
 //   - Tenants are apart: a tenant reads another's objects only where a policy shares them.
+//   - Access ends: a user's key or a role's session works only while the model says so, also after a fault or a failover.
 //   - Status is true: while an object is unreadable, neither status nor doctor says that all is well.
 //
 // The model learns only what a server chooses: version ids and dates. It holds the server to them from then on.

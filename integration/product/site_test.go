@@ -196,6 +196,8 @@ type request struct {
 	query  string
 	header []string
 	body   []byte
+	// session has the secret of a temporary key.
+	session *session
 }
 
 func (q request) String() string {
@@ -215,7 +217,7 @@ func (s *site) send(q request) (*s3test.Answer, error) {
 		header.Set(pair[0], pair[1])
 	}
 	c := *s.gateway
-	c.Key = s3.OneKey{ID: q.key, Secret: secretOf(q.key)}
+	c.Key, c.Token = q.credentials()
 	return c.Do(ctx, s3test.Request{Method: q.method, Path: "/" + q.path, Query: query, Header: header, Body: q.body})
 }
 

@@ -197,6 +197,9 @@ func loseTwoDisks(w *world) bool {
 	survivor := w.IntN(len(s.disks))
 	lost := s.replaceDisks(slices.Delete(slices.Clone(s.disks), survivor, survivor+1)...)
 	s.restart(w.findLostFlag(s.machine.Refused(s.disks...)), "--accept-loss")
+	for _, p := range w.principals {
+		p.endSessions(s)
+	}
 	s.checkDamage()
 	s.heal([]string{"--from-disk", lost[0], "--from-disk", lost[1]})
 	if s.try("gc", "resume").exit == exitRefused { // a bucket has had object lock

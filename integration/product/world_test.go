@@ -23,7 +23,7 @@ type step struct {
 }
 
 func allSteps() []step {
-	return slices.Concat(objectSteps, bucketSteps, copySteps, faultSteps, siteSteps)
+	return slices.Concat(objectSteps, bucketSteps, copySteps, identitySteps, faultSteps, siteSteps)
 }
 
 // Few names, so that steps meet.
@@ -46,6 +46,8 @@ type world struct {
 	originals map[string][]byte
 	// written has every version that clients have seen at an active site.
 	written map[identity]bool
+	// principals has the users and roles that steps have made, also the deleted ones.
+	principals []*principal
 	// isEncrypted says that both sites have a root key.
 	isEncrypted bool
 	serial      int
