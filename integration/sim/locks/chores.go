@@ -10,7 +10,7 @@ import (
 
 // doChore sends commands that seldom succeed with random fields, because they need an earlier one. It returns the last.
 func (w *world) doChore() any {
-	switch w.rng.IntN(10) {
+	switch w.rng.IntN(11) {
 	case 0:
 		w.apply(&pb.BucketCreateRequest{Bucket: "spare"})
 		return &pb.BucketDeleteRequest{Bucket: seeded.Pick(w.rng, "spare", buckets[0])}
@@ -39,6 +39,8 @@ func (w *world) doChore() any {
 		return &pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_REMOVE}
 	case 8:
 		return w.codeObject()
+	case 9:
+		return w.admitPerson()
 	}
 	return w.addPage()
 }
