@@ -32,8 +32,8 @@ const (
 
 func TestKeycloak(t *testing.T) {
 	tier.Need(t, tier.Release)
-	if *keycloak == "" {
-		t.Skip("this needs Keycloak: make sign-in")
+	if *keycloak == "" || *tools == "" {
+		t.Fatal("this needs Keycloak and a browser: make sign-in")
 	}
 	runScript(t, "keycloak.mjs")
 }

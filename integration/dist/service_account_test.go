@@ -10,13 +10,11 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/server"
-	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // TestPodWithoutSecret follows the Helm page. Kubernetes stores its pod and issues the token that a kubelet would mount,
 // and the AWS CLI runs with the pod's environment.
 func TestPodWithoutSecret(t *testing.T) {
-	tier.Need(t, tier.Release)
 	ctx := begin(t)
 	page, err := os.ReadFile(filepath.Join(repository, "docs", "start", "containers.md"))
 	check(t, err)
