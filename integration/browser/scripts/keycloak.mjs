@@ -61,6 +61,12 @@ await withBrowser(async (browser) => {
   await enterPassword(operator, "operator");
   await operator.see("user/analyst");
   await inspect(operator);
+  for (const [kind, name] of [["users", "analyst"], ["groups", "staff"], ["providers", "corp"]]) {
+    await operator.go(`/${kind}`);
+    await inspect(operator);
+    await operator.follow(operator.link(name));
+    await inspect(operator);
+  }
 
   await ashlar("user", "set", "analyst", "--disabled");
   await analyst.go("/buckets");
