@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -55,7 +56,7 @@ func share(r *web.Request) error {
 	url, err := s3.Share(r.Context(), r.S3.HTTP, r.S3.Endpoint, key, v.Bucket, v.Name, valid)
 	if err != nil {
 		if key != r.S3.Key {
-			revokeShareKey(r.DirectContext(), admin.New(r.Direct), r.Who, key.ID)
+			revokeShareKey(r.DirectContext(), r.Direct, r.Who, key.ID)
 		}
 		return err
 	}
@@ -70,14 +71,15 @@ func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKe
 	if at := strings.IndexFunc(prefix, unicode.IsControl); at >= 0 { // no grant has these
 		prefix = prefix[:at]
 	}
-	made, err := createKeyAs(r.DirectContext(), admin.New(r.Direct), r.Who, &pb.KeyCreateRequest{
+	made, err := createKeyAs(r.DirectContext(), r.Direct, r.Who, &pb.KeyCreateRequest{
 		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
 		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
 	})
 	return s3.OneKey{ID: made.GetKey().GetId(), Secret: made.GetSecret()}, err
 }
 
-func createKeyAs(ctx context.Context, c *admin.Client, who web.Identity, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+func createKeyAs(ctx context.Context, direct *client.Client, who web.Identity, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	c := admin.New(direct)
 	if who.Operator {
 		return c.CreateKey(ctx, q)
 	}
@@ -85,7 +87,8 @@ func createKeyAs(ctx context.Context, c *admin.Client, who web.Identity, q *pb.K
 }
 
 // revokeShareKey may fail, because the key expires anyway.
-func revokeShareKey(ctx context.Context, c *admin.Client, who web.Identity, id string) {
+func revokeShareKey(ctx context.Context, direct *client.Client, who web.Identity, id string) {
+	c := admin.New(direct)
 	revoke := c.RevokeOwnKey
 	if who.Operator {
 		revoke = c.RevokeKey
