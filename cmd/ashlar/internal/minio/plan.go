@@ -68,12 +68,12 @@ func newPlan(a *Archive, rootUser string, now time.Time) *plan {
 	}
 	const signIn = "has policies in MinIO for a sign-in by LDAP or OIDC; attach them to a group that mirrors one of an OIDC provider"
 	for _, name := range sortedSet(slices.Concat(sortedNames(a.userPolicies), sortedNames(a.stsPolicies))) {
-		if _, isLocal := a.users[name]; !isLocal {
+		if _, isLocal := a.users[name]; !isLocal && a.userPolicies[name].Policy+a.stsPolicies[name].Policy != "" {
 			p.leaveOut("user", name, signIn)
 		}
 	}
 	for _, name := range sortedSet(slices.Concat(sortedNames(a.groupPolicies), sortedNames(a.stsGroupPolicies))) {
-		if p.groupOf[name] == nil {
+		if p.groupOf[name] == nil && a.groupPolicies[name].Policy+a.stsGroupPolicies[name].Policy != "" {
 			p.leaveOut("group", name, signIn)
 		}
 	}
@@ -97,6 +97,15 @@ func (p *plan) addRemarks(kind, name, prefix string, t *translation) {
 	for _, r := range t.remarks {
 		p.problems = append(p.problems, Problem{Kind: kind, Name: clip(name), What: prefix + r.text, Warning: r.warning})
 	}
+}
+
+// isOff takes a status that it does not know for off, and says so.
+func (p *plan) isOff(kind, name, status string) bool {
+	isOn := status == "enabled" || status == "on"
+	if !isOn && status != "disabled" && status != "off" {
+		p.leaveOut(kind, name, fmt.Sprintf("is disabled here, because this release does not know its status %s", quote(status)))
+	}
+	return !isOn
 }
 
 // chooseNames returns a name here for each one in MinIO, which allows any characters and tells upper from lower case.
@@ -206,7 +215,7 @@ func (p *plan) planGroups() {
 	here := chooseNames(identities.Group, names, nil)
 	for _, name := range names {
 		x := newItem(identities.Group, name, here[name])
-		x.want.Disabled = p.archive.groups[name].Status != "enabled"
+		x.want.Disabled = p.isOff("group", name, p.archive.groups[name].Status)
 		p.attach(x, p.archive.groupPolicies[name])
 		p.warnOfName(x)
 		p.groups, p.groupOf[name] = append(p.groups, x), x
@@ -235,7 +244,7 @@ func (p *plan) planUsers(rootUser string) {
 	here := chooseNames(identities.User, names, []string{rootName})
 	for _, name := range names {
 		x := newItem(identities.User, name, here[name])
-		x.want.Disabled = a.users[name].Status != "enabled"
+		x.want.Disabled = p.isOff("user", name, a.users[name].Status)
 		p.attach(x, a.userPolicies[name])
 		p.join(x, groupsOf[name])
 		p.addKey(x, &key{id: name, secret: a.users[name].SecretKey})

@@ -68,7 +68,7 @@ func (p *plan) addKey(x *item, k *key) {
 
 func (p *plan) addServiceAccount(x *item, id string) {
 	s := p.archive.serviceAccounts[id]
-	k := &key{id: id, secret: s.SecretKey, inactive: s.Status != "on" && s.Status != "enabled", hasDescription: s.Description != ""}
+	k := &key{id: id, secret: s.SecretKey, inactive: p.isOff("key", id, s.Status), hasDescription: s.Description != ""}
 	if len(s.Name) <= protocol.MaxKeyNameLength && protocol.CheckPlainText("", s.Name) == nil {
 		k.name = s.Name
 	}

@@ -134,6 +134,7 @@ func translate(text []byte, user string) (*translation, error) {
 			return nil, fmt.Errorf("statement %d needs the Effect Allow or Deny, one of Action and NotAction, and at most one of Resource and NotResource", t.number)
 		}
 		t.translateStatement()
+		t.keepDenyOfSessions()
 	}
 	return &t.translation, t.finish()
 }
@@ -179,7 +180,7 @@ func (t *translator) translateStatement() {
 			if p.places = t.placesFor(s, places); len(p.actions) == 0 || len(p.places) == 0 && t.source.NotResource == nil {
 				continue
 			}
-			if p.conditions, holds = t.adaptToTags(s, conditions); holds {
+			for _, p.conditions = range t.adaptToScope(s, conditions) {
 				parts = addPart(parts, p)
 			}
 		}
@@ -228,11 +229,13 @@ func (t *translator) addStatement(p part) {
 		}
 	}
 	t.nameActions(&s, p)
+	t.warnOfOtherValues(p.actions, conditions)
 	if t.warnOfStricterDeny(p); !t.denies() {
 		t.hasAllow = true
-		t.showsBuckets = t.showsBuckets || slices.ContainsFunc(p.actions, func(a access.Action) bool {
-			return a == access.ListBucket || a == access.GetBucketLocation || a == access.ListAllMyBuckets && slices.Contains(p.places, "*") == (t.source.NotResource == nil)
-		})
+		lists := slices.Contains(p.actions, access.ListBucket) || slices.Contains(p.actions, access.GetBucketLocation)
+		listsAll := slices.Contains(p.actions, access.ListAllMyBuckets) && slices.Contains(p.places, "*") == (t.source.NotResource == nil)
+		t.showsBuckets = t.showsBuckets || lists && !slices.ContainsFunc(conditions, condition.failsInChoiceOfBuckets) ||
+			listsAll && !slices.ContainsFunc(conditions, condition.failsInListOfBuckets)
 	}
 	t.statements = append(t.statements, s)
 }

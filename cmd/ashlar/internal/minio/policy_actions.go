@@ -13,10 +13,14 @@ type scope int
 
 const (
 	ofBucket scope = iota
-	// ofTaggedObject: MinIO reads the object's tags before it decides.
+	// ofTaggedObject: MinIO reads the object's tags before it decides, and also takes them for those of the request.
 	ofTaggedObject
 	// ofUpload: it takes the tags of the request for those of the object.
 	ofUpload
+	// ofNewTags: it does the same, though the object has tags already.
+	ofNewTags
+	// ofLegalHold: it reads neither tags nor the status that is set.
+	ofLegalHold
 	ofOtherObject
 	// ofObjectACL: it decides as about the policy of the object's bucket.
 	ofObjectACL
@@ -31,6 +35,10 @@ func scopeOf(a access.Action) scope {
 		return ofObjectACL
 	case a == access.PutObject:
 		return ofUpload
+	case a == access.PutObjectTagging || a == access.PutObjectVersionTagging:
+		return ofNewTags
+	case a == access.PutObjectLegalHold:
+		return ofLegalHold
 	case a == access.ReadPast || strings.HasSuffix(name, "Tagging") || slices.Contains(guards[a], "GetObject"):
 		return ofTaggedObject
 	}
@@ -133,11 +141,24 @@ func (t *translator) findActions() (found []access.Action) {
 	return found
 }
 
+// keepDenyOfSessions translates a Deny of temporary credentials.
+func (t *translator) keepDenyOfSessions() {
+	const assume = "sts:AssumeRole"
+	if !t.denies() || !slices.Contains(t.source.Action, assume) && !slices.Contains(t.source.Action, "sts:*") {
+		return
+	}
+	t.statements = append(t.statements, statement{Sid: t.source.Sid, Effect: deny, Action: texts{assume}, Resource: texts{"*"}})
+	if t.source.Condition != nil {
+		t.remark(false, "now denies %s without its conditions", assume)
+	}
+}
+
 // nameActions gives s the shortest way to name the actions of p. It must have its resources.
 func (t *translator) nameActions(s *statement, p part) {
 	for _, short := range []statement{{Action: t.source.Action}, {Action: texts{"s3:*"}}, {NotAction: texts{"s3:*Acl"}}} {
 		s.Action, s.NotAction = short.Action, short.NotAction
-		if !slices.Contains(s.Action, "*") && isAbout(*s, p) { // * would let the user assume roles
+		isBeyondS3 := s.NotAction != nil && s.NotResource != nil || slices.ContainsFunc(s.Action, func(a string) bool { return !strings.HasPrefix(a, "s3:") })
+		if !isBeyondS3 && isAbout(*s, p) { // beyond S3, the user could assume roles
 			return
 		}
 	}
@@ -175,7 +196,7 @@ func (t *translator) warnOfStricterDeny(p part) {
 	}
 	isEverywhere := slices.Contains(p.places, "*") && t.source.NotResource == nil
 	deniesList := slices.Contains(p.actions, access.ListAllMyBuckets) && (isEverywhere || t.source.NotResource != nil && !slices.Contains(p.places, "*"))
-	if deniesList && (!isEverywhere || !t.names("ListBucket") || !t.names("GetBucketLocation")) {
+	if deniesList && (!isEverywhere || p.conditions != nil || !t.names("ListBucket") || !t.names("GetBucketLocation")) {
 		t.remark(true, "denies the list of buckets here; MinIO still shows those that the user may list")
 	}
 }

@@ -14,7 +14,9 @@ const (
 	forAll, forAny = "ForAllValues:", "ForAnyValue:"
 	ifExists       = "IfExists"
 	existingTag    = "s3:ExistingObjectTag/"
+	requestTagKeys = "s3:RequestObjectTagKeys"
 	versionID      = "s3:versionid"
+	listPrefix     = "s3:prefix"
 )
 
 // condition is one key under one operator.
@@ -26,6 +28,11 @@ type condition struct {
 
 func (c condition) name() string    { return c.qualifier + c.operator + c.suffix }
 func (c condition) isNegated() bool { return strings.Contains(c.operator, "Not") }
+
+// isOf reports whether the key begins with one of these.
+func (c condition) isOf(keys ...string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(c.key, key) })
+}
 
 func (c condition) addTo(s *statement) {
 	if s.Condition == nil {
@@ -47,6 +54,12 @@ func (c condition) holdsWithoutKey() bool {
 
 func (c condition) hasValue(value string) bool {
 	return slices.ContainsFunc(c.values, func(v string) bool { return strings.EqualFold(v, value) })
+}
+
+func (c condition) matchesEmpty() bool {
+	return slices.ContainsFunc(c.values, func(v string) bool {
+		return v == "" || strings.HasSuffix(c.operator, "Like") && strings.Trim(v, "*") == ""
+	})
 }
 
 // neverMissing are the keys that are empty in MinIO where they are missing here.
@@ -76,16 +89,9 @@ func (t *translator) readConditions() (all []condition, holds bool) {
 	return all, true
 }
 
-// collidesWith reports whether one statement cannot have both conditions, also after adaptToTags.
+// collidesWith reports whether one statement cannot have both conditions, also after adaptToScope.
 func (c condition) collidesWith(other condition) bool {
 	return c.name() == other.name() && c.onRequestTag().key == other.onRequestTag().key
-}
-
-func (c condition) onRequestTag() condition {
-	if tag, found := strings.CutPrefix(c.key, existingTag); found {
-		c.key = access.KeyRequestTag + tag
-	}
-	return c
 }
 
 func (t *translator) translateCondition(operator, key string, values texts) (c condition, err error) {
@@ -145,9 +151,7 @@ func (t *translator) translateValue(c condition, value string) (string, error) {
 func (c *condition) adaptToMissingKey() {
 	switch {
 	case slices.Contains(neverMissing, c.key) && strings.HasPrefix(c.operator, "String"):
-		matchesEmpty := slices.ContainsFunc(c.values, func(v string) bool {
-			return v == "" || strings.HasSuffix(c.operator, "Like") && strings.Trim(v, "*") == ""
-		})
+		matchesEmpty := c.matchesEmpty()
 		if c.qualifier, c.suffix = "", ""; matchesEmpty && c.isNegated() {
 			c.qualifier = forAny
 		} else if matchesEmpty {
@@ -163,34 +167,12 @@ func (c *condition) adaptToMissingKey() {
 	}
 }
 
-// adaptToTags returns the conditions for a scope, given whether MinIO reads the tags of an object there.
-func (t *translator) adaptToTags(s scope, conditions []condition) (adapted []condition, holds bool) {
-	for _, c := range conditions {
-		switch {
-		case !strings.HasPrefix(c.key, existingTag) || s == ofTaggedObject || s == ofBucket:
-			adapted = append(adapted, c)
-		case s == ofUpload:
-			adapted = append(adapted, c.onRequestTag())
-		case c.holdsWithoutKey() != t.denies():
-			// To drop it would be MinIO's decision, but would remove a protection that its writer meant.
-			t.remark(true, "also reads the tags of an object for deletes and locks here, and so allows less than in MinIO")
-			adapted = append(adapted, c)
-		case !t.denies():
-			return nil, false
-		}
-	}
-	return adapted, true
-}
-
 // foldAbsentKeys decides the conditions whose key none of the actions has. A cluster would refuse them as mistakes.
 func foldAbsentKeys(actions []access.Action, conditions []condition) (rest []condition, holds bool) {
 	lists, isOnObjects := slices.ContainsFunc(actions, access.Action.IsListing), slices.ContainsFunc(actions, access.Action.IsOnObject)
 	for _, c := range conditions {
-		isOf := func(keys ...string) bool {
-			return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(c.key, key) })
-		}
-		isAbsent := !lists && isOf("s3:prefix", access.KeyDelimiter, access.KeyMaxKeys) ||
-			!isOnObjects && isOf(existingTag, versionID, access.KeyCopySource, "s3:object-lock-", "s3:x-amz-server-side-encryption")
+		isAbsent := !lists && c.isOf(listPrefix, access.KeyDelimiter, access.KeyMaxKeys) ||
+			!isOnObjects && c.isOf(existingTag, versionID, access.KeyCopySource, "s3:object-lock-", "s3:x-amz-server-side-encryption")
 		if !isAbsent {
 			rest = append(rest, c)
 		} else if !c.holdsWithoutKey() {

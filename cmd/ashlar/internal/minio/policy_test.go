@@ -58,12 +58,48 @@ func (t *translation) allows(request string) bool {
 			q.Facts = append(q.Facts, access.Fact{Key: key, Value: value})
 		}
 	}
-	who := &access.Principal{Key: "key", Owner: "o", Actor: &access.Actor{User: "ann", ID: "id", Rights: []access.Rights{{Of: "ann", Policies: []access.NamedPolicy{{Policy: t.policy}}}}}}
-	return access.Decide(who, q, &access.Bucket{Owner: "o"}, o).Allowed
+	return access.Decide(t.holder(), q, &access.Bucket{Owner: "o"}, o).Allowed
+}
+
+func (t *translation) holder() *access.Principal {
+	return &access.Principal{Key: "key", Owner: "o", Actor: &access.Actor{User: "ann", ID: "id", Rights: []access.Rights{{Of: "ann", Policies: []access.NamedPolicy{{Policy: t.policy}}}}}}
+}
+
+func TestTranslationsOpenNoRole(t *testing.T) {
+	trust, err := access.ParseTrustPolicy([]byte(`{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::o:root"}}}`))
+	noError(t, err)
+	for _, policy := range []string{"Allow * !b/d/*", "Allow * !b/*", "Allow s*:* !b/*", "Allow !GetObject !b/*", "Allow *:* *", "Allow * b/d/*"} {
+		got, err := translate([]byte(source(policy)), "")
+		noError(t, err)
+		if access.DecideAssume(got.holder(), &access.Role{Owner: "o", Path: "/", Name: "r", Trust: trust}, nil).Allowed {
+			t.Errorf("%s opens a role by\n%s", policy, got.text)
+		}
+	}
+	got, err := translate([]byte(source("Allow * *", "Deny sts:AssumeRole *")), "")
+	noError(t, err)
+	if access.DecideAssume(got.holder(), nil, nil).Allowed || !got.allows("GetObject b/x") {
+		t.Errorf("a Deny of temporary credentials becomes\n%s", got.text)
+	}
+}
+
+func TestBucketsAreHiddenAsInMinIO(t *testing.T) {
+	for condition, want := range map[string]bool{
+		`{"StringLike":{"s3:prefix":"${aws:username}/*"}}`:               true,
+		`{"StringEquals":{"s3:prefix":["","home/"],"s3:delimiter":"/"}}`: false,
+		`{"StringNotLike":{"s3:prefix":"secret/*"}}`:                     false,
+		`{"NumericLessThan":{"s3:max-keys":10}}`:                         true,
+		`{"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}`:                  false,
+	} {
+		got, err := translate([]byte(source("Allow ListBucket b "+condition)), "")
+		noError(t, err)
+		if hidesBuckets(got) != want {
+			t.Errorf("%s does not hide the buckets as %t", condition, want)
+		}
+	}
 }
 
 func TestTranslatedDecisions(t *testing.T) {
-	const all, keys = "Allow * *", "s3:RequestObjectTagKeys"
+	const all, tag, keys = "Allow * *", access.KeyRequestTag + "a", requestTagKeys
 	for _, c := range []struct{ policy, yes, no, remark string }{
 		{"Allow ListBucket b/*", "ListBucket b;ListBucketVersions b;HeadBucket b", "ListBucket bb", ""},
 		{"Allow * *-logs/*", "ListBucket a-logs;GetObject a-logs/x", "GetObject other/a-logs;GetObjectAcl other/a-logs/x", "warning: ACLs"},
@@ -93,11 +129,18 @@ func TestTranslatedDecisions(t *testing.T) {
 		{`Allow GetObject * {"ForAllValues:StringEquals":{"aws:Referer":"r"}}`, "GetObject b/x aws:Referer=r", "GetObject b/x", ""},
 		{all + `;Deny GetObject * {"StringLike":{"aws:Referer":"*"}}`, "", "GetObject b/x", ""},
 		{`Allow GetObject * {"StringNotEquals":{"aws:UserAgent":""}}`, "GetObject b/x aws:UserAgent=u", "GetObject b/x", ""},
-		{`Allow PutObject * {"ForAllValues:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x " + keys + "=a " + keys + "=b", "PutObject b/x", ""},
-		{`Allow PutObject * {"ForAnyValue:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x", "PutObject b/x " + keys + "=a " + keys + "=b", ""},
-		{`Allow * * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "GetObject b/x tag=b;PutObject b/x s3:RequestObjectTag/a=b", "DeleteObject b/x tag=b;PutObject b/x tag=b", ""},
+		{`Allow PutObject * {"ForAllValues:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x " + keys + "=a " + keys + "=b", "PutObject b/x", "warning: a copy inherits"},
+		{`Allow PutObject * {"ForAnyValue:StringNotEquals":{"` + keys + `":"a"}}`, "PutObject b/x", "PutObject b/x " + keys + "=a " + keys + "=b", "warning: a copy inherits"},
+		{`Allow * * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "GetObject b/x tag=b;PutObject b/x s3:RequestObjectTag/a=b", "DeleteObject b/x tag=b;PutObject b/x tag=b", "warning: when it is copied"},
+		{`Allow PutObjectTagging * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "PutObjectTagging b/x tag=b " + tag + "=b", "PutObjectTagging b/x tag=b " + tag + "=c;PutObjectTagging b/x tag=c " + tag + "=b", "warning: old and the new"},
+		{all + `;Deny PutObjectTagging * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "PutObjectTagging b/x tag=c " + tag + "=c", "PutObjectTagging b/x tag=b " + tag + "=c;PutObjectTagging b/x tag=c " + tag + "=b", "warning: old and the new"},
+		{all + `;Deny GetObjectTagging * {"StringEquals":{"` + tag + `":"b"}}`, "GetObjectTagging b/x tag=c", "GetObjectTagging b/x tag=b", ""},
+		{`Allow * * {"ForAllValues:StringEquals":{"` + keys + `":"c"}}`, "PutObject b/x", "GetObject b/x tag=b", "problem: allows less about reading"},
+		{all + `;Deny * * {"StringEquals":{"` + keys + `":"a"}}`, "PutObject b/x", "GetObject b/x tag=b", "problem: allows less about reading"},
+		{`Allow PutObjectLegalHold * {"StringEquals":{"s3:object-lock-legal-hold":"OFF"}}`, "", "PutObjectLegalHold b/x s3:object-lock-legal-hold=OFF", "warning: no effect"},
+		{`Allow GetObject * {"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}`, "GetObject b/x aws:SourceIp=192.0.2.1", "GetObject b/x", "warning: --trusted-proxies"},
 		{all + `;Deny DeleteObject * {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`, "DeleteObject b/x", "DeleteObject b/x tag=b", "warning: reads the tags"},
-		{all + `;Deny PutObject * {"StringLike":{"s3:x-amz-copy-source":"/c/*"}}`, "PutObject b/x", "PutObject b/x s3:x-amz-copy-source=c/x", ""},
+		{all + `;Deny PutObject * {"StringLike":{"s3:x-amz-copy-source":"/c/*"}}`, "PutObject b/x", "PutObject b/x s3:x-amz-copy-source=c/x", "warning: as it was sent"},
 		{`Allow GetObject * {"BinaryEquals":{"aws:username":"YW5u"}}`, "GetObject b/x", "", ""},
 	} {
 		got, err := translate([]byte(source(strings.Split(c.policy, ";")...)), "")

@@ -26,9 +26,11 @@ var Differences = []string{
 	"a bucket's policy also holds for users, not only for anonymous requests",
 	"the ACL that comes with an upload takes effect",
 	"the list of buckets has all that a user's policies are about, and may be empty",
-	"a listing without a prefix has the empty prefix",
+	"a listing without a prefix and one with the empty prefix are the same",
 	"s3:GetObject includes an object's attributes, s3:ListBucket a bucket's events, and s3:* snapshots",
+	"s3:ListBucket is enough to be told that an object is missing",
 	"copying an object with its tags needs s3:GetObjectTagging",
+	"an upload with a legal hold needs s3:PutObjectLegalHold, and shortening a retention both s3:PutObjectRetention and s3:BypassGovernanceRetention",
 }
 
 // Import brings an archive to the owner of the client's key, who also gets the buckets that this client imports.
@@ -128,6 +130,7 @@ func (r *run) readCluster(ctx context.Context) error {
 
 func (r *run) importAll(ctx context.Context) error {
 	p := r.plan
+	r.refuseSwappedUsers()
 	for _, x := range slices.Concat(p.policies, p.groups, p.users) {
 		r.compare(x)
 	}
@@ -181,6 +184,24 @@ func (r *run) count(n *int) {
 func (r *run) checkNeeds(x *item) {
 	if i := slices.IndexFunc(x.needs, func(needed *item) bool { return needed.failed }); i >= 0 && !x.failed {
 		r.fail(x, "its %s %s did not come", x.needs[i].kind(), quote(x.needs[i].name))
+	}
+}
+
+// refuseSwappedUsers fails each user whose name an earlier import gave to another one, as when Bob has joined bob. The
+// keys of that one would get its rights.
+func (r *run) refuseSwappedUsers() {
+	planned := map[nameHere]*item{}
+	for _, x := range r.plan.users {
+		planned[nameOf(x.want)] = x
+	}
+	for _, other := range r.plan.users {
+		k := r.keys[other.name]
+		if k == nil || !r.isOwn(k) {
+			continue
+		}
+		if x := planned[nameHere{identities.User, strings.ToLower(k.User)}]; x != nil && x != other && !x.failed {
+			r.fail(x, "its name here belongs to MinIO's user %s; `ashlar user delete %s` frees it, then import with --overwrite", quote(other.name), k.User)
+		}
 	}
 }
 

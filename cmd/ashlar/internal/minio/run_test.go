@@ -237,6 +237,17 @@ func TestImportReplacesNothingInSilence(t *testing.T) {
 	s.expect(false, "ann GetObject secret/x")
 }
 
+func TestOverwriteGivesNoKeyTheRightsOfANamesake(t *testing.T) {
+	s := newSite(t)
+	f := files{"policies": entries(policy("wide", "Allow * *")), "users": entries(user("bob"))}
+	s.run(Import{}, export(f).archive(t))
+	f["users"], f["user_mappings"] = entries(user("bob"), user("Bob")), `{"Bob": {"policy": "wide"}, "cn=detached": {"policy": ""}}`
+	f["svcaccts"] = `{"odd": {"parent": "bob", "secretKey": "secret-of-an-account", "status": "paused"}}`
+	always := []string{"~user bob: is named minio-bob", "key odd: does not know its status"}
+	s.run(Import{Overwrite: true}, export(f).archive(t), append(always, "user Bob: belongs to", "key bob: not its user's")...)
+	s.expect(false, "bob GetObject docs/x")
+}
+
 func TestImportIsForTheOwnerOfAnOperator(t *testing.T) {
 	s := newSite(t)
 	login := func(verbs access.Verbs) *admin.Client {

@@ -1,0 +1,124 @@
+package minio
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// Some condition keys have other values in MinIO than here, for the same request.
+
+func (c condition) onRequestTag() condition {
+	if tag, found := strings.CutPrefix(c.key, existingTag); found {
+		c.key = access.KeyRequestTag + tag
+	}
+	return c
+}
+
+func (c condition) onExistingTag() condition {
+	if tag, found := strings.CutPrefix(c.key, access.KeyRequestTag); found {
+		c.key = existingTag + tag
+	}
+	return c
+}
+
+// adaptToScope returns the conditions of each statement that the actions of a scope get.
+func (t *translator) adaptToScope(s scope, conditions []condition) [][]condition {
+	if s == ofNewTags && slices.ContainsFunc(conditions, func(c condition) bool { return c.isOf(existingTag) }) {
+		return t.askOldAndNewTags(conditions)
+	}
+	var adapted []condition
+	for _, c := range conditions {
+		switch {
+		case s == ofUpload:
+			adapted = append(adapted, c.onRequestTag())
+		case s == ofTaggedObject && c.key == requestTagKeys:
+			t.remark(false, "allows less about reading objects and removing their tags; MinIO takes their tags for %s there", c.key)
+			if !t.denies() {
+				return nil
+			}
+		case s == ofTaggedObject:
+			adapted = append(adapted, c.onExistingTag())
+		case s == ofBucket || !c.isOf(existingTag) && (s != ofLegalHold || c.key != access.KeyLegalHold):
+			adapted = append(adapted, c)
+		case c.holdsWithoutKey() != t.denies():
+			// To drop it would be MinIO's decision, but would remove a protection that its writer meant.
+			what := "the tags of an object for deletes, locks and ACLs"
+			if c.key == access.KeyLegalHold {
+				what = "the status of a legal hold that is set after an upload"
+			}
+			t.remark(true, "also reads %s here, and so allows less than in MinIO", what)
+			adapted = append(adapted, c)
+		case !t.denies():
+			return nil
+		}
+	}
+	return [][]condition{adapted}
+}
+
+// askOldAndNewTags allows a change of tags only if MinIO does, and the statement as it is written does too. With only
+// MinIO's decision, users could give any object the tag that opens it.
+func (t *translator) askOldAndNewTags(conditions []condition) [][]condition {
+	t.remark(true, "reads both the old and the new tags when they are changed, and so allows less than MinIO, which reads only the new ones")
+	var ofMinIO, both []condition
+	for _, c := range conditions {
+		if ofMinIO, both = append(ofMinIO, c.onRequestTag()), append(both, c); c.isOf(existingTag) {
+			both = append(both, c.onRequestTag())
+		}
+	}
+	if t.denies() {
+		return [][]condition{conditions, ofMinIO}
+	}
+	return [][]condition{both}
+}
+
+// failsInListOfBuckets reports whether a condition is false for every request for the list of buckets.
+func (c condition) failsInListOfBuckets() bool {
+	return c.isOf(listPrefix, access.KeyDelimiter, access.KeyMaxKeys, existingTag, access.KeyRequestTag, requestTagKeys) && !c.holdsWithoutKey()
+}
+
+// failsInChoiceOfBuckets reports whether a condition is false when MinIO chooses the buckets that a user may list. It asks as
+// for a listing with the empty prefix and the delimiter /.
+func (c condition) failsInChoiceOfBuckets() bool {
+	switch {
+	case c.isOf(listPrefix, access.KeyDelimiter) && c.operator == "Null":
+		return !c.hasValue("false")
+	case c.key == listPrefix:
+		return c.matchesEmpty() == c.isNegated()
+	case c.key == access.KeyDelimiter:
+		return (c.hasValue("/") || c.hasValue("*")) == c.isNegated()
+	}
+	return c.failsInListOfBuckets()
+}
+
+// otherValues has the keys whose value differs only in some requests of an action. No policy can tell those from the others.
+var otherValues = []struct {
+	key string
+	// action is 0 for all.
+	action access.Action
+	what   string
+}{
+	{existingTag, access.GetObject, "reads the tags of an object also when it is copied or its attributes are read; MinIO does not"},
+	{access.KeyRequestTag, access.PutObject, inheritedTags},
+	{requestTagKeys, access.PutObject, inheritedTags},
+	{access.KeyLockDays, 0, "reads the days of a retention also in an upload; MinIO does not"},
+	{access.KeyCopySource, access.PutObject, "reads the source of a copy as BUCKET/NAME; MinIO reads the header as it was sent"},
+	{versionID, access.DeleteObjectVersion, "reads the version also in a delete of several objects; MinIO does not"},
+	{versionID, access.PutObject, "has no version in a copy; MinIO takes that of its source"},
+	{access.KeySourceIP, 0, behindProxy},
+	{access.KeySecureTransport, 0, behindProxy},
+}
+
+const (
+	inheritedTags = "reads the tags that a copy inherits; MinIO does not"
+	behindProxy   = "is about the connection; behind a proxy, start the gateway with --trusted-proxies"
+)
+
+func (t *translator) warnOfOtherValues(actions []access.Action, conditions []condition) {
+	for _, v := range otherValues {
+		if (v.action == 0 || slices.Contains(actions, v.action)) && slices.ContainsFunc(conditions, func(c condition) bool { return c.isOf(v.key) }) {
+			t.remark(true, "%s", v.what)
+		}
+	}
+}
