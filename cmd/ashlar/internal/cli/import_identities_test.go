@@ -2,25 +2,24 @@ package cli_test
 
 import (
 	"cmp"
-	"crypto/md5"
-	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -67,26 +66,52 @@ func TestImportIdentitiesCommand(plain *testing.T) {
 // minioPrincipal is a user, or with parent a service account.
 type minioPrincipal struct {
 	id, parent, policies string
-	// differs matches the requests that are refused only here, and named is what the import says of them.
-	differs, named string
+	differs              []difference
 }
+
+// difference has a pattern of calls that only MinIO allows, or with isWider only Ashlar, and what the import says of them.
+type difference struct {
+	calls, named string
+	isWider      bool
+}
+
+// These are differences of several principals.
+var (
+	ofAttributes = difference{calls: `\?attributes`, named: "s3:GetObject includes an object's attributes", isWider: true}
+	ofCopies     = difference{calls: `x-amz-copy-source`, named: "copying an object with its tags"}
+	ofLegalHolds = difference{calls: `x-amz-object-lock-legal-hold`, named: "an upload with a legal hold"}
+	ofACLs       = difference{calls: `^GET /app-logs/a/file\?acl`, named: "allows less about the ACLs of objects"}
+)
 
 // The policies are in testdata/minio-policies.
 var minioPrincipals = []minioPrincipal{
-	{id: "reader", policies: "readonly"},
-	{id: "writer", policies: "writeonly"},
+	{id: "reader", policies: "readonly", differs: []difference{ofAttributes}},
+	{id: "writer", policies: "writeonly", differs: []difference{ofLegalHolds}},
 	{id: "everything", policies: "readwrite"},
 	{id: "operator", policies: "consoleAdmin"},
 	{id: "observer", policies: "diagnostics"},
 	{id: "alice", policies: "home"},
-	{id: "bob", policies: "home finance-read", differs: `^PUT /people/bob/.* x-amz-copy-source`, named: "copying an object with its tags"},
+	{id: "bob", policies: "home finance-read", differs: []difference{ofAttributes, ofCopies}},
 	{id: "carol", policies: "readwrite no-purge"},
-	{id: "dave", policies: "teams"},
-	{id: "erin", policies: "tagged"},
+	{id: "dave", policies: "teams", differs: []difference{ofACLs}},
+	{id: "erin", policies: "tagged", differs: []difference{
+		ofAttributes,
+		{calls: `^PUT \S+{secret}\?tagging`, named: "both the old and the new tags"},
+		{calls: `copy-source=/finance/audit/file x-amz-tagging-directive`, named: "also when it is copied"},
+	}},
 	{id: "frank", policies: "network"},
-	{id: "grace", policies: "readwrite hidden", differs: `^GET /(\?|finance\?versions)`, named: "policy hidden: statement 1 denies"},
-	{id: "heidi", policies: "until", differs: `^(GET|HEAD) /finance/`, named: "no clock decides"},
+	{id: "grace", policies: "readwrite hidden", differs: []difference{{calls: `^GET /(\?|finance\?versions)`, named: "policy hidden: statement 1 denies"}}},
+	{id: "heidi", policies: "until", differs: []difference{
+		{calls: `^(GET|HEAD) /finance/`, named: "no clock decides"},
+		{calls: `^(GET|HEAD) /people/alice/file.missing`, named: "that an object is missing", isWider: true},
+	}},
 	{id: "ivan", policies: "all-but-finance"},
+	{id: "judy", policies: "basic", differs: []difference{
+		ofAttributes, ofCopies, ofLegalHolds,
+		{calls: `x-amz-object-lock-mode`, named: "the days of a retention also in an upload"},
+		{calls: `retention x-amz-bypass`, named: "shortening a retention"},
+	}},
+	{id: "kim", policies: "by-client"},
 	{id: "member"},
 	{id: "suspended", policies: "readwrite"},
 	{id: "of-old-group", policies: "readwrite"},
@@ -94,7 +119,7 @@ var minioPrincipals = []minioPrincipal{
 	{id: "alice-home", parent: "alice", policies: "home"},
 	{id: "alice-wide", parent: "alice", policies: "teams"},
 	{id: "alice-off", parent: "alice"},
-	{id: "carol-teams", parent: "carol", policies: "teams"},
+	{id: "carol-teams", parent: "carol", policies: "teams", differs: []difference{ofACLs}},
 	{id: "member-all", parent: "member"},
 	{id: "suspended-all", parent: "suspended"},
 	{id: "root-all", parent: sourceKey.ID},
@@ -141,80 +166,6 @@ func fillMinIO(t *testing.T, address string) string {
 	return filepath.Join(home, "old-iam-info.zip")
 }
 
-// s3Call is METHOD PATH?QUERY, then headers as NAME=VALUE, and a body that begins with <.
-type s3Call string
-
-func (c s3Call) send(t *testing.T, endpoint string, key s3.OneKey) *s3test.Answer {
-	t.Helper()
-	f := strings.Fields(string(c))
-	path, query, _ := strings.Cut(f[1], "?")
-	q := s3test.Request{Method: f[0], Path: path, Header: http.Header{}}
-	q.Query, _ = url.ParseQuery(query)
-	for _, more := range f[2:] {
-		if name, value, _ := strings.Cut(more, "="); more[0] != '<' {
-			q.Header.Set(name, value)
-		} else {
-			sum := md5.Sum([]byte(more))
-			q.Body = []byte(more)
-			q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-		}
-	}
-	ans, err := (&s3test.Client{Endpoint: endpoint, Key: key}).Do(t.Context(), q)
-	if err != nil || ans.Status == http.StatusInternalServerError || ans.Status == http.StatusServiceUnavailable {
-		t.Fatalf("%s of %s at %s: %+v, %v", c, key.ID, endpoint, ans, err)
-	}
-	return ans
-}
-
-// fillBuckets stores objects in MinIO, and returns requests about them. None changes what another is decided by.
-func fillBuckets(t *testing.T, endpoint string) (calls []s3Call) {
-	add := func(format string, args ...any) { calls = append(calls, s3Call(fmt.Sprintf(format, args...))) }
-	do := func(format string, args ...any) string {
-		ans := s3Call(fmt.Sprintf(format, args...)).send(t, endpoint, sourceKey)
-		if ans.Status != http.StatusOK {
-			t.Fatalf("%s: %s", format, ans.Body)
-		}
-		return ans.Header.Get("X-Amz-Version-Id")
-	}
-	const tags = "<Tagging><TagSet><Tag><Key>level</Key><Value>%s</Value></Tag></TagSet></Tagging>"
-	add("GET /?")
-	for _, bucket := range []string{"finance", "people", "team-red", "app-logs"} {
-		do("PUT /%s x-amz-bucket-object-lock-enabled=true", bucket)
-		for _, query := range strings.Fields("list-type=2&prefix= prefix=alice/ prefix=bob/&delimiter=/ prefix=source/ versions&prefix= uploads location versioning tagging acl policy policyStatus lifecycle object-lock notification encryption cors") {
-			add("GET /%s?%s", bucket, query)
-		}
-		for _, query := range []string{"", "tagging", "policy", "lifecycle"} {
-			add("DELETE /%s?%s", bucket, query)
-		}
-		add("HEAD /%s", bucket)
-		add("PUT /%s", bucket)
-		add("PUT /%s?tagging "+tags, bucket, "x")
-		add("PUT /%s?acl x-amz-acl=private", bucket)
-		add("PUT /%s?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", bucket)
-	}
-	for i, folder := range strings.Fields("finance/2026 finance/audit people/alice people/bob people/source people/alice-home team-red/a app-logs/a people/app-logs") {
-		level, name := []string{"public", "secret"}[i%2], "/"+folder+"/file"
-		old := do("PUT %s x-amz-tagging=level=%s <old/>", name, level)
-		do("PUT %s x-amz-tagging=level=%s <new/>", name, level)
-		for _, query := range []string{"", "versionId=" + old, "tagging", "tagging&versionId=" + old, "acl", "retention", "legal-hold"} {
-			add("GET %s?%s", name, query)
-		}
-		add("HEAD %s", name)
-		add("PUT %s?tagging "+tags, name, level)
-		add("PUT %s?acl x-amz-acl=private", name)
-		add("PUT %s?legal-hold <LegalHold><Status>OFF</Status></LegalHold>", name)
-		add("PUT %s.new <new/>", name)
-		add("PUT %s.new x-amz-acl=private x-amz-tagging=level=public <new/>", name)
-		add("PUT %s.new x-amz-copy-source=/finance/2026/file", name)
-		add("POST %s.new?uploads", name)
-		add("DELETE %s.new", name)
-		add("DELETE %s.new?versionId=%s", name, old)
-		bucket, rest, _ := strings.Cut(folder, "/")
-		add("POST /%s?delete <Delete><Object><Key>%s/gone</Key></Object></Delete>", bucket, rest)
-	}
-	return calls
-}
-
 // TestIdentitiesOfMinIO moves a real MinIO, and sends the same requests of each principal to both stores.
 func TestIdentitiesOfMinIO(plain *testing.T) {
 	if tier.Raced {
@@ -234,32 +185,46 @@ func TestIdentitiesOfMinIO(plain *testing.T) {
 	}
 	t.expect(0, "finance: copied 4 versions", "import", minio, "--source-key", t.keyFile)
 
-	allowed, named := 0, 0
+	stores := [2]*comparedStore{{endpoint: minio, root: sourceKey}, {endpoint: t.gateway.URL, root: minioPrincipal{id: "root-all"}.key()}}
+	var allowed, named atomic.Int64
+	var group errgroup.Group
+	group.SetLimit(8)
 	for _, p := range minioPrincipals {
-		differences := 0
-		for _, call := range calls {
-			allows := func(endpoint string) bool {
-				ans := call.send(plain, endpoint, p.key())
-				return ans.Status != http.StatusForbidden && !strings.Contains(string(ans.Body), "<Code>AccessDenied</Code>") &&
-					(call != "GET /?" || strings.Contains(string(ans.Body), "<Bucket>"))
+		group.Go(func() error {
+			met := map[difference]bool{}
+			for _, call := range calls {
+				there, errThere := stores[0].allows(t.Context(), call, p.key())
+				here, errHere := stores[1].allows(t.Context(), call, p.key())
+				i := slices.IndexFunc(p.differs, func(d difference) bool {
+					return d.isWider == here && regexp.MustCompile(d.calls).MatchString(string(call))
+				})
+				switch err := cmp.Or(errThere, errHere); {
+				case err != nil:
+					return err
+				case there && here:
+					allowed.Add(1)
+				case there == here:
+				case i >= 0:
+					met[p.differs[i]] = true
+					named.Add(1)
+				default:
+					t.Errorf("%s: %s is allowed in MinIO: %t, here: %t", p.id, call, there, here)
+				}
 			}
-			switch there, here := allows(minio), allows(t.gateway.URL); {
-			case there && here:
-				allowed++
-			case there == here:
-			case there && p.differs != "" && regexp.MustCompile(p.differs).MatchString(string(call)):
-				differences++
-			default:
-				t.Errorf("%s: %s is allowed in MinIO: %t, here: %t", p.id, call, there, here)
+			for _, d := range p.differs {
+				if !met[d] || !strings.Contains(said, d.named) {
+					t.Errorf("%s should differ in %s, and the import should say %q", p.id, d.calls, d.named)
+				}
 			}
-		}
-		if named += differences; p.differs != "" && (differences == 0 || !strings.Contains(said, p.named)) {
-			t.Errorf("%s has %d differences, and the import should say %q", p.id, differences, p.named)
-		}
+			return nil
+		})
 	}
-	all := len(calls) * len(minioPrincipals)
-	t.Logf("%d requests of each of %d principals: both allow %d, both refuse %d, and %d differ as named", len(calls), len(minioPrincipals), allowed, all-allowed-named, named)
-	if allowed < all/5 || allowed > all*4/5 {
-		t.Errorf("both allow %d of %d requests, which compares too little", allowed, all)
+	if err := group.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	all := int64(len(calls) * len(minioPrincipals))
+	t.Logf("%d requests of each of %d principals: both allow %d, both refuse %d, and %d differ as named", len(calls), len(minioPrincipals), allowed.Load(), all-allowed.Load()-named.Load(), named.Load())
+	if allowed.Load() < all/5 || allowed.Load() > all*4/5 {
+		t.Errorf("both allow %d of %d requests, which compares too little", allowed.Load(), all)
 	}
 }
