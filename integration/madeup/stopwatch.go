@@ -15,7 +15,10 @@ type Stopwatch struct {
 // StartStopwatch starts one.
 func StartStopwatch() Stopwatch { return Stopwatch{time.Now(), cpuTime()} }
 
+// CPU returns the CPU time that the process has used since the start.
+func (w Stopwatch) CPU() time.Duration { return cpuTime() - w.used }
+
 // String implements fmt.Stringer.
 func (w Stopwatch) String() string {
-	return fmt.Sprintf("%.2f s of CPU in %.2f s", (cpuTime() - w.used).Seconds(), time.Since(w.begun).Seconds())
+	return fmt.Sprintf("%.2f s of CPU in %.2f s", w.CPU().Seconds(), time.Since(w.begun).Seconds())
 }

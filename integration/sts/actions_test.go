@@ -1,7 +1,6 @@
 package sts
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -206,7 +205,8 @@ func testNoPowers(w *world) {
 	}
 }
 
-// TestSessionsAddNothingToTheLog allows only the entries that an idle leader writes too, such as the last use of keys.
+// TestSessionsAddNothingToTheLog allows only what a leader writes anyway: the last use of keys once a minute, and its
+// first comparison of digests, which takes two entries and a version.
 func TestSessionsAddNothingToTheLog(t *testing.T) {
 	w := newWorld(t, 1)
 	key := w.newKey(&pb.KeyCreateRequest{Grants: w.grants("read:docs")})
@@ -224,38 +224,7 @@ func TestSessionsAddNothingToTheLog(t *testing.T) {
 	w.noError(err)
 	entries := after.GetAppliedIndex() - before.GetAppliedIndex()
 	t.Logf("%d sessions in %s, and %d entries", count, time.Since(begun), entries)
-	if len(ids) != count || after.GetVersion().GetCounter() != before.GetVersion().GetCounter() || entries > 5+uint64(time.Since(begun).Seconds()) {
+	if len(ids) != count || after.GetVersion().GetCounter() > before.GetVersion().GetCounter()+1 || entries > 5+uint64(time.Since(begun).Minutes()) {
 		t.Errorf("%d sessions have %d ids, and have added %d entries from the version %v to %v", count, len(ids), entries, before.GetVersion(), after.GetVersion())
-	}
-}
-
-// BenchmarkGet takes turns with a key and a session, so that both meet the same load of the machine.
-func BenchmarkGet(b *testing.B) {
-	w := newWorld(b, 1)
-	key := w.newKey(&pb.KeyCreateRequest{Grants: w.grants("all:docs")})
-	_, issuer := w.newProvider("pods")
-	w.newRole("reader", trustingSubject(issuer, "pod"), "all:docs")
-	for name, session := range inorder.Of(map[string]credentials{
-		"role":           w.session(w.webIdentity("reader", issuer.Token(oidctest.Claims{"sub": "pod", "aud": "ashlar"}))),
-		"session policy": w.session(w.sts(key, "AssumeRole", "Policy", allowing("s3:GetObject", "docs/a/*"))),
-	}) {
-		b.Run(name, func(b *testing.B) {
-			var took [2][]time.Duration
-			for b.Loop() {
-				for i, c := range []credentials{key, session} {
-					r := w.request("GET", "/docs/a/1", "")
-					c.sign(r, "s3", "", time.Now())
-					begun := time.Now()
-					if got := w.send(r); got.body != "a/1" {
-						b.Fatal(got)
-					}
-					took[i] = append(took[i], time.Since(begun))
-				}
-			}
-			median := func(all []time.Duration) float64 { slices.Sort(all); return float64(all[len(all)/2]) }
-			b.ReportMetric(median(took[0]), "ns/key")
-			b.ReportMetric(median(took[1]), "ns/session")
-			b.ReportMetric(100*median(took[0])/median(took[1]), "%")
-		})
 	}
 }

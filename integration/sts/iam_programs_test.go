@@ -187,10 +187,7 @@ func TestIAMWithOpenTofu(t *testing.T) {
 	a, dir := newWorld(t, 1).newAccount(protocol.DefaultOwner, "admin"), t.TempDir()
 	const plugins = `"$(dirname "$(command -v tofu)")/../plugins"`
 	if out, err := a.runScript(dir, "ls "+plugins+"/registry.terraform.io/hashicorp/aws"); err != nil {
-		if _, err := exec.LookPath("micromamba"); err == nil {
-			t.Fatalf("this run needs OpenTofu and its provider, which .ci/tools installs:\n%s", out)
-		}
-		t.Skipf("this machine lacks OpenTofu or its provider:\n%s", out)
+		lackCondaTool(t, "OpenTofu with the provider aws", out)
 	}
 	reference := readIAMReference(t, "OpenTofu and Terraform")
 	for _, name := range regexp.MustCompile(`aws_iam_\w+`).FindAllString(reference, -1) {

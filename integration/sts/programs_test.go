@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/oidctest"
@@ -40,20 +42,27 @@ for call in lambda: narrow.get_object(Bucket="docs", Key="b/1"), sts.get_session
         assert e.response["Error"]["Code"] == "AccessDenied", e
 `
 
+var expiration = regexp.MustCompile(`<Expiration>[^<]*`)
+
+// announceEarlyEnd tells clients that their session ends in four minutes. They renew it from five minutes before its
+// end at the latest, and so before each request. The shortest real session would take ten minutes to get there.
+func announceEarlyEnd(sts http.Handler) http.HandlerFunc {
+	return func(out http.ResponseWriter, r *http.Request) {
+		got := httptest.NewRecorder()
+		sts.ServeHTTP(got, r)
+		out.WriteHeader(got.Code)
+		_, _ = out.Write(expiration.ReplaceAll(got.Body.Bytes(), []byte("<Expiration>"+time.Now().Add(4*time.Minute).UTC().Format(time.RFC3339))))
+	}
+}
+
 // TestPrograms runs real clients that have nothing but a JWT in a file. They are on PATH, or in the folders that
-// ASHLAR_S3_CLIENTS names. aws and boto3 get sessions of 15 minutes, which they renew before each request.
+// ASHLAR_S3_CLIENTS names.
 func TestPrograms(t *testing.T) {
 	tier.Need(t, tier.Full)
 	w, dir := newWorld(t, 1), t.TempDir()
 	_, issuer := w.newProvider("kubernetes")
 	w.newRole("pod", trustingSubject(issuer, "system:serviceaccount:shop:web"), "all:docs")
-	// These clients cannot ask for a shorter session, and their request has no signature.
-	short := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if r = r.Clone(r.Context()); r.Header.Get("Authorization") == "" {
-			r.URL.RawQuery = "DurationSeconds=900&Action=AssumeRoleWithWebIdentity"
-		}
-		w.server.Config.Handler.ServeHTTP(out, r)
-	}))
+	short := httptest.NewServer(announceEarlyEnd(w.server.Config.Handler))
 	t.Cleanup(short.Close)
 	for name, content := range map[string]string{
 		"token":   issuer.Token(oidctest.Claims{"sub": "system:serviceaccount:shop:web", "aud": []string{"ashlar"}}),
@@ -86,14 +95,14 @@ func TestPrograms(t *testing.T) {
 			for _, s := range w.log.find(func(s s3.Served) bool { return s.Path == "/docs/"+p.name+"/large" && s.Operation == "UploadPart" }) {
 				sessions = append(sessions, s.KeyID)
 			}
-			if slices.Sort(sessions); len(slices.Compact(sessions)) < 2 {
+			if !slices.ContainsFunc(sessions, func(id string) bool { return id != sessions[0] }) {
 				t.Errorf("the upload has not refreshed its credentials: %q", sessions)
 			}
 		})
 	}
 	t.Run("mc", func(t *testing.T) {
 		if out, err := bash(t, "mc --version | grep MinIO"); err != nil {
-			t.Skipf("this machine lacks the client:\n%s", out)
+			lackCondaTool(t, "mc", out)
 		}
 		const script = `
 			export MC_HOST_a=$AWS_ENDPOINT_URL MC_STS_ENDPOINT_a=$AWS_ENDPOINT_URL MC_ROLE_ARN_a=$AWS_ROLE_ARN MC_WEB_IDENTITY_TOKEN_FILE_a=$AWS_WEB_IDENTITY_TOKEN_FILE
@@ -103,4 +112,13 @@ func TestPrograms(t *testing.T) {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})
+}
+
+// lackCondaTool ends a test whose program comes from conda-forge. It skips only where .ci/tools cannot install that.
+func lackCondaTool(t *testing.T, name string, probe []byte) {
+	t.Helper()
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skipf("%s comes from conda-forge, and this machine has no micromamba", name)
+	}
+	t.Fatalf("this run needs %s, which .ci/tools installs:\n%s", name, probe)
 }
