@@ -184,7 +184,8 @@ func (q *request) isLikelyAllowed(row client.Bucket) bool {
 	case q.operation.action == access.GetObject:
 		return true
 	}
-	return isOwner && (q.ticket == nil || q.ticket.grants.Allows(q.asAction(), &access.Bucket{}))
+	// A refused get costs only its lookup. That matters for users and sessions, whose tickets have no grants.
+	return isOwner && (q.ticket == nil || q.operation.action == access.GetObject || q.ticket.grants.Allows(q.asAction(), &access.Bucket{}))
 }
 
 // checkScope fails unless a key that only the gateway knows may try the operation.
