@@ -219,7 +219,7 @@ func TestList(t *testing.T) {
 			passed++
 		}
 	}
-	if passed < 513 {
+	if passed < 550 {
 		t.Errorf("the list has only %d tests that pass", passed)
 	}
 }
