@@ -180,6 +180,13 @@ func (s *site) assume(p *principal) *session {
 func (s *site) checkPrincipal(p *principal) {
 	if p.issuer != nil {
 		s.assume(p)
+	} else if p.isActive() {
+		s.w.await(func() string { // a gateway remembers for some seconds that a key was not valid
+			if a := s.read(request{key: p.name, method: "GET"}); a.Code() == "InvalidAccessKeyId" {
+				return fmt.Sprintf("%s: the key %s is refused: %s", s.name, p.name, a.Body)
+			}
+			return ""
+		})
 	}
 	for _, name := range bucketNames {
 		b := s.buckets[name]
