@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,6 +70,8 @@ func (s *site) startKeycloak(console string) provider {
 	must(t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
+	// kc.sh passes this signal on to Java, which would outlive a kill of the script.
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, wait.Limit
 	cluster.EndWithTest(cmd)
 	must(t, cmd.Start())
 	ended := make(chan struct{})
