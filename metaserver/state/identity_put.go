@@ -143,17 +143,23 @@ func findBuiltinPolicy(name string) string {
 	return ""
 }
 
-// draftAccount takes the groups and the date of a sign-in from a put only if that sign-in is later than the last one
-// here. So a second site can learn of them, and a put of what was read earlier undoes none.
+// draftAccount ignores the groups and the date of a sign-in that is earlier than the last one here. So a second site can
+// learn of them, and a put of what was read earlier undoes none. A person who was turned away has other groups with the
+// same date.
 func (a *applier) draftAccount(asked, old *pb.Account, providerID string) *pb.Account {
 	at := min(max(asked.SignedInUnixMs, 0), a.nowUnixMs)
-	if old.GetProviderId() == providerID && old.GetSubject() == asked.Subject && at <= old.GetSignedInUnixMs() {
-		return old
-	}
-	return &pb.Account{
+	next := &pb.Account{
 		ProviderId: providerID, Subject: asked.Subject, ClaimedGroups: slices.Compact(slices.Sorted(slices.Values(asked.ClaimedGroups))),
 		SignedInUnixMs: at, SignedInElapsedMs: int64(a.cluster.ElapsedMs) - (a.nowUnixMs - at),
 	}
+	switch {
+	case !isSameAccount(old, next) || at > old.GetSignedInUnixMs():
+	case at == old.GetSignedInUnixMs():
+		next.SignedInElapsedMs = old.GetSignedInElapsedMs()
+	default:
+		return old
+	}
+	return next
 }
 
 // guardIdentity refuses a row that does not fit beside the others. old is nil for a new one.

@@ -254,3 +254,13 @@ func TestCheckSeesIdentities(t *testing.T) {
 		{"identities", "a grant of the cluster", changeGroup(func(x *pb.Identity) { x.Grants = grantsPB("gateway") })},
 	})
 }
+
+func TestIdentityPutFollowsAPersonTurnedAway(t *testing.T) {
+	there, here := machineWithStaff(t), machineWithStaff(t)
+	there.mustApply(signInCommand("pat"))
+	copied := there.editIdentity(patID, func(*pb.Identity) {}).GetPutIdentity().Identity.Account
+	here.mustApply(here.editIdentity(patID, func(x *pb.Identity) { x.Account = copied }))
+	if groups, err := state.GroupsOf(here.table, here.identityRow(patID)); len(groups) > 0 || err != nil {
+		t.Errorf("the person is still in %v, %v", groups, err)
+	}
+}

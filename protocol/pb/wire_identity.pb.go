@@ -496,7 +496,7 @@ type Account struct {
 	// The claim sub.
 	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Those values of the groups claim that had a mirror at the last sign-in, sorted. A put changes these and the
-	// dates of an account that exists only if it has a later sign-in.
+	// dates of an account that exists unless it has an earlier sign-in.
 	ClaimedGroups []string `protobuf:"bytes,4,rep,name=claimed_groups,json=claimedGroups,proto3" json:"claimed_groups,omitempty"`
 	// Set by the cluster: the names of the groups that mirror them.
 	MirroredGroups []string `protobuf:"bytes,5,rep,name=mirrored_groups,json=mirroredGroups,proto3" json:"mirrored_groups,omitempty"`
