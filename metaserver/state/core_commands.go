@@ -309,7 +309,7 @@ var commands = []command{
 	&kind[record.RecoveryKey]{name: "put-recovery-key", level: 2, body: (*record.Command).GetPutRecoveryKey, validate: validateRecoveryKey, apply: (*applier).putRecoveryKey},
 
 	// Keys of clients.
-	&kind[record.PutKey]{name: "put-key", level: 2, body: (*record.Command).GetPutKey, validate: validatePutKey, apply: (*applier).putKey},
+	&kind[record.PutKey]{name: "put-key", level: 2, body: (*record.Command).GetPutKey, validate: validatePutKey, apply: (*applier).putKey, rows: rowsOfPutKey},
 	&kind[record.ImportKey]{
 		name: "import-key", level: 3, body: (*record.Command).GetImportKey, validate: validateImportKey, apply: (*applier).importKey,
 		rows: func(*record.ImportKey) int { return 2*fewRows + protocol.MaxJoinTokens },

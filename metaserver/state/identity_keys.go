@@ -18,6 +18,9 @@ import (
 // minPauseKeysAfterMs keeps a slip of the unit from pausing all keys at once.
 const minPauseKeysAfterMs = 1000
 
+// maxExpiredKeysRemoved bounds the expired keys that make way for one new key.
+const maxExpiredKeysRemoved = 8
+
 func managesIdentities(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.Identity != 0 }
 
 // userKey is a command or a row of a key that may have a user.
@@ -62,6 +65,33 @@ func (a *applier) guardNewKey(id string, k *record.Key) error {
 		return protocol.Errorf(protocol.LimitExceeded, "users have at most %d keys, and those of one owner %d; revoke those that nobody uses", protocol.MaxUserKeys, protocol.MaxUserKeysOfOwner)
 	}
 	return nil
+}
+
+func rowsOfPutKey(q *record.PutKey) int {
+	if q.SelfMade {
+		return 2*fewRows + rowsOfUserKey*maxExpiredKeysRemoved
+	}
+	return 2 * fewRows
+}
+
+// removeExpiredKeys removes keys that the maker of k has made, and that have expired by both clocks. Each presigned URL
+// from the console is such a key, so they would reach the limit. If one goes, guardNewKey accepts k.
+func (a *applier) removeExpiredKeys(k *record.Key) {
+	removed := 0
+	for _, id := range a.keyIDsOfUser(k.UserId) {
+		old := &record.Key{}
+		a.load(keyClientKey(id), old)
+		if !old.SelfMade || old.Owner != k.Owner || old.DueUnixMs == 0 || a.nowUnixMs < old.DueUnixMs || int64(a.cluster.ElapsedMs) < old.DueElapsedMs {
+			continue
+		}
+		a.delete(keyClientKey(id))
+		a.put(keyRevokedKey(id), []byte{})
+		a.indexUserKey(id, old, -1)
+		a.cluster.Keys--
+		if removed++; removed == maxExpiredKeysRemoved {
+			return
+		}
+	}
 }
 
 // hasPlainKeyLike reports whether the id of a key without a user is begun, followed by rest in any case of its letters.

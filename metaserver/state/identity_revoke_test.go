@@ -224,3 +224,38 @@ func TestIdentityAudit(t *testing.T) {
 		t.Error(row)
 	}
 }
+
+func TestIdentityExpiredKeysMakeWay(t *testing.T) {
+	m := machineWithStaff(t)
+	put := func(name string, selfMade bool, keepMs uint64, nowUnixMs int64, ledMs uint64) *record.Command {
+		c := userKeyCommand(keyID(name), patID, selfMade)
+		c.GetPutKey().KeepMs, c.NowUnixMs, c.LedMs, c.LedTerm = keepMs, nowUnixMs, ledMs, 1
+		return c
+	}
+	wantKeys := func(when string, want int) {
+		t.Helper()
+		if keys, _, err := state.KeysOfUser(m.table, patID, "", protocol.MaxKeyPage); len(keys) != want || err != nil {
+			t.Fatalf("%s: %d keys, not %d; %v", when, len(keys), want, err)
+		}
+	}
+	m.mustApply(put("given", false, 1000, 0, 1))
+	for _, name := range strings.Fields("a b c d e f g h i") {
+		m.mustApply(put(name, true, 1000, 0, 1))
+	}
+	m.mustApply(put("by the date", true, 0, 5000, 1))
+	m.mustApply(put("by the count", true, 0, 0, 5000))
+	wantKeys("if one clock says so", 13)
+	foreign := put("foreign", true, 0, 5000, 5000)
+	foreign.GetPutKey().Owner = "acme"
+	m.wantUnchanged("a key of another owner", protocol.InvalidArgument, foreign)
+	wantKeys("after a refusal", 13)
+	ended := state.VersionFromPB(m.clusterOfIdentities().KeyEnded)
+	m.mustApply(put("first", true, 0, 5000, 5000))
+	wantKeys("after one new key", 6)
+	m.mustApply(put("second", true, 0, 5000, 5000))
+	m.mustApply(put("third", true, 0, 5000, 5000))
+	wantKeys("in the end", 7)
+	if err := state.Check(m.table); err != nil || state.VersionFromPB(m.clusterOfIdentities().KeyEnded) != ended {
+		t.Errorf("other clients must send their writes again, or: %v", err)
+	}
+}

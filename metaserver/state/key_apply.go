@@ -151,6 +151,9 @@ func (a *applier) putKey(q *record.PutKey) *record.Result {
 		}
 	}
 	row := &record.Key{Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade}
+	if row.SelfMade {
+		a.removeExpiredKeys(row)
+	}
 	return a.addKey(q.Id, row, q.KeepMs, pb.AuditKind_AUDIT_KIND_KEY_CREATED)
 }
 
