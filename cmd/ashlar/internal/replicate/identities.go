@@ -42,7 +42,7 @@ func (k *keyCopy) listIdentities(ctx context.Context) (all []*pb.Identity, err e
 // copyIdentities continues after an error with a single identity, and returns the first.
 func (k *keyCopy) copyIdentities(ctx context.Context, all []*pb.Identity) (failed error) {
 	for _, x := range all {
-		k.listed[x.GetId()] = true
+		k.listed[x.GetId()] = x
 		if err := k.copyIdentity(ctx, x); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("%s: %w", identities.Title(x), err))
 		} else {
@@ -90,38 +90,59 @@ func withoutAdmin(x *pb.Identity) *pb.Identity {
 	return x
 }
 
-// followDeletions is for identities that are in force here since an earlier failover, and that the source has deleted. A
-// user or a role goes at once, because that opens nothing. The others may have a Deny, and wait for the promotion.
-func (k *keyCopy) followDeletions(ctx context.Context, deleted map[string]bool, rejoined client.Version) error {
-	if len(deleted) == 0 {
-		return nil
-	}
+// followEnds is for identities that are in force here since an earlier failover, and that the source has deleted or disabled.
+// A user or a role follows at once, because that opens nothing. A group or a policy may have a Deny, and operators may sign
+// in at a provider, so these wait for the promotion.
+func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error {
 	here, err := readIdentities(ctx, k.Target)
 	if err != nil {
 		return err
 	}
+	deleted, err := findRevoked(ctx, k.askSource, here.listStandbyIDs())
+	if err != nil {
+		return err
+	}
 	for _, own := range here.all {
-		id := identities.StandbyID(own.GetId())
-		stored := k.stored[id]
-		if !deleted[own.GetId()] || k.listed[own.GetId()] || stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
-			continue
-		}
-		if delete(k.stored, id); !stored.GetRevoked() {
-			if err := k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, ""); err != nil {
-				return err
-			}
-		}
-		switch {
-		case !isPrincipal(own):
-		case hasChangedSince(own, rejoined):
+		switch theirs := k.listed[own.GetId()]; {
+		case theirs == nil && deleted[identities.StandbyID(own.GetId())]:
+			err = k.followDeletion(ctx, own, rejoined)
+		case !theirs.GetDisabled() || own.GetDisabled():
+		case !isPrincipal(own) || hasChangedSince(own, rejoined):
 			k.stillInForce = append(k.stillInForce, identities.Title(own))
 		default:
-			if err := deleteIdentity(ctx, k.Target, own); err != nil {
-				return err
-			}
+			own.Disabled = true
+			_, err = admin.New(k.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: own, IfVersion: own.GetVersion()})
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (k *keyCopy) followDeletion(ctx context.Context, own *pb.Identity, rejoined client.Version) error {
+	id := identities.StandbyID(own.GetId())
+	stored := k.stored[id]
+	if stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
+		return nil
+	}
+	switch {
+	case !isPrincipal(own):
+	case hasChangedSince(own, rejoined) && !areDisabled(own, stored.GetIdentity()):
+		k.stillInForce = append(k.stillInForce, identities.Title(own))
+	default:
+		return deleteIdentity(ctx, k.Target, own) // Its copy stays in k.stored, and so is forgotten.
+	}
+	if delete(k.stored, id); stored.GetRevoked() {
+		return nil
+	}
+	return k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, "")
+}
+
+// areDisabled reports whether a user or role is disabled at both sites. Then its last change here may be that of followEnds,
+// and taking the source's opens nothing.
+func areDisabled(own, theirs *pb.Identity) bool {
+	return isPrincipal(own) && own.GetId() == theirs.GetId() && own.GetDisabled() && theirs.GetDisabled()
 }
 
 func isPrincipal(x *pb.Identity) bool {
@@ -163,6 +184,13 @@ func (s *identitySet) add(x *pb.Identity) {
 	if other := s.byName[name]; other == nil || hasChangedSince(x, pbversion.From(other.GetVersion())) {
 		s.byName[name] = x
 	}
+}
+
+func (s *identitySet) listStandbyIDs() (ids []string) {
+	for _, x := range s.all {
+		ids = append(ids, identities.StandbyID(x.GetId()))
+	}
+	return ids
 }
 
 func (s *identitySet) remove(x *pb.Identity) {

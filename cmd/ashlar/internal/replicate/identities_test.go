@@ -18,6 +18,8 @@ func TestIdentities(t *testing.T) {
 	startSites(t).with("there and back", client.BucketChange{}, testIdentitiesThereAndBack)
 	startSites(t).with("same name", client.BucketChange{}, testGroupWithTheSameName)
 	startSites(t).with("operators", client.BucketChange{}, testOperatorsStay)
+	startSites(t).with("leaving", client.BucketChange{}, testLeavingTravels)
+	startSites(t).with("renamed", client.BucketChange{}, testNameOfARenamedGroup)
 }
 
 func (s *sites) putIdentity(c *client.Client, x *pb.Identity) *pb.IdentityRef {
@@ -188,5 +190,64 @@ func testOperatorsStay(s *sites) {
 	s.expectOutcomes(Promoter{Target: a, Overwrite: true}, "company", "kept", "admins", KeyFailed)
 	if x := s.findIdentity(a, admins); !hasAdmin(x) || x.GetMirror().GetGroup() != "it" || s.findIdentity(a, provider).GetProvider().GetJwksUrl() != "" {
 		s.Errorf("the second site has chosen the operators: %v", x)
+	}
+}
+
+// failOver promotes the target. The function that it returns makes the old source follow it.
+func (s *sites) failOver() (follow func() Outcome) {
+	s.runWithKeys(Config{Source: s.source})
+	s.expectOutcomes(Promoter{Target: s.target})
+	rejoin := s.status(s.target).Complete
+	return func() Outcome {
+		s.Helper()
+		done := s.runWithKeys(Config{Source: s.target, Target: s.source, Rejoin: rejoin})
+		rejoin = client.Version{}
+		return done
+	}
+}
+
+func testLeavingTravels(s *sites) {
+	a, b := s.source, s.target
+	s.putIdentity(a, &pb.Identity{Kind: identities.Provider, Name: "company", Provider: &pb.Provider{Issuer: "https://127.0.0.1:1", ClientId: "console"}})
+	other := s.putIdentity(a, &pb.Identity{Kind: identities.Provider, Name: "other", Provider: &pb.Provider{Issuer: "https://127.0.0.1:2", ClientId: "console"}})
+	s.putIdentity(a, &pb.Identity{Kind: identities.Group, Name: "staff", Grants: grants(access.Read), Mirror: &pb.Mirror{Provider: "company", Group: "it"}})
+	ann := s.putIdentity(a, &pb.Identity{Kind: identities.User, Name: "ann", Account: &pb.Account{Provider: "company", Subject: "1", ClaimedGroups: []string{"it"}, SignedInUnixMs: 1}})
+	bob := s.putIdentity(a, &pb.Identity{Kind: identities.User, Name: "bob", Grants: grants(access.Read)})
+	cy := s.putIdentity(a, &pb.Identity{Kind: identities.User, Name: "cy", Grants: grants(access.Read)})
+	anns, bobs := s.createKey(a, &pb.KeyCreateRequest{Name: "anns", User: "ann"}), s.createKey(a, &pb.KeyCreateRequest{Name: "bobs", User: "bob"})
+	follow := s.failOver()
+
+	// So the row is after a sign-in without a group: its date stays.
+	s.changeIdentity(b, ann, func(x *pb.Identity) { x.Account.ClaimedGroups = nil })
+	for _, ref := range []*pb.IdentityRef{bob, cy, other} {
+		s.changeIdentity(b, ref, func(x *pb.Identity) { x.Disabled, x.Description = true, "has left" })
+	}
+	if notes := string(follow().Notes); s.mayRead(a, bobs.ID, "a") || !strings.Contains(notes, `until you do that here: provider "other"`) {
+		s.Errorf("a disabled user is in force at the other site, or nobody learns of a provider: %s", notes)
+	}
+	s.must(admin.New(b).DeleteIdentity(s.Context(), &pb.IdentityDeleteRequest{Identity: cy}))
+	if follow(); s.findIdentity(a, cy) != nil {
+		s.Error("a user that was disabled and then deleted stays")
+	}
+	s.expectOutcomes(Promoter{Target: a}, "ann", "changed", "bob", "changed", "other", "changed")
+	if s.mayRead(a, anns.ID, "a") || s.mayRead(a, bobs.ID, "a") {
+		s.Error("somebody who has left has access after the failback")
+	}
+	s.expectNoStandby(a)
+}
+
+func testNameOfARenamedGroup(s *sites) {
+	a, b := s.source, s.target
+	staff, _ := s.addStaff()
+	key := s.createKey(a, &pb.KeyCreateRequest{Name: "laptop", User: "ann"})
+	follow := s.failOver()
+	s.changeIdentity(b, staff, func(x *pb.Identity) { x.Name = "veterans" })
+	added := s.putIdentity(b, &pb.Identity{Kind: identities.Group, Name: "staff", Grants: grants(access.All)})
+	follow()
+	for _, dryRun := range []bool{true, false} {
+		s.expectOutcomes(Promoter{Target: a, DryRun: dryRun}, "veterans", "changed", "staff", "added", "laptop", "unchanged")
+	}
+	if !s.mayRead(a, key.ID, "a") || s.mayRead(a, key.ID, "secret") || s.findIdentity(a, added).GetId() != added.GetId() {
+		s.Error("the members of a group have the rights of the one that has taken its name")
 	}
 }

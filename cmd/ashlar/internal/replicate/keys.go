@@ -18,11 +18,11 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	// maxListedKeys bounds the source's list of keys, and maxRevokedKeys that of revoked ones, which only grows.
-	maxListedKeys  = protocol.MaxKeys + protocol.MaxUserKeys
-	maxRevokedKeys = 10 * maxListedKeys
-)
+// maxListedKeys bounds the source's list of keys.
+const maxListedKeys = protocol.MaxKeys + protocol.MaxUserKeys
+
+// askKeys sends a request to the cluster whose keys are read.
+type askKeys func(context.Context, *pb.KeyExportRequest) (*pb.KeyExportAnswer, error)
 
 // keyCopy makes the target's standby keys follow the source's keys. It fetches a secret only if its key has changed.
 type keyCopy struct {
@@ -36,18 +36,18 @@ type keyCopy struct {
 	// stillValid has the ids that the source has revoked, and that the target keeps as its own.
 	stillValid []string
 
-	// listed has the ids of the source's identities, of which waitingIdentities wait here.
-	listed            map[string]bool
+	// listed has the source's identities by id, of which waitingIdentities wait here.
+	listed            map[string]*pb.Identity
 	waitingIdentities int
 	// adminGroups and clientSecrets name the identities of which a part stays at the source.
 	adminGroups, clientSecrets []string
-	// stillInForce is stillValid for users and roles.
+	// stillInForce is stillValid for identities that the source has deleted or disabled.
 	stillInForce []string
 }
 
 // copyKeys continues after an error with a single key, and returns the first.
 func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
-	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]bool{}}
+	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]*pb.Identity{}}
 	for _, c := range []*client.Client{r.Source, r.Target} {
 		if ok, err := hasLevel4(ctx, c); !ok {
 			return k, cmp.Or(err, refuse("both clusters need feature level 4; upgrade all metaservers"))
@@ -57,7 +57,7 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 		return k, err
 	}
 	var keys []*pb.KeyInfo
-	if err := listKeys(ctx, k.askSource, false, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
+	if err := listKeys(ctx, k.askSource, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
 		return k, err
 	}
 	all, err := k.listIdentities(ctx) // after the keys, so that it has their users
@@ -105,31 +105,56 @@ func (k *keyCopy) askSource(ctx context.Context, q *pb.KeyExportRequest) (*pb.Ke
 	return resp, atSource(err)
 }
 
-// listKeys passes the source's valid or revoked keys to fn. The buckets wait for it, so it ends whatever the source sends.
-func listKeys(ctx context.Context, ask func(context.Context, *pb.KeyExportRequest) (*pb.KeyExportAnswer, error), revoked bool, fn func(*pb.KeyInfo)) error {
-	most := maxListedKeys
-	if revoked {
-		most = maxRevokedKeys
-	}
-	for q, listed := (&pb.KeyExportRequest{Revoked: revoked}), 0; ; {
-		resp, err := ask(ctx, q)
-		if err != nil {
+// listKeys passes the source's keys to fn. The buckets wait for it, so it ends whatever the source sends.
+func listKeys(ctx context.Context, ask askKeys, fn func(*pb.KeyInfo)) error {
+	for q, listed := (&pb.KeyExportRequest{}), 0; ; {
+		more, err := readPage(ctx, ask, q, func(key *pb.KeyInfo) { listed++; fn(key) })
+		if listed > maxListedKeys {
+			return protocol.Errorf(protocol.LimitExceeded, "the source lists more than %d keys", maxListedKeys)
+		}
+		if !more {
 			return err
 		}
-		if listed += len(resp.GetKeys()); listed > most {
-			return protocol.Errorf(protocol.LimitExceeded, "the source lists more than %d keys", most)
+	}
+}
+
+// readPage passes the keys of one page to fn, and moves q behind them.
+func readPage(ctx context.Context, ask askKeys, q *pb.KeyExportRequest, fn func(*pb.KeyInfo)) (more bool, err error) {
+	resp, err := ask(ctx, q)
+	if err != nil {
+		return false, err
+	}
+	for _, key := range resp.GetKeys() {
+		if key.GetId() <= q.After {
+			return false, protocol.Errorf(protocol.Corrupt, "the source lists its keys out of order; check that it runs a released version")
 		}
-		for _, key := range resp.GetKeys() {
-			if key.GetId() <= q.After {
-				return protocol.Errorf(protocol.Corrupt, "the source lists its keys out of order; check that it runs a released version")
+		q.After = key.GetId()
+		fn(key)
+	}
+	return resp.GetMore() && len(resp.GetKeys()) > 0, nil
+}
+
+// findRevoked returns those of ids that a cluster has revoked or deleted. Its list of them only grows, and tenants can make
+// it long. So each page begins at the next id, and there are no more pages than ids.
+func findRevoked(ctx context.Context, ask askKeys, ids []string) (map[string]bool, error) {
+	ids = slices.Sorted(slices.Values(ids))
+	revoked, q := map[string]bool{}, &pb.KeyExportRequest{Revoked: true}
+	for _, id := range ids {
+		if id <= q.After {
+			continue
+		}
+		last := len(id) - 1
+		q.After = id[:last] + string([]byte{id[last] - 1, 0x7f}) // Ids are printable ASCII, so none is between the two.
+		more, err := readPage(ctx, ask, q, func(key *pb.KeyInfo) {
+			if _, isAsked := slices.BinarySearch(ids, key.GetId()); isAsked {
+				revoked[key.GetId()] = true
 			}
-			q.After = key.GetId()
-			fn(key)
-		}
-		if !resp.GetMore() || len(resp.GetKeys()) == 0 {
-			return nil
+		})
+		if !more {
+			return revoked, err
 		}
 	}
+	return revoked, nil
 }
 
 func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
@@ -172,26 +197,18 @@ func (k *keyCopy) store(ctx context.Context, s *pb.StandbyKey, secret string) er
 // followRevocations is for keys that are valid here since an earlier failover. A revocation opens nothing, so it does not
 // wait for the next promotion.
 func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version) error {
-	valid := map[string]bool{}
+	var valid []string
 	for key, err := range admin.New(k.Target).Keys(ctx) {
 		if err != nil {
 			return err
 		}
-		valid[key.GetId()] = true
+		valid = append(valid, key.GetId())
 	}
-	var revoked []string
-	deleted := map[string]bool{}
-	err := listKeys(ctx, k.askSource, true, func(key *pb.KeyInfo) {
-		if id := identities.FromStandbyID(key.GetId()); id != "" {
-			deleted[id] = true
-		} else if valid[key.GetId()] {
-			revoked = append(revoked, key.GetId())
-		}
-	})
+	revoked, err := findRevoked(ctx, k.askSource, valid)
 	if err != nil {
 		return err
 	}
-	for _, id := range revoked {
+	for _, id := range slices.Sorted(maps.Keys(revoked)) {
 		stored := k.stored[id]
 		if stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
 			continue
@@ -209,7 +226,7 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 			k.stillValid = append(k.stillValid, protocol.Quote(id))
 		}
 	}
-	return k.followDeletions(ctx, deleted, rejoined)
+	return k.followEnds(ctx, rejoined)
 }
 
 func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb.StandbyKey, error) {

@@ -104,8 +104,34 @@ func TestListOfKeysEnds(t *testing.T) {
 			pages++
 			return &pb.KeyExportAnswer{Keys: []*pb.KeyInfo{{Id: next(pages)}}, More: pages < 2*maxListedKeys}, nil
 		}
-		if err := listKeys(t.Context(), ask, false, func(*pb.KeyInfo) {}); protocol.KindOf(err) != want {
+		if err := listKeys(t.Context(), ask, func(*pb.KeyInfo) {}); protocol.KindOf(err) != want {
 			t.Errorf("after %d pages: %v, want %v", pages, err, want)
 		}
+	}
+}
+
+func TestRevokedKeysAreFoundInALongList(t *testing.T) {
+	var all []string
+	for i := 0; i < 100*protocol.MaxKeyPage; i += 2 {
+		all = append(all, fmt.Sprintf("%09d", i))
+	}
+	pages := 0
+	ask := func(_ context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
+		pages++
+		resp := &pb.KeyExportAnswer{}
+		for _, id := range all {
+			if resp.More = len(resp.Keys) == protocol.MaxKeyPage; resp.More {
+				break
+			}
+			if id > q.After {
+				resp.Keys = append(resp.Keys, &pb.KeyInfo{Id: id})
+			}
+		}
+		return resp, nil
+	}
+	first, last := all[0], all[len(all)-1]
+	got, err := findRevoked(t.Context(), ask, []string{"~", last, "000005001", "000005002", "000005000", first, "!"})
+	if err != nil || len(got) != 4 || !got[first] || !got["000005000"] || !got["000005002"] || !got[last] || pages != 3 {
+		t.Errorf("after %d pages: %v, %v", pages, got, err)
 	}
 }

@@ -42,7 +42,7 @@ type identityPromotion struct {
 
 func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[string]bool, standby []*pb.StandbyKey) *identityPromotion {
 	m := &identityPromotion{
-		Promoter: p, rejoined: rejoined, unsent: unsent, revoked: map[string]bool{}, theirs: newIdentitySet(),
+		Promoter: p, rejoined: rejoined, unsent: unsent, theirs: newIdentitySet(),
 		ofOperators: map[string]bool{}, arrived: map[string]bool{}, needed: map[string]bool{},
 	}
 	for _, s := range standby {
@@ -52,13 +52,19 @@ func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[strin
 			m.deleted = append(m.deleted, id)
 		}
 	}
-	slices.SortFunc(m.theirs.all, compareIdentities)
 	return m
 }
 
-// compareIdentities orders identities so that each refers only to earlier ones.
-func compareIdentities(a, b *pb.Identity) int {
-	rank := func(x *pb.Identity) int { return slices.Index(identitysetting.All, identitysetting.KindOf(x)) }
+// compare orders identities so that each refers only to earlier ones. Of one kind, those that are here come first: one that
+// was renamed frees its name for a new one.
+func (m *identityPromotion) compare(a, b *pb.Identity) int {
+	rank := func(x *pb.Identity) int {
+		rank := 2 * slices.Index(identitysetting.All, identitysetting.KindOf(x))
+		if m.here.byID[x.GetId()] == nil {
+			rank++
+		}
+		return rank
+	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.GetOwner(), b.GetOwner()), cmp.Compare(a.GetName(), b.GetName()))
 }
 
@@ -69,9 +75,10 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 	if m.here, err = readIdentities(ctx, m.Target); err != nil {
 		return err
 	}
-	if err := listKeys(ctx, admin.New(m.Target).ExportKeys, true, func(key *pb.KeyInfo) { m.revoked[key.GetId()] = true }); err != nil {
+	if m.revoked, err = findRevoked(ctx, admin.New(m.Target).ExportKeys, m.theirs.listStandbyIDs()); err != nil {
 		return err
 	}
+	slices.SortFunc(m.theirs.all, m.compare)
 	var gone []*pb.Identity
 	for _, x := range m.here.all {
 		if hasAdmin(x) {
@@ -83,7 +90,7 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 			gone = append(gone, own)
 		}
 	}
-	slices.SortFunc(gone, func(a, b *pb.Identity) int { return compareIdentities(b, a) })
+	slices.SortFunc(gone, func(a, b *pb.Identity) int { return m.compare(b, a) })
 	// Users and roles go first, so that a new one with the same name inherits nothing. The others are still in use.
 	for _, own := range gone {
 		if isPrincipal(own) {
@@ -118,6 +125,7 @@ func (m *identityPromotion) whyKept(own *pb.Identity) string {
 	switch {
 	case m.ofOperators[own.GetId()]: // Operators must outlast a promotion, and the source must not choose them.
 		return "operators of this cluster sign in through it, so only they change it"
+	case areDisabled(own, m.theirs.byID[own.GetId()]):
 	case !m.Overwrite && (hasChangedSince(own, m.rejoined) || m.unsent[identities.StandbyID(own.GetId())]):
 		return "this cluster has its own, or has changed it; --overwrite takes the source's"
 	}
@@ -149,6 +157,12 @@ func (m *identityPromotion) promote(ctx context.Context, x *pb.Identity) (outcom
 		return KeyFailed, "the copy was interrupted, and has a later one with this name", nil
 	}
 	own := cmp.Or(m.here.byID[x.GetId()], m.here.byName[name])
+	if renamed := m.theirs.byID[own.GetId()]; renamed != nil && renamed != x {
+		if !m.arrived[renamed.GetId()] {
+			return KeyFailed, fmt.Sprintf("it is left out, because its name is that of the %s, whose new name has not arrived", identities.Title(renamed)), nil
+		}
+		own = nil
+	}
 	for kind, name := range identitysetting.References(x) {
 		if other := m.theirs.byName[nameOf(kind.Kind, x.GetOwner(), name)]; !m.arrived[other.GetId()] {
 			return KeyFailed, fmt.Sprintf("it is left out, because its %s %s is not here as at the source", kind.Name(), protocol.Quote(name)), nil

@@ -135,7 +135,7 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
 	}
 	if len(k.stillInForce) > 0 {
-		notes = append(notes, "the source has deleted these, and they stay in force until you delete them here: "+nameSome(k.stillInForce))
+		notes = append(notes, "the source has deleted or disabled these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
 	}
 	if len(k.adminGroups) > 0 {
 		notes = append(notes, "groups are copied without the grant admin: "+nameSome(k.adminGroups))
