@@ -91,15 +91,18 @@ func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	who, err := a.redeemCode(ctx, provider, q)
-	if err != nil {
-		return nil, err
-	}
+	var who *oidc.Identity
 	groupsClaim := cmp.Or(provider.GetProvider().GetGroupsClaim(), defaultGroupsClaim)
-	res, err := a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
-		ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: who.Claims[groupsClaim],
-		NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))), Names: chooseUserNames(provider.Identity, who), Verified: at,
-	}}})
+	// The limit comes before the code is used up, so that a refused request can be sent again.
+	res, err := a.identities.PaceSignIn(provider.Owner, func() (_ *record.Result, err error) {
+		if who, err = a.redeemCode(ctx, provider, q); err != nil {
+			return nil, err
+		}
+		return a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
+			ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: who.Claims[groupsClaim],
+			NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))), Names: chooseUserNames(provider.Identity, who), Verified: at,
+		}}})
+	})
 	switch {
 	case err != nil:
 		return nil, err

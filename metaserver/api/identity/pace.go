@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -67,4 +68,17 @@ func pacedBy[A any](p *pace, owner string, change func() (A, error)) (ans A, err
 		p.giveBack(owner)
 	}
 	return ans, err
+}
+
+// PaceSignIn runs a sign-in at a provider of this owner. One that changes a person's groups counts as a change, or
+// whoever runs the provider could make them without a limit. They are counted apart, so other changes lock nobody out.
+func (v *Verbs) PaceSignIn(owner string, signIn func() (*record.Result, error)) (*record.Result, error) {
+	if err := v.paceOfSignIns.take(owner, time.Now()); err != nil {
+		return nil, err
+	}
+	res, err := signIn()
+	if !res.GetIdentity().GetEnded() && protocol.KindOf(err) != protocol.UnknownOutcome {
+		v.paceOfSignIns.giveBack(owner)
+	}
+	return res, err
 }

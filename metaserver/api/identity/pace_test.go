@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -29,5 +30,22 @@ func TestPace(t *testing.T) {
 	}
 	if now = now.Add(time.Hour); takeAll("c") != changeBurst || len(p.paid) != 1 {
 		t.Errorf("%d owners are remembered after an hour", len(p.paid))
+	}
+}
+
+func TestOnlySignInsWithOtherGroupsCount(t *testing.T) {
+	var v Verbs
+	isRefused := func(owner string, ended bool) bool {
+		for range 100 * changeBurst {
+			if _, err := v.PaceSignIn(owner, func() (*record.Result, error) {
+				return &record.Result{Body: &record.Result_Identity{Identity: &record.IdentityResult{Ended: ended}}}, nil
+			}); err != nil {
+				return protocol.KindOf(err) == protocol.Busy
+			}
+		}
+		return false
+	}
+	if isRefused("a", false) || !isRefused("a", true) || isRefused("b", false) || v.pace.take("a", time.Now()) != nil {
+		t.Error("the limit is not that of one owner's sign-ins that end something")
 	}
 }

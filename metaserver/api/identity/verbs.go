@@ -27,7 +27,7 @@ type Config struct {
 type Verbs struct {
 	cfg Config
 	// People have a pace of their own, so that none of them can hold up the manager who disables them.
-	pace, paceOfPeople pace
+	pace, paceOfPeople, paceOfSignIns pace
 }
 
 // New returns a Verbs that uses cfg.
