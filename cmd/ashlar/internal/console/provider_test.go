@@ -177,6 +177,7 @@ func TestOnlyTheBrowserThatBeganSignsIn(t *testing.T) {
 		t.Error("the other browser has signed in")
 	}
 	other.Get("/signin/oidc/ashlar/missing").Expect(404, "sign-in page")
+	other.Return("/signin/oidc/ashlar/corp?next=/buckets").Expect(200, "Sign in with corp") // a link on another site
 }
 
 func TestSignInsEnd(t *testing.T) {
@@ -244,7 +245,7 @@ func TestOwnKeys(t *testing.T) {
 	other.Get("/my-keys").Expect(200, "shared-from-console")
 
 	b.Get("/audit").Expect(200, "user/one", "user/two")
-	b.Get("/audit?key=" + key.ID).Expect(200, "user/one", "console").ExpectNo("user/two")
+	b.Get("/audit?key="+key.ID).Expect(200, "user/one", "console").ExpectNo("user/two")
 
 	if c.signIn("one", "staff"); !c.mayRead(key, "docs") || c.mayRead(key, "private") {
 		t.Error("the key does not follow the groups of the last sign-in")

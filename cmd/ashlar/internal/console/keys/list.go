@@ -34,7 +34,7 @@ func listKeys(r *web.Request) error {
 	return r.Render("keys.html", web.Page{Title: "Keys", Nav: "keys", Lead: "Give each program a key of its own, with only the permissions that it needs.", Data: v})
 }
 
-// findKeys iterates over the keys that match a text. It reads at most protocol.MaxKeys.
+// findKeys iterates over the keys that match a text. It may read all keys.
 func findKeys(r *web.Request, text, after string) iter.Seq2[key, error] {
 	return func(yield func(key, error) bool) {
 		for info, err := range admin.New(r.Client).KeysAfter(r.Context(), after) {

@@ -94,6 +94,11 @@ func (s *Server) beginAtProvider(r *Request) error {
 	if len(url.QueryEscape(next)) > maxNext {
 		next = "/"
 	}
+	// A provider may ask nothing. Another site could then sign the browser in unseen, with an account of its own choice.
+	if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
+		http.Redirect(r.W, r.Request, URL("/signin", "next", next), http.StatusSeeOther)
+		return nil
+	}
 	kept := url.Values{"random": {rand.Text()}, "began": {strconv.FormatInt(s.cfg.Now().Unix(), 10)}, "next": {next}}
 	a := attempt{s, r.PathValue("owner"), r.PathValue("provider"), kept.Encode()}
 	address, err := admin.New(s.cfg.Client).BeginSignIn(r.Context(), &pb.SignInBeginRequest{
