@@ -21,7 +21,7 @@ type identityGenerator struct {
 
 func (g identityGenerator) oneOf(choices ...string) string { return choices[g.draw(len(choices))] }
 func (g identityGenerator) name() string                   { return g.oneOf("a", "A", "b", "c") }
-func (g identityGenerator) owner() string { return g.oneOf("ashlar", "ashlar", "ashlar", "acme") }
+func (g identityGenerator) owner() string                  { return g.oneOf("ashlar", "ashlar", "ashlar", "acme") }
 
 func (g identityGenerator) id(kind pb.IdentityKind) string {
 	return identityID(kind, g.oneOf("1", "2", "3", "4"))
