@@ -142,7 +142,7 @@ func (k identityCommands) setCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change a " + k.Name(), Example: k.example("set", k.help.set...), Args: cobra.ExactArgs(1),
 		Long: "set changes what you give, keeps the rest, and prints each difference. The value none empties a setting.\n\n" +
-			"The change holds from the next request on, also for sessions. It cancels the running jobs on prefixes of\nthose whose rights it changes.",
+			"The change holds from the next request on, also for sessions. It cancels the running jobs on prefixes of\nthose whose rights it changes. A key that becomes valid again may be refused for some more seconds.",
 	}
 	flags := bindIdentityFlags(cmd, k.Kind, true)
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
