@@ -90,11 +90,21 @@ func (g stripeGenerator) checkStrengths(c *record.Command, before [someBlocks]in
 		worth := int(g.placing().RedundancyOf(b))
 		if worth == 0 {
 			worth = slices.Min(sealed)
+			// Beside a stripe that is not whole, a drop leaves the cluster's replication factor (DropNeedsWhole).
+			if c.GetDrop() != nil && !slices.ContainsFunc(b.Stripes, g.isWhole) {
+				worth = min(worth, int(g.cluster().Settings.Redundancy))
+			}
 		}
 		if now < min(worth, limit) {
 			g.tb.Fatalf("%v has taken the strength of block%d from %d to %d: %v", c, i, before[i], now, b)
 		}
 	}
+}
+
+func (g stripeGenerator) isWhole(l *record.StripeLink) bool {
+	s, _, err := state.StripeRow(g.table, l.Stripe)
+	g.require(err)
+	return s.State == pb.StripeState_STRIPE_STATE_SEALED && g.placing().IsWhole(g.cluster(), s)
 }
 
 func (g stripeGenerator) anyMixedCommand() *record.Command {
