@@ -84,6 +84,14 @@ func (c *Code) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+// stripeRandomBits is how much of a stripe's id follows its partition.
+const stripeRandomBits = 52
+
+// StripeID returns the id of a new stripe. It begins with the partition, and is never 0.
+func StripeID(partition uint32, random uint64) uint64 {
+	return uint64(partition)<<stripeRandomBits | random>>(64-stripeRandomBits) | 1
+}
+
 // Form is the digest of a file's zstd frames. Good copies of one block can have different forms, and parity
 // fits only one. A Form has only 16 bytes: a collision costs a stripe one piece and never gives wrong bytes, because
 // the block's hash is verified.

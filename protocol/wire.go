@@ -34,6 +34,8 @@ const (
 	HeaderOwnFile = "Ashlar-Own-File"
 	// HeaderWarm, with any value, asks a blockserver to keep a new block in the page cache, because readers prefer this copy.
 	HeaderWarm = "Ashlar-Warm"
+	// HeaderForm, with any value, asks a blockserver for a claim with the Form of the file that it has after the store.
+	HeaderForm = "Ashlar-Form"
 )
 
 // Media types of bodies.

@@ -42,7 +42,7 @@ func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
 		return full
 	}
 	// The id begins with the partition, so the response to the survey says where the stripe goes.
-	recipe := &pb.Recipe{Stripe: uint64(partition)<<state.StripeIDRandomBits | seed>>(64-state.StripeIDRandomBits) | 1, Code: uint32(code)}
+	recipe := &pb.Recipe{Stripe: protocol.StripeID(partition, seed), Code: uint32(code)}
 	for i, m := range group {
 		// The form of the first source becomes that of the piece, so it is the copy that will stay.
 		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: m.hash[:], Size: m.row.StoredSize, Sources: p.sourcesFrom(&p.obs, m.row, holders[i], 0)})

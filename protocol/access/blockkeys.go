@@ -166,5 +166,8 @@ func seal(key []byte, period uint32, cluster protocol.ID, c protocol.Claim) stri
 	} {
 		text = binary.BigEndian.AppendUint64(text, n)
 	}
+	if c.Form != (protocol.Form{}) {
+		text = append(text, c.Form[:]...)
+	}
 	return string(binary.BigEndian.AppendUint32(nil, period)) + string(sum(key, text)[:macSize])
 }

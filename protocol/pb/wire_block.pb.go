@@ -91,7 +91,13 @@ type PrepareAnswer struct {
 	// The bucket has a quota, so a long put may ask early whether it fits.
 	HasQuota bool `protobuf:"varint,35,opt,name=has_quota,json=hasQuota,proto3" json:"has_quota,omitempty"`
 	// As in BucketInfo.
-	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	// The bucket's protocol.Code, if it has code_writes. redundancy is then at least its parity blocks plus one.
+	WriteCode uint32 `protobuf:"varint,340,opt,name=write_code,json=writeCode,proto3" json:"write_code,omitempty"`
+	// Unless there is an obstacle, the sender may bring stripes of write_code.
+	StripeObstacle StripeObstacle `protobuf:"varint,341,opt,name=stripe_obstacle,json=stripeObstacle,proto3,enum=ashlar.v1.StripeObstacle" json:"stripe_obstacle,omitempty"`
+	// Only if it may: known[i] says that hash i has a record, so no stripe can be born with it.
+	Known         []bool `protobuf:"varint,342,rep,packed,name=known,proto3" json:"known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +179,27 @@ func (x *PrepareAnswer) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *PrepareAnswer) GetWriteCode() uint32 {
+	if x != nil {
+		return x.WriteCode
+	}
+	return 0
+}
+
+func (x *PrepareAnswer) GetStripeObstacle() StripeObstacle {
+	if x != nil {
+		return x.StripeObstacle
+	}
+	return StripeObstacle_STRIPE_OBSTACLE_NONE
+}
+
+func (x *PrepareAnswer) GetKnown() []bool {
+	if x != nil {
+		return x.Known
+	}
+	return nil
 }
 
 // ClaimsRequest reports acknowledgements that arrived after their commit.
@@ -1371,7 +1398,7 @@ const file_wire_block_proto_rawDesc = "" +
 	"wire.proto\x1a\x11wire_stripe.proto\x1a\x0fwire_work.proto\"@\n" +
 	"\x0ePrepareRequest\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xed\x01\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xe9\x02\n" +
 	"\rPrepareAnswer\x12\x12\n" +
 	"\x04live\x18\x01 \x03(\bR\x04live\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12%\n" +
@@ -1382,7 +1409,11 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x06quorum\x18\x05 \x01(\rR\x06quorum\x12\x1b\n" +
 	"\thas_quota\x18# \x01(\bR\bhasQuota\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\"d\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12\x1e\n" +
+	"\n" +
+	"write_code\x18\xd4\x02 \x01(\rR\twriteCode\x12C\n" +
+	"\x0fstripe_obstacle\x18\xd5\x02 \x01(\x0e2\x19.ashlar.v1.StripeObstacleR\x0estripeObstacle\x12\x15\n" +
+	"\x05known\x18\xd6\x02 \x03(\bR\x05known\"d\n" +
 	"\rClaimsRequest\x12)\n" +
 	"\x06blocks\x18\x01 \x01(\v2\x11.ashlar.v1.BlocksR\x06blocks\x12(\n" +
 	"\x06claims\x18\x02 \x03(\v2\x10.ashlar.v1.ClaimR\x06claims\"V\n" +
@@ -1513,44 +1544,46 @@ var file_wire_block_proto_goTypes = []any{
 	(*StripeInfo)(nil),       // 16: ashlar.v1.StripeInfo
 	(*PieceInfo)(nil),        // 17: ashlar.v1.PieceInfo
 	(*Version)(nil),          // 18: ashlar.v1.Version
-	(*Blocks)(nil),           // 19: ashlar.v1.Blocks
-	(*Claim)(nil),            // 20: ashlar.v1.Claim
-	(Level)(0),               // 21: ashlar.v1.Level
-	(*Holder)(nil),           // 22: ashlar.v1.Holder
-	(*WorkRow)(nil),          // 23: ashlar.v1.WorkRow
-	(StripeState)(0),         // 24: ashlar.v1.StripeState
-	(PieceUse)(0),            // 25: ashlar.v1.PieceUse
+	(StripeObstacle)(0),      // 19: ashlar.v1.StripeObstacle
+	(*Blocks)(nil),           // 20: ashlar.v1.Blocks
+	(*Claim)(nil),            // 21: ashlar.v1.Claim
+	(Level)(0),               // 22: ashlar.v1.Level
+	(*Holder)(nil),           // 23: ashlar.v1.Holder
+	(*WorkRow)(nil),          // 24: ashlar.v1.WorkRow
+	(StripeState)(0),         // 25: ashlar.v1.StripeState
+	(PieceUse)(0),            // 26: ashlar.v1.PieceUse
 }
 var file_wire_block_proto_depIdxs = []int32{
 	18, // 0: ashlar.v1.PrepareAnswer.version:type_name -> ashlar.v1.Version
-	19, // 1: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
-	20, // 2: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
-	18, // 3: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
-	21, // 4: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
-	12, // 5: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
-	18, // 6: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
-	18, // 7: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	22, // 8: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
-	9,  // 9: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
-	21, // 10: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	18, // 11: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	13, // 12: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	13, // 13: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	18, // 14: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	16, // 15: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
-	18, // 16: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	12, // 17: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	22, // 18: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	23, // 19: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	24, // 20: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
-	17, // 21: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
-	13, // 22: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
-	25, // 23: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	19, // 1: ashlar.v1.PrepareAnswer.stripe_obstacle:type_name -> ashlar.v1.StripeObstacle
+	20, // 2: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
+	21, // 3: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
+	18, // 4: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
+	22, // 5: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
+	12, // 6: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	18, // 7: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
+	18, // 8: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
+	23, // 9: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	9,  // 10: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
+	22, // 11: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
+	18, // 12: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	13, // 13: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	13, // 14: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	18, // 15: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	16, // 16: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
+	18, // 17: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	12, // 18: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	23, // 19: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	24, // 20: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	25, // 21: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
+	17, // 22: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
+	13, // 23: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
+	26, // 24: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_block_proto_init() }

@@ -96,6 +96,35 @@ func (m *PrepareAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Known) > 0 {
+		for iNdEx := len(m.Known) - 1; iNdEx >= 0; iNdEx-- {
+			i--
+			if m.Known[iNdEx] {
+				dAtA[i] = 1
+			} else {
+				dAtA[i] = 0
+			}
+		}
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Known)))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xb2
+	}
+	if m.StripeObstacle != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StripeObstacle))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa8
+	}
+	if m.WriteCode != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WriteCode))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.BlockSize != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockSize))
 		i--
@@ -1400,6 +1429,15 @@ func (m *PrepareAnswer) SizeVT() (n int) {
 	if m.BlockSize != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockSize))
 	}
+	if m.WriteCode != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.WriteCode))
+	}
+	if m.StripeObstacle != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.StripeObstacle))
+	}
+	if len(m.Known) > 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.Known))) + len(m.Known)*1
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2208,6 +2246,114 @@ func (m *PrepareAnswer) UnmarshalVT(dAtA []byte) error {
 				if b < 0x80 {
 					break
 				}
+			}
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WriteCode", wireType)
+			}
+			m.WriteCode = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.WriteCode |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 341:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StripeObstacle", wireType)
+			}
+			m.StripeObstacle = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StripeObstacle |= StripeObstacle(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 342:
+			if wireType == 0 {
+				var v int
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					v |= int(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				m.Known = append(m.Known, bool(v != 0))
+			} else if wireType == 2 {
+				var packedLen int
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					packedLen |= int(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				if packedLen < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				postIndex := iNdEx + packedLen
+				if postIndex < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				if postIndex > l {
+					return io.ErrUnexpectedEOF
+				}
+				var elementCount int
+				elementCount = packedLen
+				if elementCount != 0 && len(m.Known) == 0 {
+					m.Known = make([]bool, 0, elementCount)
+				}
+				for iNdEx < postIndex {
+					var v int
+					for shift := uint(0); ; shift += 7 {
+						if shift >= 64 {
+							return protohelpers.ErrIntOverflow
+						}
+						if iNdEx >= l {
+							return io.ErrUnexpectedEOF
+						}
+						b := dAtA[iNdEx]
+						iNdEx++
+						v |= int(b&0x7F) << shift
+						if b < 0x80 {
+							break
+						}
+					}
+					m.Known = append(m.Known, bool(v != 0))
+				}
+			} else {
+				return fmt.Errorf("proto: wrong wireType = %d for field Known", wireType)
 			}
 		default:
 			iNdEx = preIndex

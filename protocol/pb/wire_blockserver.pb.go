@@ -246,6 +246,7 @@ type Ack struct {
 	// A pass to read the block, if the sender has none for all blocks.
 	Pass []byte `protobuf:"bytes,10,opt,name=pass,proto3" json:"pass,omitempty"`
 	// Only in the response to an order: the protocol.Form of the file, if the node has just read it.
+	// Also in the response to a store with protocol.HeaderForm. The seal then covers it.
 	Form          []byte `protobuf:"bytes,100,opt,name=form,proto3" json:"form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -326,7 +326,9 @@ type BucketInfo struct {
 	// The protocol.Code of the bucket's new objects; redundancy is 0 then.
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// The size of the blocks that clients should cut new objects into; 0: their default.
-	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	// Gateways write large objects as stripes of code, without copies.
+	CodeWrites    bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +501,13 @@ func (x *BucketInfo) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *BucketInfo) GetCodeWrites() bool {
+	if x != nil {
+		return x.CodeWrites
+	}
+	return false
 }
 
 // PublicAccessBlock has the four switches of S3 that keep a bucket private.
@@ -1417,7 +1426,9 @@ type BucketSetRequest struct {
 	// Allow a code that does not survive the loss of a zone.
 	AcceptZoneLoss bool `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
 	// In place of code: the cheapest one that survives as much as the bucket's copies.
-	AutoCode      bool `protobuf:"varint,102,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
+	AutoCode bool `protobuf:"varint,102,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
+	// As in BucketInfo. It needs a code and feature level 4, and ends with the code. With it, auto_code prefers 2, 4 or 8 data blocks.
+	CodeWrites    *bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3,oneof" json:"code_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1504,6 +1515,13 @@ func (x *BucketSetRequest) GetAcceptZoneLoss() bool {
 func (x *BucketSetRequest) GetAutoCode() bool {
 	if x != nil {
 		return x.AutoCode
+	}
+	return false
+}
+
+func (x *BucketSetRequest) GetCodeWrites() bool {
+	if x != nil && x.CodeWrites != nil {
+		return *x.CodeWrites
 	}
 	return false
 }
@@ -1713,7 +1731,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xda\x06\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xfc\x06\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -1743,7 +1761,9 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\"\xd5\x01\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12 \n" +
+	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
+	"codeWrites\"\xd5\x01\n" +
 	"\x11PublicAccessBlock\x12*\n" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
@@ -1835,7 +1855,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
 	"\n" +
 	"has_hidden\x18\xc8\x01 \x01(\bH\x00R\thasHidden\x88\x01\x01B\r\n" +
-	"\v_has_hidden\"\xda\x02\n" +
+	"\v_has_hidden\"\x91\x03\n" +
 	"\x10BucketSetRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12'\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04H\x00R\vtrashKeepMs\x88\x01\x01\x12#\n" +
@@ -1847,10 +1867,13 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x04call\x18\x05 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x17\n" +
 	"\x04code\x18d \x01(\rH\x02R\x04code\x88\x01\x01\x12(\n" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x1b\n" +
-	"\tauto_code\x18f \x01(\bR\bautoCodeB\x10\n" +
+	"\tauto_code\x18f \x01(\bR\bautoCode\x12%\n" +
+	"\vcode_writes\x18\xd4\x02 \x01(\bH\x03R\n" +
+	"codeWrites\x88\x01\x01B\x10\n" +
 	"\x0e_trash_keep_msB\r\n" +
 	"\v_redundancyB\a\n" +
-	"\x05_code\"n\n" +
+	"\x05_codeB\x0e\n" +
+	"\f_code_writes\"n\n" +
 	"\x0fBucketSetAnswer\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06bucket\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xbb\x01\n" +

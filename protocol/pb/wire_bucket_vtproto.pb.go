@@ -48,6 +48,18 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CodeWrites {
+		i--
+		if m.CodeWrites {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.BlockSize != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockSize))
 		i--
@@ -1137,6 +1149,18 @@ func (m *BucketSetRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CodeWrites != nil {
+		i--
+		if *m.CodeWrites {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.AutoCode {
 		i--
 		if m.AutoCode {
@@ -1503,6 +1527,9 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if m.BlockSize != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockSize))
 	}
+	if m.CodeWrites {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1861,6 +1888,9 @@ func (m *BucketSetRequest) SizeVT() (n int) {
 		n += 3
 	}
 	if m.AutoCode {
+		n += 3
+	}
+	if m.CodeWrites != nil {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -2523,6 +2553,26 @@ func (m *BucketInfo) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CodeWrites", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CodeWrites = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4975,6 +5025,27 @@ func (m *BucketSetRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AutoCode = bool(v != 0)
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CodeWrites", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.CodeWrites = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

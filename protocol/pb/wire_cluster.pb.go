@@ -246,8 +246,10 @@ type Counters struct {
 	// ends with a zero. Coded blocks are not in referenced_by_copies.
 	StripesByLack     []uint64 `protobuf:"varint,112,rep,packed,name=stripes_by_lack,json=stripesByLack,proto3" json:"stripes_by_lack,omitempty"`
 	StripesByStrength []uint64 `protobuf:"varint,113,rep,packed,name=stripes_by_strength,json=stripesByStrength,proto3" json:"stripes_by_strength,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Stripes that wait for the survey of their parity. Otherwise they and their blocks are counted as sealed ones are.
+	BornStripes   uint64 `protobuf:"varint,340,opt,name=born_stripes,json=bornStripes,proto3" json:"born_stripes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Counters) Reset() {
@@ -630,6 +632,13 @@ func (x *Counters) GetStripesByStrength() []uint64 {
 	return nil
 }
 
+func (x *Counters) GetBornStripes() uint64 {
+	if x != nil {
+		return x.BornStripes
+	}
+	return 0
+}
+
 type MetaMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -816,8 +825,11 @@ type ClusterStatus struct {
 	RecoveryKey string `protobuf:"bytes,311,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
 	// Its public half. Only operators get it.
 	RecoveryPublicKey []byte `protobuf:"bytes,312,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Absent if new buckets get copies.
+	NewBuckets    *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
+	WrongParity   *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -1095,6 +1107,20 @@ func (x *ClusterStatus) GetRecoveryPublicKey() []byte {
 	return nil
 }
 
+func (x *ClusterStatus) GetNewBuckets() *NewBuckets {
+	if x != nil {
+		return x.NewBuckets
+	}
+	return nil
+}
+
+func (x *ClusterStatus) GetWrongParity() *WrongParity {
+	if x != nil {
+		return x.WrongParity
+	}
+	return nil
+}
+
 // ClusterSetRequest changes the cluster's replication factor, its quorum or both. Give a number or
 // auto for each. Without either, the setting stays.
 type ClusterSetRequest struct {
@@ -1105,8 +1131,10 @@ type ClusterSetRequest struct {
 	AutoQuorum     bool                   `protobuf:"varint,4,opt,name=auto_quorum,json=autoQuorum,proto3" json:"auto_quorum,omitempty"`
 	// Refused while a member has a plain folder. It needs feature level 4, and cannot be undone.
 	RequireEncryption bool `protobuf:"varint,310,opt,name=require_encryption,json=requireEncryption,proto3" json:"require_encryption,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Absent: it stays. An empty one gives new buckets copies again. It needs feature level 4.
+	NewBuckets    *NewBuckets `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterSetRequest) Reset() {
@@ -1174,6 +1202,13 @@ func (x *ClusterSetRequest) GetRequireEncryption() bool {
 	return false
 }
 
+func (x *ClusterSetRequest) GetNewBuckets() *NewBuckets {
+	if x != nil {
+		return x.NewBuckets
+	}
+	return nil
+}
+
 type ClusterSetAnswer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Before *RedundancySettings    `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"`
@@ -1182,7 +1217,8 @@ type ClusterSetAnswer struct {
 	Sweep   uint64   `protobuf:"varint,3,opt,name=sweep,proto3" json:"sweep,omitempty"`
 	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	// As in ClusterStatus, after the change.
-	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	EncryptionRequired bool        `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	NewBuckets         *NewBuckets `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1250,6 +1286,13 @@ func (x *ClusterSetAnswer) GetEncryptionRequired() bool {
 		return x.EncryptionRequired
 	}
 	return false
+}
+
+func (x *ClusterSetAnswer) GetNewBuckets() *NewBuckets {
+	if x != nil {
+		return x.NewBuckets
+	}
+	return nil
 }
 
 // RedundancySettings has the fields of the same names in ClusterStatus.
@@ -1999,7 +2042,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x12wire_cluster.proto\x12\tashlar.v1\x1a\n" +
 	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\">\n" +
 	"\x14ClusterStatusRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xd5\x10\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf9\x10\n" +
 	"\bCounters\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12#\n" +
 	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytes\x12\x1f\n" +
@@ -2057,7 +2100,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0esealed_stripes\x18n \x01(\x04R\rsealedStripes\x12%\n" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
-	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\"\xf9\x02\n" +
+	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\x12\"\n" +
+	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\xf9\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -2074,7 +2118,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	" \x01(\tR\amachine\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\xb8\v\n" +
+	"encryption\"\xad\f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -2118,8 +2162,11 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x120\n" +
 	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\x12\"\n" +
 	"\frecovery_key\x18\xb7\x02 \x01(\tR\vrecoveryKey\x12/\n" +
-	"\x13recovery_public_key\x18\xb8\x02 \x01(\fR\x11recoveryPublicKeyB\x0e\n" +
-	"\f_lost_blocks\"\xc5\x01\n" +
+	"\x13recovery_public_key\x18\xb8\x02 \x01(\fR\x11recoveryPublicKey\x127\n" +
+	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
+	"newBuckets\x12:\n" +
+	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParityB\x0e\n" +
+	"\f_lost_blocks\"\xfe\x01\n" +
 	"\x11ClusterSetRequest\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2128,13 +2175,17 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0fauto_redundancy\x18\x03 \x01(\bR\x0eautoRedundancy\x12\x1f\n" +
 	"\vauto_quorum\x18\x04 \x01(\bR\n" +
 	"autoQuorum\x12.\n" +
-	"\x12require_encryption\x18\xb6\x02 \x01(\bR\x11requireEncryption\"\xf4\x01\n" +
+	"\x12require_encryption\x18\xb6\x02 \x01(\bR\x11requireEncryption\x127\n" +
+	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
+	"newBuckets\"\xad\x02\n" +
 	"\x10ClusterSetAnswer\x125\n" +
 	"\x06before\x18\x01 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x06before\x123\n" +
 	"\x05after\x18\x02 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x05after\x12\x14\n" +
 	"\x05sweep\x18\x03 \x01(\x04R\x05sweep\x12,\n" +
 	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x120\n" +
-	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\"\xb9\x01\n" +
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\x127\n" +
+	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
+	"newBuckets\"\xb9\x01\n" +
 	"\x12RedundancySettings\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2241,6 +2292,8 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*AuthorityChange)(nil),       // 24: ashlar.v1.AuthorityChange
 	(*LockStatus)(nil),            // 25: ashlar.v1.LockStatus
 	(*CodeUse)(nil),               // 26: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 27: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 28: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
 	20, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
@@ -2255,27 +2308,31 @@ var file_wire_cluster_proto_depIdxs = []int32{
 	24, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
 	25, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
 	26, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	8,  // 12: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	8,  // 13: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	22, // 14: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	20, // 15: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	4,  // 16: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	20, // 17: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	19, // 18: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	22, // 19: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	17, // 20: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	17, // 21: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	18, // 22: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	18, // 23: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	18, // 24: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	18, // 25: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	0,  // 26: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	1,  // 27: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	27, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	28, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	27, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	8,  // 15: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	8,  // 16: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	22, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	27, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	20, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	4,  // 20: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	20, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	19, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	22, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	17, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	17, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	18, // 26: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	18, // 27: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	18, // 28: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	18, // 29: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	0,  // 30: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	1,  // 31: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }

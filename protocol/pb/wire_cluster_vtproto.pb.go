@@ -86,6 +86,13 @@ func (m *Counters) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BornStripes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BornStripes))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if len(m.StripesByStrength) > 0 {
 		var pksize2 int
 		for _, num := range m.StripesByStrength {
@@ -621,6 +628,30 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WrongParity != nil {
+		size, err := m.WrongParity.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xaa
+	}
+	if m.NewBuckets != nil {
+		size, err := m.NewBuckets.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa2
+	}
 	if len(m.RecoveryPublicKey) > 0 {
 		i -= len(m.RecoveryPublicKey)
 		copy(dAtA[i:], m.RecoveryPublicKey)
@@ -967,6 +998,18 @@ func (m *ClusterSetRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NewBuckets != nil {
+		size, err := m.NewBuckets.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa2
+	}
 	if m.RequireEncryption {
 		i--
 		if m.RequireEncryption {
@@ -1041,6 +1084,18 @@ func (m *ClusterSetAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.NewBuckets != nil {
+		size, err := m.NewBuckets.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa2
 	}
 	if m.EncryptionRequired {
 		i--
@@ -1946,6 +2001,9 @@ func (m *Counters) SizeVT() (n int) {
 		}
 		n += 2 + protohelpers.SizeOfVarint(uint64(l)) + l
 	}
+	if m.BornStripes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BornStripes))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2133,6 +2191,14 @@ func (m *ClusterStatus) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.NewBuckets != nil {
+		l = m.NewBuckets.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.WrongParity != nil {
+		l = m.WrongParity.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2157,6 +2223,10 @@ func (m *ClusterSetRequest) SizeVT() (n int) {
 	}
 	if m.RequireEncryption {
 		n += 3
+	}
+	if m.NewBuckets != nil {
+		l = m.NewBuckets.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2185,6 +2255,10 @@ func (m *ClusterSetAnswer) SizeVT() (n int) {
 	}
 	if m.EncryptionRequired {
 		n += 3
+	}
+	if m.NewBuckets != nil {
+		l = m.NewBuckets.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3718,6 +3792,25 @@ func (m *Counters) UnmarshalVT(dAtA []byte) error {
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field StripesByStrength", wireType)
 			}
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BornStripes", wireType)
+			}
+			m.BornStripes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BornStripes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5047,6 +5140,78 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 				m.RecoveryPublicKey = []byte{}
 			}
 			iNdEx = postIndex
+		case 340:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NewBuckets", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.NewBuckets == nil {
+				m.NewBuckets = &NewBuckets{}
+			}
+			if err := m.NewBuckets.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 341:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WrongParity", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.WrongParity == nil {
+				m.WrongParity = &WrongParity{}
+			}
+			if err := m.WrongParity.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5196,6 +5361,42 @@ func (m *ClusterSetRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.RequireEncryption = bool(v != 0)
+		case 340:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NewBuckets", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.NewBuckets == nil {
+				m.NewBuckets = &NewBuckets{}
+			}
+			if err := m.NewBuckets.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5394,6 +5595,42 @@ func (m *ClusterSetAnswer) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.EncryptionRequired = bool(v != 0)
+		case 340:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NewBuckets", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.NewBuckets == nil {
+				m.NewBuckets = &NewBuckets{}
+			}
+			if err := m.NewBuckets.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

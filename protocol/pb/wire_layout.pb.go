@@ -89,7 +89,9 @@ func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
 type LayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The revoked_mark of the last response; 0 before the first. A client that leaves it out does not get the list.
-	RevokedMark   *uint64 `protobuf:"varint,1,opt,name=revoked_mark,json=revokedMark,proto3,oneof" json:"revoked_mark,omitempty"`
+	RevokedMark *uint64 `protobuf:"varint,1,opt,name=revoked_mark,json=revokedMark,proto3,oneof" json:"revoked_mark,omitempty"`
+	// Asks for Layout.stripes.
+	Stripes       bool `protobuf:"varint,340,opt,name=stripes,proto3" json:"stripes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -131,6 +133,13 @@ func (x *LayoutRequest) GetRevokedMark() uint64 {
 	return 0
 }
 
+func (x *LayoutRequest) GetStripes() bool {
+	if x != nil {
+		return x.Stripes
+	}
+	return false
+}
+
 // Layout places 4,096 partitions (a hash's first 12 bits). Partition p goes to
 // the nodes with numbers table[p*width .. p*width+width-1], best first.
 type Layout struct {
@@ -154,7 +163,10 @@ type Layout struct {
 	// node has registered lately. So a client need not wait for more nodes.
 	Settled bool `protobuf:"varint,20,opt,name=settled,proto3" json:"settled,omitempty"`
 	// As in ClusterStatus.
-	QuorumZones   uint32 `protobuf:"varint,13,opt,name=quorum_zones,json=quorumZones,proto3" json:"quorum_zones,omitempty"`
+	QuorumZones uint32 `protobuf:"varint,13,opt,name=quorum_zones,json=quorumZones,proto3" json:"quorum_zones,omitempty"`
+	// One table for each code, whose redundancy is the protocol.Code. A partition has the k+m nodes on which a stripe
+	// can be born now, in any order, or only zeros. Nodes that go away or return change it without a new layout_version.
+	Stripes       []*LayoutTable `protobuf:"bytes,340,rep,name=stripes,proto3" json:"stripes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +290,13 @@ func (x *Layout) GetQuorumZones() uint32 {
 		return x.QuorumZones
 	}
 	return 0
+}
+
+func (x *Layout) GetStripes() []*LayoutTable {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
 }
 
 // LayoutTable is the partition table for one number of copies.
@@ -1347,10 +1366,11 @@ var File_wire_layout_proto protoreflect.FileDescriptor
 const file_wire_layout_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_layout.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_node.proto\"H\n" +
+	"wire.proto\x1a\x0fwire_node.proto\"c\n" +
 	"\rLayoutRequest\x12&\n" +
-	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01B\x0f\n" +
-	"\r_revoked_mark\"\xa5\x03\n" +
+	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01\x12\x19\n" +
+	"\astripes\x18\xd4\x02 \x01(\bR\astripesB\x0f\n" +
+	"\r_revoked_mark\"\xd8\x03\n" +
 	"\x06Layout\x12%\n" +
 	"\x0elayout_version\x18\x01 \x01(\x04R\rlayoutVersion\x12\x1e\n" +
 	"\n" +
@@ -1367,7 +1387,8 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\arevoked\x18\v \x01(\fR\arevoked\x12!\n" +
 	"\frevoked_mark\x18\f \x01(\x04R\vrevokedMark\x12\x18\n" +
 	"\asettled\x18\x14 \x01(\bR\asettled\x12!\n" +
-	"\fquorum_zones\x18\r \x01(\rR\vquorumZones\"Y\n" +
+	"\fquorum_zones\x18\r \x01(\rR\vquorumZones\x121\n" +
+	"\astripes\x18\xd4\x02 \x03(\v2\x16.ashlar.v1.LayoutTableR\astripes\"Y\n" +
 	"\vLayoutTable\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -1508,24 +1529,25 @@ var file_wire_layout_proto_depIdxs = []int32{
 	18, // 0: ashlar.v1.Layout.nodes:type_name -> ashlar.v1.BlockNode
 	19, // 1: ashlar.v1.Layout.version:type_name -> ashlar.v1.Version
 	3,  // 2: ashlar.v1.Layout.own:type_name -> ashlar.v1.LayoutTable
-	0,  // 3: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	4,  // 4: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	4,  // 5: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	7,  // 6: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	4,  // 7: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	19, // 8: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	12, // 9: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	4,  // 10: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	19, // 11: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	19, // 12: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	14, // 13: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	19, // 14: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	19, // 15: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	3,  // 3: ashlar.v1.Layout.stripes:type_name -> ashlar.v1.LayoutTable
+	0,  // 4: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	4,  // 5: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	4,  // 6: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	7,  // 7: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	4,  // 8: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	19, // 9: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	12, // 10: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	4,  // 11: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	19, // 12: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	19, // 13: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	14, // 14: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	19, // 15: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	19, // 16: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_wire_layout_proto_init() }

@@ -48,6 +48,18 @@ func (m *LayoutRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Stripes {
+		i--
+		if m.Stripes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.RevokedMark != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.RevokedMark))
 		i--
@@ -85,6 +97,20 @@ func (m *Layout) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Stripes) > 0 {
+		for iNdEx := len(m.Stripes) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Stripes[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x15
+			i--
+			dAtA[i] = 0xa2
+		}
 	}
 	if m.Settled {
 		i--
@@ -1149,6 +1175,9 @@ func (m *LayoutRequest) SizeVT() (n int) {
 	if m.RevokedMark != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.RevokedMark))
 	}
+	if m.Stripes {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1210,6 +1239,12 @@ func (m *Layout) SizeVT() (n int) {
 	}
 	if m.Settled {
 		n += 3
+	}
+	if len(m.Stripes) > 0 {
+		for _, e := range m.Stripes {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1649,6 +1684,26 @@ func (m *LayoutRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.RevokedMark = &v
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Stripes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Stripes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2082,6 +2137,40 @@ func (m *Layout) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Settled = bool(v != 0)
+		case 340:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Stripes", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Stripes = append(m.Stripes, &LayoutTable{})
+			if err := m.Stripes[len(m.Stripes)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

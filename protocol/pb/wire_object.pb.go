@@ -62,7 +62,9 @@ type CommitRequest struct {
 	// For operators: the object comes from another store. It gets no default retention.
 	Import *Import `protobuf:"bytes,70,opt,name=import,proto3" json:"import,omitempty"`
 	// Ignored below feature level 4. The feed reports the object as a copy.
-	Copied        bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
+	Copied bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
+	// Their data blocks need no claims in the field claims.
+	Stripes       []*BornStripe `protobuf:"bytes,340,rep,name=stripes,proto3" json:"stripes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +251,13 @@ func (x *CommitRequest) GetCopied() bool {
 		return x.Copied
 	}
 	return false
+}
+
+func (x *CommitRequest) GetStripes() []*BornStripe {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
 }
 
 // BucketCondition lets a commit fail with no-such-bucket unless a bucket exists. For a part of
@@ -2135,7 +2144,7 @@ var File_wire_object_proto protoreflect.FileDescriptor
 const file_wire_object_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_object.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\"\xfa\x06\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x11wire_stripe.proto\"\xac\a\n" +
 	"\rCommitRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -2162,7 +2171,8 @@ const file_wire_object_proto_rawDesc = "" +
 	"parts_from\x18\xd2\x01 \x01(\v2\x18.ashlar.v1.ObjectVersionR\tpartsFrom\x12)\n" +
 	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\x12)\n" +
 	"\x06import\x18F \x01(\v2\x11.ashlar.v1.ImportR\x06import\x12\x17\n" +
-	"\x06copied\x18\xa2\x02 \x01(\bR\x06copied\"W\n" +
+	"\x06copied\x18\xa2\x02 \x01(\bR\x06copied\x120\n" +
+	"\astripes\x18\xd4\x02 \x03(\v2\x15.ashlar.v1.BornStripeR\astripes\"W\n" +
 	"\x0fBucketCondition\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12,\n" +
 	"\acreated\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\acreated\"\xd0\x01\n" +
@@ -2391,11 +2401,12 @@ var file_wire_object_proto_goTypes = []any{
 	(*Attributes)(nil),         // 29: ashlar.v1.Attributes
 	(*LockChange)(nil),         // 30: ashlar.v1.LockChange
 	(*Import)(nil),             // 31: ashlar.v1.Import
-	(*Version)(nil),            // 32: ashlar.v1.Version
-	(Level)(0),                 // 33: ashlar.v1.Level
-	(*ObjectLock)(nil),         // 34: ashlar.v1.ObjectLock
-	(*LockRefusal)(nil),        // 35: ashlar.v1.LockRefusal
-	(*Holder)(nil),             // 36: ashlar.v1.Holder
+	(*BornStripe)(nil),         // 32: ashlar.v1.BornStripe
+	(*Version)(nil),            // 33: ashlar.v1.Version
+	(Level)(0),                 // 34: ashlar.v1.Level
+	(*ObjectLock)(nil),         // 35: ashlar.v1.ObjectLock
+	(*LockRefusal)(nil),        // 36: ashlar.v1.LockRefusal
+	(*Holder)(nil),             // 37: ashlar.v1.Holder
 }
 var file_wire_object_proto_depIdxs = []int32{
 	22, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
@@ -2411,55 +2422,56 @@ var file_wire_object_proto_depIdxs = []int32{
 	27, // 10: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
 	30, // 11: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
 	31, // 12: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
-	32, // 13: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
-	32, // 14: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	32, // 15: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	32, // 16: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	25, // 17: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	32, // 18: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	32, // 19: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
-	33, // 20: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	32, // 21: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	32, // 22: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	32, // 23: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	32, // 24: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	24, // 25: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	28, // 26: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	29, // 27: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	32, // 28: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	34, // 29: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
-	7,  // 30: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	25, // 31: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	8,  // 32: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	32, // 33: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	32, // 34: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	33, // 35: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	32, // 36: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	32, // 37: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
-	7,  // 38: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	32, // 39: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	32, // 40: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	33, // 41: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	32, // 42: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	24, // 43: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	33, // 44: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	32, // 45: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	7,  // 46: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	32, // 47: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	22, // 48: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	16, // 49: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	23, // 50: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	32, // 51: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	18, // 52: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	35, // 53: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	21, // 54: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	36, // 55: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
-	9,  // 56: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	32, // 13: ashlar.v1.CommitRequest.stripes:type_name -> ashlar.v1.BornStripe
+	33, // 14: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
+	33, // 15: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	33, // 16: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	33, // 17: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	25, // 18: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	33, // 19: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	33, // 20: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	34, // 21: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	33, // 22: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	33, // 23: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	33, // 24: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	33, // 25: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	24, // 26: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	28, // 27: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	29, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	33, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	35, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	7,  // 31: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	25, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	8,  // 33: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	33, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	33, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	34, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	33, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	33, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	7,  // 39: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	33, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	33, // 41: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	34, // 42: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	33, // 43: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	24, // 44: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	34, // 45: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	33, // 46: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	7,  // 47: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	33, // 48: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	22, // 49: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	16, // 50: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	23, // 51: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	33, // 52: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	18, // 53: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	36, // 54: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	21, // 55: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
+	37, // 56: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	9,  // 57: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_wire_object_proto_init() }
@@ -2471,6 +2483,7 @@ func file_wire_object_proto_init() {
 	file_wire_attributes_proto_init()
 	file_wire_import_proto_init()
 	file_wire_lock_proto_init()
+	file_wire_stripe_proto_init()
 	file_wire_object_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -31,6 +31,8 @@ const (
 	StripeState_STRIPE_STATE_SEALED  StripeState = 1
 	// Its blocks get copies again.
 	StripeState_STRIPE_STATE_ENDING StripeState = 2
+	// A gateway has written it with its blocks, which rely on it. No node has computed its parity yet.
+	StripeState_STRIPE_STATE_BORN StripeState = 3
 )
 
 // Enum value maps for StripeState.
@@ -39,11 +41,13 @@ var (
 		0: "STRIPE_STATE_FORMING",
 		1: "STRIPE_STATE_SEALED",
 		2: "STRIPE_STATE_ENDING",
+		3: "STRIPE_STATE_BORN",
 	}
 	StripeState_value = map[string]int32{
 		"STRIPE_STATE_FORMING": 0,
 		"STRIPE_STATE_SEALED":  1,
 		"STRIPE_STATE_ENDING":  2,
+		"STRIPE_STATE_BORN":    3,
 	}
 )
 
@@ -131,6 +135,58 @@ func (PieceUse) EnumDescriptor() ([]byte, []int) {
 	return file_wire_stripe_proto_rawDescGZIP(), []int{1}
 }
 
+// StripeObstacle says why the blocks for a bucket with code_writes get copies now.
+type StripeObstacle int32
+
+const (
+	StripeObstacle_STRIPE_OBSTACLE_NONE StripeObstacle = 0
+	// The sender is neither a gateway nor an operator.
+	StripeObstacle_STRIPE_OBSTACLE_SENDER StripeObstacle = 1
+	// Too many born stripes wait for their survey.
+	StripeObstacle_STRIPE_OBSTACLE_BACKLOG StripeObstacle = 2
+)
+
+// Enum value maps for StripeObstacle.
+var (
+	StripeObstacle_name = map[int32]string{
+		0: "STRIPE_OBSTACLE_NONE",
+		1: "STRIPE_OBSTACLE_SENDER",
+		2: "STRIPE_OBSTACLE_BACKLOG",
+	}
+	StripeObstacle_value = map[string]int32{
+		"STRIPE_OBSTACLE_NONE":    0,
+		"STRIPE_OBSTACLE_SENDER":  1,
+		"STRIPE_OBSTACLE_BACKLOG": 2,
+	}
+)
+
+func (x StripeObstacle) Enum() *StripeObstacle {
+	p := new(StripeObstacle)
+	*p = x
+	return p
+}
+
+func (x StripeObstacle) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StripeObstacle) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_stripe_proto_enumTypes[2].Descriptor()
+}
+
+func (StripeObstacle) Type() protoreflect.EnumType {
+	return &file_wire_stripe_proto_enumTypes[2]
+}
+
+func (x StripeObstacle) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StripeObstacle.Descriptor instead.
+func (StripeObstacle) EnumDescriptor() ([]byte, []int) {
+	return file_wire_stripe_proto_rawDescGZIP(), []int{2}
+}
+
 // Recipe says how the blocks of a stripe follow from each other, and where they are.
 type Recipe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -202,7 +258,7 @@ type RecipePiece struct {
 	Form []byte `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
 	// Of a data block: the length of its frames. Of parity: its plain bytes.
 	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	// Only for parity in the response to a survey: the length of its frames.
+	// Only for parity in the response to a survey and in a BornStripe: the length of its frames.
 	StoredSize uint32 `protobuf:"varint,4,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// Addresses of nodes with a counted copy, that of the piece first. The others may have another form.
 	Sources       []string `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"`
@@ -275,6 +331,173 @@ func (x *RecipePiece) GetSources() []string {
 	return nil
 }
 
+// BornStripe is a stripe that a gateway has stored for the blocks of one commit or page. It needs feature level 4.
+// If it is refused, the response is claims-refused, and lists its data blocks.
+type BornStripe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As the response to a survey. The id is a protocol.StripeID. Its data blocks are in the same request, with the
+	// sizes of the recipe as their stored sizes, and in no other stripe of it.
+	Recipe *Recipe `protobuf:"bytes,1,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	// One for each piece, in their order; block is the position. Those of data blocks have a form.
+	Claims        []*Claim `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BornStripe) Reset() {
+	*x = BornStripe{}
+	mi := &file_wire_stripe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BornStripe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BornStripe) ProtoMessage() {}
+
+func (x *BornStripe) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_stripe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BornStripe.ProtoReflect.Descriptor instead.
+func (*BornStripe) Descriptor() ([]byte, []int) {
+	return file_wire_stripe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BornStripe) GetRecipe() *Recipe {
+	if x != nil {
+		return x.Recipe
+	}
+	return nil
+}
+
+func (x *BornStripe) GetClaims() []*Claim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+// NewBuckets is the erasure code that buckets get when they are created, together with code_writes. A bucket whose
+// name has a code or a replication factor keeps that. It gets copies if the nodes do not fit the code.
+type NewBuckets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A protocol.Code; 0: none.
+	Code uint32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	// In place of code: as in BucketSetRequest, for the nodes at the time of each creation.
+	AutoCode      bool `protobuf:"varint,2,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewBuckets) Reset() {
+	*x = NewBuckets{}
+	mi := &file_wire_stripe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewBuckets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewBuckets) ProtoMessage() {}
+
+func (x *NewBuckets) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_stripe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewBuckets.ProtoReflect.Descriptor instead.
+func (*NewBuckets) Descriptor() ([]byte, []int) {
+	return file_wire_stripe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *NewBuckets) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *NewBuckets) GetAutoCode() bool {
+	if x != nil {
+		return x.AutoCode
+	}
+	return false
+}
+
+// WrongParity counts the born stripes whose survey has given other parity than their gateway.
+type WrongParity struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Stripes uint64                 `protobuf:"varint,1,opt,name=stripes,proto3" json:"stripes,omitempty"`
+	// The last time, by a metaserver's clock.
+	LastUnixMs    int64 `protobuf:"varint,2,opt,name=last_unix_ms,json=lastUnixMs,proto3" json:"last_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WrongParity) Reset() {
+	*x = WrongParity{}
+	mi := &file_wire_stripe_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WrongParity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WrongParity) ProtoMessage() {}
+
+func (x *WrongParity) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_stripe_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WrongParity.ProtoReflect.Descriptor instead.
+func (*WrongParity) Descriptor() ([]byte, []int) {
+	return file_wire_stripe_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WrongParity) GetStripes() uint64 {
+	if x != nil {
+		return x.Stripes
+	}
+	return 0
+}
+
+func (x *WrongParity) GetLastUnixMs() int64 {
+	if x != nil {
+		return x.LastUnixMs
+	}
+	return 0
+}
+
 // RecipeRequest comes from a blockserver that is asked for a block which it lacks.
 type RecipeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -286,7 +509,7 @@ type RecipeRequest struct {
 
 func (x *RecipeRequest) Reset() {
 	*x = RecipeRequest{}
-	mi := &file_wire_stripe_proto_msgTypes[2]
+	mi := &file_wire_stripe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -298,7 +521,7 @@ func (x *RecipeRequest) String() string {
 func (*RecipeRequest) ProtoMessage() {}
 
 func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_stripe_proto_msgTypes[2]
+	mi := &file_wire_stripe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -311,7 +534,7 @@ func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeRequest.ProtoReflect.Descriptor instead.
 func (*RecipeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_stripe_proto_rawDescGZIP(), []int{2}
+	return file_wire_stripe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RecipeRequest) GetHash() []byte {
@@ -342,7 +565,7 @@ type RecipeAnswer struct {
 
 func (x *RecipeAnswer) Reset() {
 	*x = RecipeAnswer{}
-	mi := &file_wire_stripe_proto_msgTypes[3]
+	mi := &file_wire_stripe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +577,7 @@ func (x *RecipeAnswer) String() string {
 func (*RecipeAnswer) ProtoMessage() {}
 
 func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_stripe_proto_msgTypes[3]
+	mi := &file_wire_stripe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +590,7 @@ func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeAnswer.ProtoReflect.Descriptor instead.
 func (*RecipeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_stripe_proto_rawDescGZIP(), []int{3}
+	return file_wire_stripe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RecipeAnswer) GetSources() []string {
@@ -412,7 +635,7 @@ type CodeUse struct {
 
 func (x *CodeUse) Reset() {
 	*x = CodeUse{}
-	mi := &file_wire_stripe_proto_msgTypes[4]
+	mi := &file_wire_stripe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +647,7 @@ func (x *CodeUse) String() string {
 func (*CodeUse) ProtoMessage() {}
 
 func (x *CodeUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_stripe_proto_msgTypes[4]
+	mi := &file_wire_stripe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +660,7 @@ func (x *CodeUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeUse.ProtoReflect.Descriptor instead.
 func (*CodeUse) Descriptor() ([]byte, []int) {
-	return file_wire_stripe_proto_rawDescGZIP(), []int{4}
+	return file_wire_stripe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CodeUse) GetCode() uint32 {
@@ -477,7 +700,19 @@ const file_wire_stripe_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\rR\x04size\x12\x1f\n" +
 	"\vstored_size\x18\x04 \x01(\rR\n" +
 	"storedSize\x12\x18\n" +
-	"\asources\x18\x05 \x03(\tR\asources\"K\n" +
+	"\asources\x18\x05 \x03(\tR\asources\"a\n" +
+	"\n" +
+	"BornStripe\x12)\n" +
+	"\x06recipe\x18\x01 \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\x12(\n" +
+	"\x06claims\x18\x02 \x03(\v2\x10.ashlar.v1.ClaimR\x06claims\"=\n" +
+	"\n" +
+	"NewBuckets\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x1b\n" +
+	"\tauto_code\x18\x02 \x01(\bR\bautoCode\"I\n" +
+	"\vWrongParity\x12\x18\n" +
+	"\astripes\x18\x01 \x01(\x04R\astripes\x12 \n" +
+	"\flast_unix_ms\x18\x02 \x01(\x03R\n" +
+	"lastUnixMs\"K\n" +
 	"\rRecipeRequest\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12&\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xa2\x01\n" +
@@ -490,16 +725,21 @@ const file_wire_stripe_proto_rawDesc = "" +
 	"\aCodeUse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12*\n" +
 	"\x11accepts_zone_loss\x18\x02 \x01(\bR\x0facceptsZoneLoss\x12\x18\n" +
-	"\astripes\x18} \x01(\x04R\astripes*Y\n" +
+	"\astripes\x18} \x01(\x04R\astripes*p\n" +
 	"\vStripeState\x12\x18\n" +
 	"\x14STRIPE_STATE_FORMING\x10\x00\x12\x17\n" +
 	"\x13STRIPE_STATE_SEALED\x10\x01\x12\x17\n" +
-	"\x13STRIPE_STATE_ENDING\x10\x02*c\n" +
+	"\x13STRIPE_STATE_ENDING\x10\x02\x12\x15\n" +
+	"\x11STRIPE_STATE_BORN\x10\x03*c\n" +
 	"\bPieceUse\x12\x14\n" +
 	"\x10PIECE_USE_NEEDED\x10\x00\x12\x14\n" +
 	"\x10PIECE_USE_UNUSED\x10\x01\x12\x16\n" +
 	"\x12PIECE_USE_REPLACED\x10\x02\x12\x13\n" +
-	"\x0fPIECE_USE_OTHER\x10\x03B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x0fPIECE_USE_OTHER\x10\x03*c\n" +
+	"\x0eStripeObstacle\x12\x18\n" +
+	"\x14STRIPE_OBSTACLE_NONE\x10\x00\x12\x1a\n" +
+	"\x16STRIPE_OBSTACLE_SENDER\x10\x01\x12\x1b\n" +
+	"\x17STRIPE_OBSTACLE_BACKLOG\x10\x02B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_stripe_proto_rawDescOnce sync.Once
@@ -513,29 +753,36 @@ func file_wire_stripe_proto_rawDescGZIP() []byte {
 	return file_wire_stripe_proto_rawDescData
 }
 
-var file_wire_stripe_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_stripe_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_wire_stripe_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_wire_stripe_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_wire_stripe_proto_goTypes = []any{
 	(StripeState)(0),      // 0: ashlar.v1.StripeState
 	(PieceUse)(0),         // 1: ashlar.v1.PieceUse
-	(*Recipe)(nil),        // 2: ashlar.v1.Recipe
-	(*RecipePiece)(nil),   // 3: ashlar.v1.RecipePiece
-	(*RecipeRequest)(nil), // 4: ashlar.v1.RecipeRequest
-	(*RecipeAnswer)(nil),  // 5: ashlar.v1.RecipeAnswer
-	(*CodeUse)(nil),       // 6: ashlar.v1.CodeUse
-	(Level)(0),            // 7: ashlar.v1.Level
-	(*Version)(nil),       // 8: ashlar.v1.Version
+	(StripeObstacle)(0),   // 2: ashlar.v1.StripeObstacle
+	(*Recipe)(nil),        // 3: ashlar.v1.Recipe
+	(*RecipePiece)(nil),   // 4: ashlar.v1.RecipePiece
+	(*BornStripe)(nil),    // 5: ashlar.v1.BornStripe
+	(*NewBuckets)(nil),    // 6: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),   // 7: ashlar.v1.WrongParity
+	(*RecipeRequest)(nil), // 8: ashlar.v1.RecipeRequest
+	(*RecipeAnswer)(nil),  // 9: ashlar.v1.RecipeAnswer
+	(*CodeUse)(nil),       // 10: ashlar.v1.CodeUse
+	(*Claim)(nil),         // 11: ashlar.v1.Claim
+	(Level)(0),            // 12: ashlar.v1.Level
+	(*Version)(nil),       // 13: ashlar.v1.Version
 }
 var file_wire_stripe_proto_depIdxs = []int32{
-	3, // 0: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
-	7, // 1: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
-	2, // 2: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
-	8, // 3: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	4,  // 0: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
+	3,  // 1: ashlar.v1.BornStripe.recipe:type_name -> ashlar.v1.Recipe
+	11, // 2: ashlar.v1.BornStripe.claims:type_name -> ashlar.v1.Claim
+	12, // 3: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
+	3,  // 4: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
+	13, // 5: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_wire_stripe_proto_init() }
@@ -549,8 +796,8 @@ func file_wire_stripe_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_stripe_proto_rawDesc), len(file_wire_stripe_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   5,
+			NumEnums:      3,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

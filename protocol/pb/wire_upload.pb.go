@@ -28,7 +28,10 @@ type UploadCreateRequest struct {
 	Call  *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
 	// The bucket of the object. It decides the number of copies of the upload's
 	// blocks.
-	Bucket        string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Bucket string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// Only for a part of a multipart upload: its name in bucket. Its blocks get the code of the upload's bucket,
+	// if that has code_writes. Ignored below feature level 4.
+	Part          string `protobuf:"bytes,340,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -73,6 +76,13 @@ func (x *UploadCreateRequest) GetCall() *Call {
 func (x *UploadCreateRequest) GetBucket() string {
 	if x != nil {
 		return x.Bucket
+	}
+	return ""
+}
+
+func (x *UploadCreateRequest) GetPart() string {
+	if x != nil {
+		return x.Part
 	}
 	return ""
 }
@@ -138,7 +148,8 @@ type UploadAppendRequest struct {
 	Blocks *Blocks  `protobuf:"bytes,4,opt,name=blocks,proto3" json:"blocks,omitempty"`
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
 	// As in CommitRequest.
-	Passes        [][]byte `protobuf:"bytes,6,rep,name=passes,proto3" json:"passes,omitempty"`
+	Passes        [][]byte      `protobuf:"bytes,6,rep,name=passes,proto3" json:"passes,omitempty"`
+	Stripes       []*BornStripe `protobuf:"bytes,340,rep,name=stripes,proto3" json:"stripes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +222,13 @@ func (x *UploadAppendRequest) GetClaims() []*Claim {
 func (x *UploadAppendRequest) GetPasses() [][]byte {
 	if x != nil {
 		return x.Passes
+	}
+	return nil
+}
+
+func (x *UploadAppendRequest) GetStripes() []*BornStripe {
+	if x != nil {
+		return x.Stripes
 	}
 	return nil
 }
@@ -527,20 +545,22 @@ var File_wire_upload_proto protoreflect.FileDescriptor
 const file_wire_upload_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_upload.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"R\n" +
+	"wire.proto\x1a\x11wire_stripe.proto\"g\n" +
 	"\x13UploadCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"Z\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x13\n" +
+	"\x04part\x18\xd4\x02 \x01(\tR\x04part\"Z\n" +
 	"\x12UploadCreateAnswer\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\fR\x06upload\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xd3\x01\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x85\x02\n" +
 	"\x13UploadAppendRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x12\n" +
 	"\x04page\x18\x03 \x01(\rR\x04page\x12)\n" +
 	"\x06blocks\x18\x04 \x01(\v2\x11.ashlar.v1.BlocksR\x06blocks\x12(\n" +
 	"\x06claims\x18\x05 \x03(\v2\x10.ashlar.v1.ClaimR\x06claims\x12\x16\n" +
-	"\x06passes\x18\x06 \x03(\fR\x06passes\"B\n" +
+	"\x06passes\x18\x06 \x03(\fR\x06passes\x120\n" +
+	"\astripes\x18\xd4\x02 \x03(\v2\x15.ashlar.v1.BornStripeR\astripes\"B\n" +
 	"\x12UploadAppendAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x95\x01\n" +
 	"\x11UploadCopyRequest\x12#\n" +
@@ -590,6 +610,7 @@ var file_wire_upload_proto_goTypes = []any{
 	(*Version)(nil),             // 9: ashlar.v1.Version
 	(*Blocks)(nil),              // 10: ashlar.v1.Blocks
 	(*Claim)(nil),               // 11: ashlar.v1.Claim
+	(*BornStripe)(nil),          // 12: ashlar.v1.BornStripe
 }
 var file_wire_upload_proto_depIdxs = []int32{
 	8,  // 0: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
@@ -597,18 +618,19 @@ var file_wire_upload_proto_depIdxs = []int32{
 	8,  // 2: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
 	10, // 3: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
 	11, // 4: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
-	9,  // 5: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
-	8,  // 6: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
-	5,  // 7: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
-	9,  // 8: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
-	9,  // 9: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
-	8,  // 10: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
-	9,  // 11: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	12, // 5: ashlar.v1.UploadAppendRequest.stripes:type_name -> ashlar.v1.BornStripe
+	9,  // 6: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
+	8,  // 7: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
+	5,  // 8: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
+	9,  // 9: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
+	9,  // 10: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
+	8,  // 11: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
+	9,  // 12: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_wire_upload_proto_init() }
@@ -617,6 +639,7 @@ func file_wire_upload_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_stripe_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

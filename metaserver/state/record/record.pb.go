@@ -195,6 +195,8 @@ type Command struct {
 	//	*Command_DissolveStripes
 	//	*Command_LeaveOver
 	//	*Command_ConvertStep
+	//	*Command_CheckStripes
+	//	*Command_SetNewBuckets
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the CA that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1207,6 +1209,24 @@ func (x *Command) GetConvertStep() *ConvertStep {
 	return nil
 }
 
+func (x *Command) GetCheckStripes() *CheckStripes {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CheckStripes); ok {
+			return x.CheckStripes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetNewBuckets() *pb.NewBuckets {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetNewBuckets); ok {
+			return x.SetNewBuckets
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1643,6 +1663,15 @@ type Command_ConvertStep struct {
 	ConvertStep *ConvertStep `protobuf:"bytes,310,opt,name=convert_step,json=convertStep,proto3,oneof"`
 }
 
+type Command_CheckStripes struct {
+	// 340 and 341 need feature level 4.
+	CheckStripes *CheckStripes `protobuf:"bytes,340,opt,name=check_stripes,json=checkStripes,proto3,oneof"`
+}
+
+type Command_SetNewBuckets struct {
+	SetNewBuckets *pb.NewBuckets `protobuf:"bytes,341,opt,name=set_new_buckets,json=setNewBuckets,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1842,6 +1871,10 @@ func (*Command_DissolveStripes) isCommand_Body() {}
 func (*Command_LeaveOver) isCommand_Body() {}
 
 func (*Command_ConvertStep) isCommand_Body() {}
+
+func (*Command_CheckStripes) isCommand_Body() {}
+
+func (*Command_SetNewBuckets) isCommand_Body() {}
 
 // Result is what applying one command returned; kept for retries of a session.
 type Result struct {
@@ -2360,7 +2393,10 @@ type Cluster struct {
 	// As in IdentitySettingsRequest.
 	PauseKeysAfterMs uint64 `protobuf:"varint,314,opt,name=pause_keys_after_ms,json=pauseKeysAfterMs,proto3" json:"pause_keys_after_ms,omitempty"`
 	// Those of the keys that belong to users.
-	UserKeys      uint32 `protobuf:"varint,315,opt,name=user_keys,json=userKeys,proto3" json:"user_keys,omitempty"`
+	UserKeys uint32 `protobuf:"varint,315,opt,name=user_keys,json=userKeys,proto3" json:"user_keys,omitempty"`
+	// From feature level 4 on, as in ClusterStatus.
+	NewBuckets    *pb.NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
+	WrongParity   *pb.WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2857,6 +2893,20 @@ func (x *Cluster) GetUserKeys() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetNewBuckets() *pb.NewBuckets {
+	if x != nil {
+		return x.NewBuckets
+	}
+	return nil
+}
+
+func (x *Cluster) GetWrongParity() *pb.WrongParity {
+	if x != nil {
+		return x.WrongParity
+	}
+	return nil
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
@@ -2864,7 +2914,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xea7\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xf48\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -2993,7 +3043,9 @@ const file_record_proto_rawDesc = "" +
 	"\x10dissolve_stripes\x18\xb0\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\x0fdissolveStripes\x12=\n" +
 	"\n" +
 	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12C\n" +
-	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12!\n" +
+	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12F\n" +
+	"\rcheck_stripes\x18\xd4\x02 \x01(\v2\x1e.ashlar.record.v1.CheckStripesH\x00R\fcheckStripes\x12@\n" +
+	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06access\x12'\n" +
 	"\x05actor\x18\xab\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actorB\x06\n" +
@@ -3025,7 +3077,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xc9\x15\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xbe\x16\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3105,7 +3157,10 @@ const file_record_proto_rawDesc = "" +
 	"\rsession_epoch\x18\xb8\x02 \x01(\fR\fsessionEpoch\x12:\n" +
 	"\x0esessions_ended\x18\xb9\x02 \x01(\v2\x12.ashlar.v1.VersionR\rsessionsEnded\x12.\n" +
 	"\x13pause_keys_after_ms\x18\xba\x02 \x01(\x04R\x10pauseKeysAfterMs\x12\x1c\n" +
-	"\tuser_keys\x18\xbb\x02 \x01(\rR\buserKeysB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\tuser_keys\x18\xbb\x02 \x01(\rR\buserKeys\x127\n" +
+	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
+	"newBuckets\x12:\n" +
+	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParityB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -3224,30 +3279,33 @@ var file_record_proto_goTypes = []any{
 	(*StripeList)(nil),                  // 100: ashlar.record.v1.StripeList
 	(*LeaveOver)(nil),                   // 101: ashlar.record.v1.LeaveOver
 	(*ConvertStep)(nil),                 // 102: ashlar.record.v1.ConvertStep
-	(*AccessCheck)(nil),                 // 103: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 104: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 105: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 106: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 107: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 108: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 109: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 110: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 111: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 112: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 113: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 114: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 115: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 116: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 117: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 118: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 119: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 120: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 121: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 122: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 123: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 124: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 125: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 126: ashlar.v1.CodeUse
+	(*CheckStripes)(nil),                // 103: ashlar.record.v1.CheckStripes
+	(*pb.NewBuckets)(nil),               // 104: ashlar.v1.NewBuckets
+	(*AccessCheck)(nil),                 // 105: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 106: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 107: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 108: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 109: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 110: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 111: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 112: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 113: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 114: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 115: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 116: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 117: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 118: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 119: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 120: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 121: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 122: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 123: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 124: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 125: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 126: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 127: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 128: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 129: ashlar.v1.WrongParity
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3352,53 +3410,57 @@ var file_record_proto_depIdxs = []int32{
 	100, // 99: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
 	101, // 100: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
 	102, // 101: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	103, // 102: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	104, // 103: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	5,   // 104: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	105, // 105: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	106, // 106: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	107, // 107: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	108, // 108: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	109, // 109: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	110, // 110: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	111, // 111: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 112: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	112, // 113: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	113, // 114: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	114, // 115: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	115, // 116: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	116, // 117: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	117, // 118: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	118, // 119: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	119, // 120: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	5,   // 121: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 122: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	120, // 123: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 124: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	121, // 125: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 126: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	122, // 127: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	120, // 128: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 129: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 130: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 131: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 132: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	123, // 133: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 134: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	124, // 135: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 136: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	120, // 137: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 138: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 139: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	125, // 140: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	126, // 141: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 142: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	5,   // 143: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	144, // [144:144] is the sub-list for method output_type
-	144, // [144:144] is the sub-list for method input_type
-	144, // [144:144] is the sub-list for extension type_name
-	144, // [144:144] is the sub-list for extension extendee
-	0,   // [0:144] is the sub-list for field type_name
+	103, // 102: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
+	104, // 103: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
+	105, // 104: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	106, // 105: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	5,   // 106: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	107, // 107: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	108, // 108: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	109, // 109: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	110, // 110: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	111, // 111: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	112, // 112: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	113, // 113: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 114: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	114, // 115: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	115, // 116: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	116, // 117: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	117, // 118: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	118, // 119: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	119, // 120: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	120, // 121: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	121, // 122: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	5,   // 123: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	5,   // 124: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	122, // 125: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	5,   // 126: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	123, // 127: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	5,   // 128: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	124, // 129: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	122, // 130: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	5,   // 131: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	5,   // 132: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	5,   // 133: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	5,   // 134: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	125, // 135: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	5,   // 136: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	126, // 137: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	5,   // 138: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	122, // 139: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	5,   // 140: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	5,   // 141: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	127, // 142: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	128, // 143: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	5,   // 144: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	5,   // 145: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	104, // 146: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	129, // 147: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3528,6 +3590,8 @@ func file_record_proto_init() {
 		(*Command_DissolveStripes)(nil),
 		(*Command_LeaveOver)(nil),
 		(*Command_ConvertStep)(nil),
+		(*Command_CheckStripes)(nil),
+		(*Command_SetNewBuckets)(nil),
 	}
 	file_record_proto_msgTypes[2].OneofWrappers = []any{
 		(*Result_Commit)(nil),

@@ -41,7 +41,9 @@ type PutBucket struct {
 	Code           uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	AcceptZoneLoss bool   `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
 	// Begin a Conversion of the existing objects.
-	Convert       bool `protobuf:"varint,102,opt,name=convert,proto3" json:"convert,omitempty"`
+	Convert bool `protobuf:"varint,102,opt,name=convert,proto3" json:"convert,omitempty"`
+	// From feature level 4 on, and only with a code.
+	CodeWrites    bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +134,13 @@ func (x *PutBucket) GetConvert() bool {
 	return false
 }
 
+func (x *PutBucket) GetCodeWrites() bool {
+	if x != nil {
+		return x.CodeWrites
+	}
+	return false
+}
+
 // Bucket is a bucket's settings; without a row there are none.
 type Bucket struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -174,6 +183,8 @@ type Bucket struct {
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// 0: the default of clients.
 	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	// From feature level 4 on, as in BucketInfo.
+	CodeWrites bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
 	// From feature level 4 on: the objects in the trash of this name that the rows of DeletedBucket count.
 	FormerTrashed uint64 `protobuf:"varint,220,opt,name=former_trashed,json=formerTrashed,proto3" json:"former_trashed,omitempty"`
 	// Set if the bucket has come back after its deletion.
@@ -378,6 +389,13 @@ func (x *Bucket) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *Bucket) GetCodeWrites() bool {
+	if x != nil {
+		return x.CodeWrites
+	}
+	return false
 }
 
 func (x *Bucket) GetFormerTrashed() uint64 {
@@ -649,7 +667,7 @@ var File_record_bucket_proto protoreflect.FileDescriptor
 const file_record_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_bucket.proto\x12\x10ashlar.record.v1\x1a\x16record_lifecycle.proto\x1a\n" +
-	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xa5\x02\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xc7\x02\n" +
 	"\tPutBucket\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04R\vtrashKeepMs\x121\n" +
@@ -661,7 +679,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x05asked\x18\x05 \x01(\v2\x1b.ashlar.v1.BucketSetRequestR\x05asked\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12(\n" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
-	"\aconvert\x18f \x01(\bR\aconvert\"\xdd\b\n" +
+	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
+	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
+	"codeWrites\"\xff\b\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -695,7 +715,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12&\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12 \n" +
+	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
+	"codeWrites\x12&\n" +
 	"\x0eformer_trashed\x18\xdc\x01 \x01(\x04R\rformerTrashed\x127\n" +
 	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\"\x9d\x01\n" +
 	"\bReturned\x122\n" +

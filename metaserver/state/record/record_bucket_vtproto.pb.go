@@ -50,6 +50,18 @@ func (m *PutBucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CodeWrites {
+		i--
+		if m.CodeWrites {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.Convert {
 		i--
 		if m.Convert {
@@ -174,6 +186,18 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.CodeWrites {
+		i--
+		if m.CodeWrites {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa0
 	}
 	if m.Returned != nil {
 		size, err := m.Returned.MarshalToSizedBufferVT(dAtA[:i])
@@ -824,6 +848,9 @@ func (m *PutBucket) SizeVT() (n int) {
 	if m.Convert {
 		n += 3
 	}
+	if m.CodeWrites {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -965,6 +992,9 @@ func (m *Bucket) SizeVT() (n int) {
 	if m.Returned != nil {
 		l = m.Returned.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.CodeWrites {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1328,6 +1358,26 @@ func (m *PutBucket) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Convert = bool(v != 0)
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CodeWrites", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CodeWrites = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2123,6 +2173,26 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 340:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CodeWrites", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CodeWrites = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

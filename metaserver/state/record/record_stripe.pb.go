@@ -370,6 +370,51 @@ func (x *PieceClaim) GetAck() *pb.Ack {
 	return nil
 }
 
+// CheckStripes has the responses to the surveys of born stripes.
+type CheckStripes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Surveyed      []*pb.Recipe           `protobuf:"bytes,1,rep,name=surveyed,proto3" json:"surveyed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckStripes) Reset() {
+	*x = CheckStripes{}
+	mi := &file_record_stripe_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckStripes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckStripes) ProtoMessage() {}
+
+func (x *CheckStripes) ProtoReflect() protoreflect.Message {
+	mi := &file_record_stripe_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckStripes.ProtoReflect.Descriptor instead.
+func (*CheckStripes) Descriptor() ([]byte, []int) {
+	return file_record_stripe_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CheckStripes) GetSurveyed() []*pb.Recipe {
+	if x != nil {
+		return x.Surveyed
+	}
+	return nil
+}
+
 // LeaveOver names blocks that have found no partners for a stripe.
 type LeaveOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -380,7 +425,7 @@ type LeaveOver struct {
 
 func (x *LeaveOver) Reset() {
 	*x = LeaveOver{}
-	mi := &file_record_stripe_proto_msgTypes[6]
+	mi := &file_record_stripe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +437,7 @@ func (x *LeaveOver) String() string {
 func (*LeaveOver) ProtoMessage() {}
 
 func (x *LeaveOver) ProtoReflect() protoreflect.Message {
-	mi := &file_record_stripe_proto_msgTypes[6]
+	mi := &file_record_stripe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +450,7 @@ func (x *LeaveOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveOver.ProtoReflect.Descriptor instead.
 func (*LeaveOver) Descriptor() ([]byte, []int) {
-	return file_record_stripe_proto_rawDescGZIP(), []int{6}
+	return file_record_stripe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LeaveOver) GetHashes() []byte {
@@ -424,7 +469,7 @@ type StripeList struct {
 
 func (x *StripeList) Reset() {
 	*x = StripeList{}
-	mi := &file_record_stripe_proto_msgTypes[7]
+	mi := &file_record_stripe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -436,7 +481,7 @@ func (x *StripeList) String() string {
 func (*StripeList) ProtoMessage() {}
 
 func (x *StripeList) ProtoReflect() protoreflect.Message {
-	mi := &file_record_stripe_proto_msgTypes[7]
+	mi := &file_record_stripe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -449,7 +494,7 @@ func (x *StripeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeList.ProtoReflect.Descriptor instead.
 func (*StripeList) Descriptor() ([]byte, []int) {
-	return file_record_stripe_proto_rawDescGZIP(), []int{7}
+	return file_record_stripe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StripeList) GetStripes() []uint64 {
@@ -476,7 +521,7 @@ type StripeLink struct {
 
 func (x *StripeLink) Reset() {
 	*x = StripeLink{}
-	mi := &file_record_stripe_proto_msgTypes[8]
+	mi := &file_record_stripe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +533,7 @@ func (x *StripeLink) String() string {
 func (*StripeLink) ProtoMessage() {}
 
 func (x *StripeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_record_stripe_proto_msgTypes[8]
+	mi := &file_record_stripe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +546,7 @@ func (x *StripeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeLink.ProtoReflect.Descriptor instead.
 func (*StripeLink) Descriptor() ([]byte, []int) {
-	return file_record_stripe_proto_rawDescGZIP(), []int{8}
+	return file_record_stripe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StripeLink) GetStripe() uint64 {
@@ -555,15 +600,17 @@ type Stripe struct {
 	// The data blocks, and then the parity.
 	Pieces []*Piece `protobuf:"bytes,4,rep,name=pieces,proto3" json:"pieces,omitempty"`
 	// Only while it is forming: as in NewStripe, and the version at which a piece last got a node.
-	Surveyor      uint32      `protobuf:"varint,5,opt,name=surveyor,proto3" json:"surveyor,omitempty"`
-	Placed        *pb.Version `protobuf:"bytes,6,opt,name=placed,proto3" json:"placed,omitempty"`
+	Surveyor uint32      `protobuf:"varint,5,opt,name=surveyor,proto3" json:"surveyor,omitempty"`
+	Placed   *pb.Version `protobuf:"bytes,6,opt,name=placed,proto3" json:"placed,omitempty"`
+	// From feature level 4 on: it is ending, and no survey has confirmed the parity that it was born with.
+	Unchecked     bool `protobuf:"varint,340,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_record_stripe_proto_msgTypes[9]
+	mi := &file_record_stripe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +622,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_record_stripe_proto_msgTypes[9]
+	mi := &file_record_stripe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +635,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_record_stripe_proto_rawDescGZIP(), []int{9}
+	return file_record_stripe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Stripe) GetCode() uint32 {
@@ -633,6 +680,13 @@ func (x *Stripe) GetPlaced() *pb.Version {
 	return nil
 }
 
+func (x *Stripe) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
+}
+
 // Piece is a block of a stripe, and the one counted copy on which the stripe relies.
 type Piece struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -652,7 +706,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_record_stripe_proto_msgTypes[10]
+	mi := &file_record_stripe_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +718,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_record_stripe_proto_msgTypes[10]
+	mi := &file_record_stripe_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +731,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_record_stripe_proto_rawDescGZIP(), []int{10}
+	return file_record_stripe_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Piece) GetHash() []byte {
@@ -758,7 +812,9 @@ const file_record_stripe_proto_rawDesc = "" +
 	"\n" +
 	"PieceClaim\x12\x16\n" +
 	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12 \n" +
-	"\x03ack\x18\x02 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\"#\n" +
+	"\x03ack\x18\x02 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\"=\n" +
+	"\fCheckStripes\x12-\n" +
+	"\bsurveyed\x18\x01 \x03(\v2\x11.ashlar.v1.RecipeR\bsurveyed\"#\n" +
 	"\tLeaveOver\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\"&\n" +
 	"\n" +
@@ -771,14 +827,15 @@ const file_record_stripe_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\x0e2\x16.ashlar.v1.StripeStateR\x05state\x12\x1c\n" +
 	"\tpartition\x18\x04 \x01(\rR\tpartition\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\rR\bposition\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\rR\x04node\"\xe1\x01\n" +
+	"\x04node\x18\x06 \x01(\rR\x04node\"\x80\x02\n" +
 	"\x06Stripe\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12,\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x16.ashlar.v1.StripeStateR\x05state\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12/\n" +
 	"\x06pieces\x18\x04 \x03(\v2\x17.ashlar.record.v1.PieceR\x06pieces\x12\x1a\n" +
 	"\bsurveyor\x18\x05 \x01(\rR\bsurveyor\x12*\n" +
-	"\x06placed\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x06placed\"\xb8\x01\n" +
+	"\x06placed\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x06placed\x12\x1d\n" +
+	"\tunchecked\x18\xd4\x02 \x01(\bR\tunchecked\"\xb8\x01\n" +
 	"\x05Piece\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +
@@ -802,40 +859,42 @@ func file_record_stripe_proto_rawDescGZIP() []byte {
 	return file_record_stripe_proto_rawDescData
 }
 
-var file_record_stripe_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_record_stripe_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_record_stripe_proto_goTypes = []any{
-	(*Conversion)(nil),  // 0: ashlar.record.v1.Conversion
-	(*ConvertStep)(nil), // 1: ashlar.record.v1.ConvertStep
-	(*AddStripes)(nil),  // 2: ashlar.record.v1.AddStripes
-	(*NewStripe)(nil),   // 3: ashlar.record.v1.NewStripe
-	(*PlacePieces)(nil), // 4: ashlar.record.v1.PlacePieces
-	(*PieceClaim)(nil),  // 5: ashlar.record.v1.PieceClaim
-	(*LeaveOver)(nil),   // 6: ashlar.record.v1.LeaveOver
-	(*StripeList)(nil),  // 7: ashlar.record.v1.StripeList
-	(*StripeLink)(nil),  // 8: ashlar.record.v1.StripeLink
-	(*Stripe)(nil),      // 9: ashlar.record.v1.Stripe
-	(*Piece)(nil),       // 10: ashlar.record.v1.Piece
-	(*pb.Recipe)(nil),   // 11: ashlar.v1.Recipe
-	(*pb.Ack)(nil),      // 12: ashlar.v1.Ack
-	(pb.StripeState)(0), // 13: ashlar.v1.StripeState
-	(*pb.Version)(nil),  // 14: ashlar.v1.Version
-	(pb.PieceUse)(0),    // 15: ashlar.v1.PieceUse
+	(*Conversion)(nil),   // 0: ashlar.record.v1.Conversion
+	(*ConvertStep)(nil),  // 1: ashlar.record.v1.ConvertStep
+	(*AddStripes)(nil),   // 2: ashlar.record.v1.AddStripes
+	(*NewStripe)(nil),    // 3: ashlar.record.v1.NewStripe
+	(*PlacePieces)(nil),  // 4: ashlar.record.v1.PlacePieces
+	(*PieceClaim)(nil),   // 5: ashlar.record.v1.PieceClaim
+	(*CheckStripes)(nil), // 6: ashlar.record.v1.CheckStripes
+	(*LeaveOver)(nil),    // 7: ashlar.record.v1.LeaveOver
+	(*StripeList)(nil),   // 8: ashlar.record.v1.StripeList
+	(*StripeLink)(nil),   // 9: ashlar.record.v1.StripeLink
+	(*Stripe)(nil),       // 10: ashlar.record.v1.Stripe
+	(*Piece)(nil),        // 11: ashlar.record.v1.Piece
+	(*pb.Recipe)(nil),    // 12: ashlar.v1.Recipe
+	(*pb.Ack)(nil),       // 13: ashlar.v1.Ack
+	(pb.StripeState)(0),  // 14: ashlar.v1.StripeState
+	(*pb.Version)(nil),   // 15: ashlar.v1.Version
+	(pb.PieceUse)(0),     // 16: ashlar.v1.PieceUse
 }
 var file_record_stripe_proto_depIdxs = []int32{
 	3,  // 0: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
-	11, // 1: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	12, // 1: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
 	5,  // 2: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
-	12, // 3: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
-	13, // 4: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
-	13, // 5: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
-	10, // 6: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
-	14, // 7: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
-	15, // 8: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	13, // 3: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	12, // 4: ashlar.record.v1.CheckStripes.surveyed:type_name -> ashlar.v1.Recipe
+	14, // 5: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	14, // 6: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	11, // 7: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
+	15, // 8: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	16, // 9: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_record_stripe_proto_init() }
@@ -849,7 +908,7 @@ func file_record_stripe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_stripe_proto_rawDesc), len(file_record_stripe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

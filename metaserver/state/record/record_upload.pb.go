@@ -30,7 +30,9 @@ type CreateUpload struct {
 	Call   *pb.Call               `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
 	Upload []byte                 `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
 	// Where its object goes, and whose replication factor its references ask for.
-	Bucket        string `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Bucket string `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// From feature level 4 on, as in UploadCreateRequest.
+	Part          string `protobuf:"bytes,340,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -82,6 +84,13 @@ func (x *CreateUpload) GetUpload() []byte {
 func (x *CreateUpload) GetBucket() string {
 	if x != nil {
 		return x.Bucket
+	}
+	return ""
+}
+
+func (x *CreateUpload) GetPart() string {
+	if x != nil {
+		return x.Part
 	}
 	return ""
 }
@@ -257,11 +266,12 @@ var File_record_upload_proto protoreflect.FileDescriptor
 const file_record_upload_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_upload.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\"c\n" +
+	"wire.proto\"x\n" +
 	"\fCreateUpload\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x16\n" +
-	"\x06bucket\x18\x03 \x01(\tR\x06bucket\"\xbd\x01\n" +
+	"\x06bucket\x18\x03 \x01(\tR\x06bucket\x12\x13\n" +
+	"\x04part\x18\xd4\x02 \x01(\tR\x04part\"\xbd\x01\n" +
 	"\x06Upload\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\x12\x14\n" +
 	"\x05pages\x18\x02 \x01(\rR\x05pages\x12\x12\n" +
