@@ -15,7 +15,7 @@ type Code = protocol.Code
 type Stripe struct {
 	ID   string `json:"id"`
 	Code Code   `json:"code"`
-	// State is "forming", "sealed" or "ending".
+	// State is "forming", "born", "sealed" or "ending".
 	State string `json:"state"`
 	// Pieces has the data blocks, and then the parity. Position is the place of the block that was asked for.
 	Pieces   []Piece `json:"pieces"`

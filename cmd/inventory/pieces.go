@@ -18,7 +18,11 @@ func ownPiece(s *pb.StripeInfo) *pb.PieceInfo {
 	return nil
 }
 
-func isSealed(s *pb.StripeInfo) bool  { return s.GetState() == pb.StripeState_STRIPE_STATE_SEALED }
+// isSealed also accepts a born stripe, on which blocks rely in the same way.
+func isSealed(s *pb.StripeInfo) bool {
+	return s.GetState() == pb.StripeState_STRIPE_STATE_SEALED || s.GetState() == pb.StripeState_STRIPE_STATE_BORN
+}
+
 func isForming(s *pb.StripeInfo) bool { return s.GetState() == pb.StripeState_STRIPE_STATE_FORMING }
 
 // countOrdinaryCopies returns how many copies a block should have, whatever its stripes need.

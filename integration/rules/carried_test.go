@@ -26,7 +26,7 @@ var fieldsOfProperties = map[any]string{
 	carry.Trash:            "record.Bucket.trash_keep_ms client.Bucket.TrashKeep client.BucketChange.TrashKeep",
 	carry.SnapshotSchedule: "record.Bucket.snapshot_schedule pb.BucketChange.snapshot_schedule client.Bucket.SnapshotSchedule client.BucketChange.SnapshotSchedule",
 	carry.Feed:             "record.Bucket.feed_keep_ms pb.BucketChange.feed_keep_ms client.Bucket.FeedKeep client.BucketChange.FeedKeep",
-	carry.BucketRedundancy: "record.Bucket.redundancy record.Bucket.code client.Bucket.Redundancy client.Bucket.Code " +
+	carry.BucketRedundancy: "record.Bucket.redundancy record.Bucket.code record.Bucket.code_writes client.Bucket.Redundancy client.Bucket.Code " +
 		"client.BucketChange.Redundancy client.BucketChange.Code client.BucketChange.AutoCode",
 	carry.BlockSize: "record.Bucket.block_size pb.BucketChange.block_size client.Bucket.BlockSize client.BucketChange.BlockSize",
 	carry.Published: "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
@@ -57,7 +57,8 @@ var notProperties = map[string]string{
 		"client.Bucket.Version client.Bucket.Created client.Bucket.CreatedAt client.Bucket.Lifecycle",
 	"it says when something happened to a version in this cluster": "record.Object.version record.Object.attributes_changed record.Object.stored_elapsed_ms " +
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
-	"it belongs to an adoption": "record.Bucket.frozen record.Bucket.adoption_cursor client.Bucket.State client.Bucket.AdoptionCursor",
+	"it says where a bucket has its code from": "record.Bucket.code_by_default",
+	"it belongs to an adoption":                "record.Bucket.frozen record.Bucket.adoption_cursor client.Bucket.State client.Bucket.AdoptionCursor",
 	"it belongs to a delete": "record.Bucket.former_owner record.Bucket.former_trashed record.Bucket.returned record.Trashed.cause record.Trashed.ended record.Trashed.deleted_unix_ms " +
 		"record.Trashed.due_unix_ms record.Trashed.due_elapsed_ms",
 }

@@ -20,6 +20,9 @@ func (a *API) prepare(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAns
 	if err != nil {
 		return nil, err
 	}
+	if ans.GetWriteCode() != 0 && !mayBringStripes(ctx) {
+		ans.StripeObstacle, ans.Known = pb.StripeObstacle_STRIPE_OBSTACLE_SENDER, nil
+	}
 	holder, err := deciderOf(ctx).limitedHolder()
 	if holder != "" {
 		clear(ans.GetLive()) // the client has to show that it has the bytes, so it sends them

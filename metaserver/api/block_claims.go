@@ -24,13 +24,13 @@ type claimant interface {
 // Both proofs are removed too, because the log does not know them.
 func (a *API) checkBlocks(ctx context.Context, q claimant) error {
 	claims, passes := q.GetClaims(), [][]byte(nil)
-	set := func([]*pb.Claim) {}
+	set, stripes := func([]*pb.Claim) {}, []*pb.BornStripe(nil)
 	switch q := q.(type) {
 	case *pb.CommitRequest:
-		passes, q.Passes = q.Passes, nil
+		passes, q.Passes, stripes = q.Passes, nil, q.Stripes
 		set = func(kept []*pb.Claim) { q.Claims = kept }
 	case *pb.UploadAppendRequest:
-		passes, q.Passes = q.Passes, nil
+		passes, q.Passes, stripes = q.Passes, nil, q.Stripes
 		set = func(kept []*pb.Claim) { q.Claims = kept }
 	case holdWithoutClaims:
 		passes, q.Passes = q.Passes, nil
@@ -45,9 +45,12 @@ func (a *API) checkBlocks(ctx context.Context, q claimant) error {
 			return err
 		}
 	}
+	if err := checkStripes(ctx, k, q.GetBlocks(), stripes); err != nil {
+		return err
+	}
 	if k == nil {
 		for _, c := range claims {
-			c.Seal = nil
+			c.Seal, c.Form = nil, nil
 		}
 		return nil
 	}
@@ -72,6 +75,7 @@ func (a *API) checkBlocks(ctx context.Context, q claimant) error {
 		} else if k.IsSealed(claimFromWire(c, h, sizes[c.GetBlock()]), string(seal)) {
 			kept = append(kept, c)
 		}
+		c.Form = nil
 	}
 	if len(kept) < len(claims) {
 		a.cfg.Logger.Warn("claims that no blockserver has made were ignored", "ignored", len(claims)-len(kept))
@@ -122,8 +126,10 @@ func checkHad(k *access.BlockKeys, holder string, hashes []protocol.Hash, passes
 }
 
 func claimFromWire(c *pb.Claim, h protocol.Hash, size uint32) protocol.Claim {
+	var form protocol.Form
+	copy(form[:], c.GetForm())
 	return protocol.Claim{
-		Hash: h, Version: protocol.Version{Generation: c.GetGeneration(), Counter: c.GetCounter()}, Node: protocol.NodeID(c.GetNode()),
+		Hash: h, Form: form, Version: protocol.Version{Generation: c.GetGeneration(), Counter: c.GetCounter()}, Node: protocol.NodeID(c.GetNode()),
 		Incarnation: protocol.Incarnation(c.GetIncarnation()), Disk: c.GetDisk(), Ack: c.GetAck(), PlainSize: size,
 	}
 }

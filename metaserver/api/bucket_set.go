@@ -21,6 +21,14 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 	info := present.GetBucket()
 	hadDefaults, hadCode := hasDefaultSettings(info), info.GetCode() != 0
 	code := q.GetCode()
+	if q.CodeWrites != nil {
+		info.CodeWrites = q.GetCodeWrites()
+	}
+	if q.GetCodeWrites() {
+		if err := a.requireBornStripes(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if code != 0 || q.GetAutoCode() {
 		if code, err = a.chooseCode(ctx, q, info); err != nil {
 			return nil, err
@@ -37,10 +45,11 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 	} else if q.Code != nil {
 		info.Code = 0
 	}
+	info.CodeWrites = q.GetCodeWrites() || info.CodeWrites && info.Code != 0
 	// An earlier conversion may have left locked versions their code.
 	endsCode := info.Code == 0 && (hadCode || q.Redundancy != nil && info.ObjectLock)
 	cmd := &record.PutBucket{
-		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(),
+		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(), CodeWrites: info.CodeWrites,
 		Convert:   q.Code != nil || q.GetAutoCode() || endsCode,
 		IfVersion: cmp.Or(q.GetIfVersion(), present.GetBucket().GetVersion()),
 	}

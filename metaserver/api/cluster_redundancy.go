@@ -22,6 +22,11 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 			return nil, err
 		}
 	}
+	if q.GetNewBuckets() != nil {
+		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_SetNewBuckets{SetNewBuckets: q.GetNewBuckets()}}); err != nil {
+			return nil, err
+		}
+	}
 	asked := &pb.ClusterSetRequest{Redundancy: q.GetRedundancy(), Quorum: q.GetQuorum(), AutoRedundancy: q.GetAutoRedundancy(), AutoQuorum: q.GetAutoQuorum()}
 	if proto.Size(asked) > 0 {
 		set := &record.SetRedundancy{IfVersion: cluster.GetSettingsVersion(), Asked: asked}
@@ -42,7 +47,7 @@ func describeRedundancyChange(r state.Reader, before *record.Settings) (*pb.Clus
 	ans := &pb.ClusterSetAnswer{
 		Before: state.RedundancySettings(before), After: state.RedundancySettings(cluster.GetSettings()), Version: state.VersionToPB(state.PresentVersion(cluster)),
 	}
-	ans.EncryptionRequired = cluster.GetEncryptionRequired()
+	ans.EncryptionRequired, ans.NewBuckets = cluster.GetEncryptionRequired(), cluster.GetNewBuckets()
 	number, sweep, err := state.RunningSweep(r)
 	if sweep != nil {
 		ans.Sweep = number

@@ -61,7 +61,7 @@ func (a *API) layout(ctx context.Context, q *pb.LayoutRequest) (*pb.Layout, erro
 	if leader := a.cfg.Group().Leader; leader != "" && leader != a.cfg.Self {
 		return nil, protocol.Errorf(protocol.NotLeader, "only the leader returns the layout")
 	}
-	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, readLayout)
+	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetStripes(), readLayout)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,13 @@ func (a *API) isSettled() bool {
 	return a.cfg.Group().Led >= SettleTime && (last == nil || a.cfg.Now().Sub(*last) >= SettleTime)
 }
 
-func readLayout(r state.Reader, _ struct{}) (*pb.Layout, error) { return state.Layout(r) }
+func readLayout(r state.Reader, withStripes bool) (*pb.Layout, error) {
+	ans, err := state.Layout(r)
+	if err == nil && withStripes {
+		ans.Stripes, err = state.StripeTables(r)
+	}
+	return ans, err
+}
 
 // addObservations adds which nodes respond to pings. It also replaces the disk usage that a
 // node reported at its registration with the latest one. Why a node is silent stays out: only people need

@@ -29,7 +29,11 @@ func (a *API) chooseCode(ctx context.Context, q *pb.BucketSetRequest, present *p
 		if present.GetCode() != 0 {
 			copies = state.CopiesLike(protocol.Code(present.GetCode()))
 		}
-		if code, err = placing.CheapestCode(copies); err != nil {
+		cheapest := placing.CheapestCode
+		if present.GetCodeWrites() {
+			cheapest = placing.CheapestWriteCode
+		}
+		if code, err = cheapest(copies); err != nil {
 			return 0, err
 		}
 	}

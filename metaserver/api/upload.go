@@ -11,7 +11,7 @@ import (
 // uploadCreate begins an object that is too large for one log entry. The upload's id is
 // drawn here. A retry of the same call returns the id that the first try has drawn.
 func (a *API) uploadCreate(ctx context.Context, q *pb.UploadCreateRequest) (*pb.UploadCreateAnswer, error) {
-	cmd := &record.CreateUpload{Call: q.GetCall(), Upload: draw.IDBytes(), Bucket: q.GetBucket()}
+	cmd := &record.CreateUpload{Call: q.GetCall(), Upload: draw.IDBytes(), Bucket: q.GetBucket(), Part: q.GetPart()}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_CreateUpload{CreateUpload: cmd}})
 	if err != nil {
 		return nil, err

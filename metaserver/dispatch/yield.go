@@ -10,9 +10,15 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
-// mayOrdersYield reports whether no block or stripe that lacks copies is one more loss from being lost. In doubt, it
-// returns false.
+// manyBornStripes is from when on surveys keep up with the puts that cause them. Otherwise gateways would soon write copies.
+const manyBornStripes = state.MaxBornStripes / 16
+
+// mayOrdersYield reports whether few stripes wait for their survey, and no block or stripe that lacks copies is one more
+// loss from being lost. In doubt, it returns false.
 func (l *leading) mayOrdersYield(r state.Reader, obs *schedule.Observation) bool {
+	if cluster, err := state.ClusterRow(r); err != nil || cluster.GetCounters().GetBornStripes() >= manyBornStripes {
+		return false
+	}
 	for _, class := range []uint32{state.ClassRedundancy, state.ClassRebuild} {
 		if lanes, err := state.ListLanes(r, class); err != nil || slices.Contains(lanes, 1) {
 			return false

@@ -64,7 +64,9 @@ func (p *planner) explainStripe(s *stripe, w state.DueWork) (string, error) {
 		text += " lacks pieces"
 		p.orderMissingPieces(s, w)
 	case w.Class == state.ClassSeal:
-		text += " is forming"
+		if text += " is forming"; s.isBorn() {
+			text = fmt.Sprintf("a node is to check the parity of stripe %016x", s.id)
+		}
 		_, why = p.formStripe(s, w)
 	case w.Lane == state.RecodeDissolve:
 		if text += " is to be dissolved"; !p.mayDissolve(s) {

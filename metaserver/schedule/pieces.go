@@ -13,13 +13,13 @@ import (
 // maxRecipes is the most orders with a recipe in one batch. Each makes its node read k blocks.
 const maxRecipes = 32
 
-// rebuildStripe orders the pieces that a sealed or ending stripe lacks.
+// rebuildStripe orders the pieces that a born, sealed or ending stripe lacks.
 func (p *planner) rebuildStripe(w state.DueWork) (verdict, error) {
 	s := p.readStripe(state.StripeOfWork(w.Hash))
 	switch {
 	case s == nil:
 		return acted, p.failed
-	case w.Lane == 0 && s.isSealed():
+	case w.Lane == 0 && s.replacesCopies():
 		// It protects nothing any more, so the blocks that are left need copies.
 		return addStripe(&p.ends, s.id), nil
 	case !p.hasCopySlot():

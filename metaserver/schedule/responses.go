@@ -65,6 +65,7 @@ type interpreter struct {
 
 	stripeChanges
 	stripes []*record.NewStripe
+	checked []*pb.Recipe
 	pieces  []*record.PieceClaim
 }
 

@@ -80,11 +80,14 @@ func (p *picture) readableStrength(obs *Observation, b *record.Block) (strength,
 		if s.isForming() {
 			continue
 		}
-		strength = max(strength, s.strengthBy(func(piece *record.Piece) bool {
+		worth := s.strengthBy(func(piece *record.Piece) bool {
 			n := obs.node(piece.Node)
 			return n != nil && n.Reachable && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
-		}))
-		if s.isSealed() {
+		})
+		if s.Unchecked {
+			worth = min(worth, 1)
+		}
+		if strength = max(strength, worth); s.replacesCopies() {
 			weakest = min(weakest, int(state.CopiesLike(s.code)))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // maxStripeAttempts is after how many failures a forming stripe is dissolved, and one that should be replaced is ended.
 const maxStripeAttempts = 6
 
-// planSeals completes forming stripes and seals them.
+// planSeals completes forming stripes and seals them, and has born ones surveyed.
 func (p *planner) planSeals() error {
 	return p.scanLanes(state.ClassSeal, p.whyPaused(state.ClassSeal), func(w state.DueWork) (verdict, error) {
 		s := p.readStripe(state.StripeOfWork(w.Hash))
@@ -27,9 +27,11 @@ func (p *planner) planSeals() error {
 	})
 }
 
-// formStripe takes the next step for a forming stripe, or says what it waits for.
+// formStripe takes the next step for a forming or born stripe, or says what it waits for.
 func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why string) {
 	switch {
+	case s.isBorn():
+		return p.surveyBorn(s, w)
 	case p.isHopeless(s, w) && p.mayDissolve(s):
 		return addStripe(&p.dissolves, s.id), ""
 	case w.Lane == state.SealLacking:

@@ -44,6 +44,10 @@ func (s *stripe) isForming() bool { return s.State == pb.StripeState_STRIPE_STAT
 
 func (s *stripe) isSealed() bool { return s.State == pb.StripeState_STRIPE_STATE_SEALED }
 
+func (s *stripe) isBorn() bool { return s.State == pb.StripeState_STRIPE_STATE_BORN }
+
+func (s *stripe) replacesCopies() bool { return state.ReplacesCopies(s.State) }
+
 // strengthBy returns the strength that a stripe has by the pieces for which counts returns true.
 func (s *stripe) strengthBy(counts func(*record.Piece) bool) int {
 	pieces := 0

@@ -43,7 +43,7 @@ func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Or
 	}
 	for _, seat := range seats {
 		switch {
-		case seat.isSealed():
+		case seat.replacesCopies():
 			addStripe(&s.ends, seat.id)
 		case seat.isForming():
 			addStripe(&s.dissolves, seat.id)
@@ -52,7 +52,7 @@ func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Or
 	return s.postponeMake(h, b, &pb.OrderAnswer{Kind: uint32(protocol.Changed), Detail: "the node has the block in another form"})
 }
 
-// addSurveyed begins the stripe of a survey. A response that does not fit the order is a failure.
+// addSurveyed begins the stripe of a survey, or checks a born one. A response that does not fit the order is a failure.
 func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 	asked, got := o.GetRecipe(), a.GetSurveyed()
 	stripe := &record.NewStripe{Recipe: got, Partition: state.PartitionOfStripe(asked.GetStripe()), Surveyor: s.node}
@@ -61,13 +61,20 @@ func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 		!slices.EqualFunc(asked.Pieces, got.Pieces[:protocol.Code(got.Code).Data()], sameHash) {
 		return s.postponeSurvey(o, &pb.OrderAnswer{Kind: uint32(protocol.InvalidArgument), Detail: "the answer does not fit the survey"})
 	}
-	s.stripes = append(s.stripes, stripe)
+	if born := s.readStripe(got.Stripe); born != nil && born.isBorn() {
+		s.checked = append(s.checked, got)
+	} else {
+		s.stripes = append(s.stripes, stripe)
+	}
 	return nil
 }
 
 // postponeSurvey postpones the work of the block that the response blames, or else of each block by another time.
 // So a bad block does not hold up the same partners again.
 func (s *interpreter) postponeSurvey(o *pb.Order, a *pb.OrderAnswer) error {
+	if born := s.readStripe(o.GetRecipe().GetStripe()); born != nil && born.isBorn() {
+		return s.postponeRow(state.StripeWorkHash(born.id), state.ClassSeal, state.SealBorn, a)
+	}
 	hashes := SurveyedBlocks(o)
 	if at := slices.IndexFunc(hashes, func(h protocol.Hash) bool { return bytes.Equal(h[:], a.Unreadable) }); at >= 0 {
 		hashes = hashes[at : at+1]
@@ -95,7 +102,9 @@ func (s *interpreter) postponeMake(h protocol.Hash, b *record.Block, a *pb.Order
 	for _, w := range rows {
 		lacksIt := (w.Class == state.ClassRebuild || w.Class == state.ClassSeal) &&
 			slices.ContainsFunc(b.GetStripes(), func(l *record.StripeLink) bool { return l.Stripe == state.StripeOfWork(w.Hash) && l.Node == 0 })
-		if lacksIt || w.Class == state.ClassRedundancy || w.Class == state.ClassMove {
+		// Wrong parity fails a rebuild, and only enough failures of its survey end a born stripe.
+		holdsUpSurvey := w.Class == state.ClassSeal && w.Lane == state.SealBorn
+		if lacksIt || holdsUpSurvey || w.Class == state.ClassRedundancy || w.Class == state.ClassMove {
 			s.postponeWork(w, a)
 		}
 	}
@@ -110,8 +119,11 @@ func (s *interpreter) flushStripes() {
 	for stripes := range slices.Chunk(s.stripes, state.MaxStripeBatch) {
 		s.commands = append(s.commands, &record.Command{Body: &record.Command_AddStripes{AddStripes: &record.AddStripes{Stripes: stripes}}})
 	}
+	for surveyed := range slices.Chunk(s.checked, state.MaxStripeBatch) {
+		s.commands = append(s.commands, &record.Command{Body: &record.Command_CheckStripes{CheckStripes: &record.CheckStripes{Surveyed: surveyed}}})
+	}
 	s.commands = append(s.commands, s.takeCommands()...)
-	s.pieces, s.stripes = nil, nil
+	s.pieces, s.stripes, s.checked = nil, nil, nil
 }
 
 // SurveyedBlocks returns the blocks of a survey, and none for any other order.

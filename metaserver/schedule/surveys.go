@@ -30,14 +30,7 @@ func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
 	if holders == nil {
 		return blocked
 	}
-	var surveyor *batch
-	for _, node := range holders {
-		at := p.batchFor(node)
-		if p.takesRecipe(node) && at.recipes < maxSurveys && !p.isOrdered(group[0].hash, node) && !at.hasDeleteOrder(group[0].hash) &&
-			(surveyor == nil || len(at.orders) < len(surveyor.orders)) {
-			surveyor = at
-		}
-	}
+	surveyor := p.chooseSurveyor(holders, group[0].hash)
 	if surveyor == nil {
 		return full
 	}
@@ -49,6 +42,18 @@ func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
 	}
 	surveyor.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: recipe.Pieces[0].Hash, Version: state.VersionToPB(p.version), Recipe: recipe})
 	return acted
+}
+
+// chooseSurveyor returns the shortest batch of these nodes that has room for a survey, or nil. first is its first block.
+func (p *planner) chooseSurveyor(nodes []uint32, first protocol.Hash) (surveyor *batch) {
+	for _, node := range nodes {
+		at := p.batchFor(node)
+		if p.takesRecipe(node) && at.recipes < maxSurveys && !p.isOrdered(first, node) && !at.hasDeleteOrder(first) &&
+			(surveyor == nil || len(at.orders) < len(surveyor.orders)) {
+			surveyor = at
+		}
+	}
+	return surveyor
 }
 
 // choosePartition prefers a partition whose nodes have many of the blocks already. It also returns the node of each

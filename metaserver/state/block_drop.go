@@ -45,7 +45,7 @@ func (a *applier) isSurplus(d *draft, node uint32) bool {
 		return false
 	}
 	redundancy := a.placing().RedundancyOf(d.row)
-	if len(d.row.Stripes) > 0 && a.m.enforces(DropNeedsWhole) {
+	if len(d.row.Stripes) > 0 && a.m.enforces(DropNeedsWhole) && (!IsBornIn(d.row) || a.m.enforces(DropNeedsSealed)) {
 		var err error
 		redundancy, err = a.placing().CopiesForDrop(a, a.cluster, d.row)
 		a.noteError(err)

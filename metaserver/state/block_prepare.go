@@ -7,7 +7,7 @@ import (
 )
 
 // Prepare tells a client which blocks it need not upload: a commit without claims would
-// find a quorum of trusted copies for them now. It takes at most protocol.MaxTouchBatch
+// find a quorum of trusted copies for them now. A block of a born stripe is never among them (BornIsPrivate). It takes at most protocol.MaxTouchBatch
 // hashes.
 func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 	if len(q.Hashes)%protocol.HashSize != 0 || len(q.Hashes) > protocol.MaxTouchBatch*protocol.HashSize {
@@ -22,29 +22,45 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		return nil, err
 	}
 	asked := settingsOf(cluster).forReference(askedByBucket(bucket))
+	ans := &pb.PrepareAnswer{
+		Live: make([]bool, len(q.Hashes)/protocol.HashSize), Version: VersionToPB(PresentVersion(cluster)), LayoutVersion: cluster.LayoutVersion,
+		Redundancy: asked.redundancy, Quorum: asked.quorum, HasQuota: hasQuota(bucket), BlockSize: bucket.BlockSize,
+	}
+	if bucket.CodeWrites {
+		offerStripes(ans, cluster, protocol.Code(bucket.Code))
+	}
 	zones := &zoneReader{r: r}
-	live := make([]bool, len(q.Hashes)/protocol.HashSize)
-	for i := range live {
+	for i := range ans.Live {
 		b := &record.Block{}
 		if _, err := load(r, keyBlock(hashAt(q.Hashes, i)), b); err != nil {
 			return nil, err
 		}
-		if live[i], err = canReference(cluster, zones, b, askedByBucket(bucket)); err != nil {
+		if ans.Live[i], err = canReference(cluster, zones, b, askedByBucket(bucket)); err != nil {
 			return nil, err
 		}
+		if ans.Known != nil {
+			ans.Known[i] = b.Phase != record.Block_NONE
+		}
 	}
-	return &pb.PrepareAnswer{
-		Live: live, Version: VersionToPB(PresentVersion(cluster)), LayoutVersion: cluster.LayoutVersion, Redundancy: asked.redundancy, Quorum: asked.quorum,
-		HasQuota: hasQuota(bucket), BlockSize: bucket.BlockSize,
-	}, nil
+	return ans, nil
+}
+
+// offerStripes says that the blocks of a bucket may come as stripes, unless too many wait for their survey.
+func offerStripes(ans *pb.PrepareAnswer, cluster *record.Cluster, code protocol.Code) {
+	ans.WriteCode, ans.Redundancy = uint32(code), max(ans.Redundancy, CopiesLike(code))
+	if cluster.GetCounters().GetBornStripes() >= MaxBornStripes {
+		ans.StripeObstacle = pb.StripeObstacle_STRIPE_OBSTACLE_BACKLOG
+		return
+	}
+	ans.Known = make([]bool, len(ans.Live))
 }
 
 func canReference(cluster *record.Cluster, zones *zoneReader, b *record.Block, redundancy uint32) (bool, error) {
-	if b.Phase != record.Block_LIVE && b.Phase != record.Block_UNREFERENCED {
+	if b.Phase != record.Block_LIVE && b.Phase != record.Block_UNREFERENCED || IsBornIn(b) {
 		return false, nil
 	}
 	quorum := quorumWith(settingsOf(cluster), b, redundancy)
-	if strength, err := strengthByStripes(zones.r, cluster, b, 0); err != nil || strength >= max(int(quorum), 1) {
+	if strength, err := strengthByStripes(zones.r, cluster, b, 0, hasBytes); err != nil || strength >= max(int(quorum), 1) {
 		return err == nil, err
 	}
 	trusted := trustedNodes(cluster, b)

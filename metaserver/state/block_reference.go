@@ -20,6 +20,10 @@ type mention struct {
 	// claims are the command's claims about this hash: only those of members in their
 	// current incarnation, one for each node, with its highest version, sorted by node.
 	claims []heldClaim
+	// claimed says that the command has any claim about this hash, so its sender has the bytes.
+	claimed bool
+	// born says that the command brings the block's stripe, which stands in for a quorum.
+	born bool
 	draft
 	// becomes lists how the data that is derived from the record changes with it.
 	becomes change
@@ -68,6 +72,7 @@ func (a *applier) groupMentions(b *pb.Blocks, claims []*pb.Claim) ([]mention, er
 func (a *applier) assignClaims(groups []mention, groupOf []int, claims []*pb.Claim) {
 	held := make([]heldClaim, 0, len(claims))
 	for _, c := range claims {
+		groups[groupOf[c.Block]].claimed = true
 		if a.isValidClaim(c) {
 			held = append(held, heldClaim{groupOf[c.Block], c.Node, claimVersion(c)})
 		}
@@ -136,23 +141,35 @@ func (a *applier) readMentions(groups []mention) {
 	}
 }
 
+// written is what the sender of a commit or a page has stored. It is empty for blocks that are taken from objects.
+type written struct {
+	claims  []*pb.Claim
+	stripes []*pb.BornStripe
+	// atOnce says that blocks with copies must survive what their code promises without waiting for a stripe.
+	atOnce bool
+}
+
 // referenceBlocks adds references to blocks by the rule for commits (reclamation.md,
 // Commit). Either every block gets its references, or none does and a refusal is returned.
 // The caller must have made all its other checks before.
-func (a *applier) referenceBlocks(groups []mention, redundancy uint32, claims []*pb.Claim) (refusal *record.Result) {
+func (a *applier) referenceBlocks(groups []mention, redundancy uint32, w written) (refusal *record.Result) {
 	a.readMentions(groups)
-	var refused []byte
+	births, refused := a.draftBirths(groups, redundancy, w.stripes)
+	groups = slices.DeleteFunc(groups, func(m mention) bool { return m.born })
 	for i := range groups {
-		groups[i].redundancy = redundancy
-		if !a.referenceBlock(&groups[i]) {
-			refused = append(refused, groups[i].hash...)
+		m := &groups[i]
+		m.redundancy = redundancy
+		if !a.referenceBlock(m) {
+			refused = append(refused, m.hash...)
 		}
+		a.askForCopies(m, w.atOnce)
 	}
 	if refused != nil {
 		return a.refuseClaims(refused)
 	}
-	if refusal = a.storeMentions(groups); refusal == nil && a.err == nil {
-		a.raiseAckCounts(claims)
+	if refusal = a.storeMentions(groups, rowsOfBirths(w.stripes)); refusal == nil && a.err == nil {
+		a.raiseAckCounts(w.claims)
+		a.storeBirths(births)
 	}
 	return refusal
 }
@@ -169,12 +186,12 @@ func (a *applier) holdBlocks(groups []mention, redundancy uint32) (refusal *reco
 		}
 		gainReferences(m.row, redundancy, m.count)
 	}
-	return a.storeMentions(groups)
+	return a.storeMentions(groups, 0)
 }
 
-// storeMentions stores the changed records, or none of them if the entry has no room.
-func (a *applier) storeMentions(groups []mention) (refusal *record.Result) {
-	if refusal = a.guardRoom(groups); refusal != nil || a.err != nil {
+// storeMentions stores the changed records, or none of them if the entry has no room for them and for more rows.
+func (a *applier) storeMentions(groups []mention, more int) (refusal *record.Result) {
+	if refusal = a.guardRoom(groups, more); refusal != nil || a.err != nil {
 		return refusal
 	}
 	for i := range groups {
@@ -188,8 +205,7 @@ func (a *applier) storeMentions(groups []mention) (refusal *record.Result) {
 // index change. A page that is alone in its entry always has room
 // (protocol.MaxBlocksPerPage). The only exception is a page whose blocks name more nodes
 // than a cluster may have, because many removed nodes are not cleaned up yet.
-func (a *applier) guardRoom(groups []mention) *record.Result {
-	rows := 0
+func (a *applier) guardRoom(groups []mention, rows int) *record.Result {
 	for i := range groups {
 		m := &groups[i]
 		m.becomes = a.diffFootprint(&m.draft, a.refreshFootprint(&m.draft))
@@ -253,7 +269,7 @@ func (a *applier) referenceBlock(m *mention) bool {
 		for _, c := range believed {
 			m.row.Copies, _ = raiseHeld(m.row.Copies, c.node, c.version)
 		}
-		if !a.hasQuorum(m.row, quorum) && a.m.enforces(QuorumOnLive) {
+		if !a.hasQuorum(m.row, quorum, a.relianceOf(m)) && a.m.enforces(QuorumOnLive) {
 			return false
 		}
 		m.row.Phase, m.row.UnreferencedAt = record.Block_LIVE, nil
@@ -276,6 +292,9 @@ func (a *applier) referenceBlock(m *mention) bool {
 }
 
 func (a *applier) neededQuorum(m *mention) uint32 {
+	if m.born {
+		return 0
+	}
 	if !a.m.enforces(QuorumOfHighest) {
 		return settingsOf(a.cluster).forReference(m.redundancy).quorum
 	}
@@ -346,14 +365,14 @@ func copiesFromClaims(believed []heldClaim) []*record.Held {
 }
 
 // hasQuorum reports whether a block has a quorum of trusted copies, or a stripe of that strength.
-func (a *applier) hasQuorum(b *record.Block, quorum uint32) bool {
+func (a *applier) hasQuorum(b *record.Block, quorum uint32, who reliance) bool {
 	nodes := make([]uint32, 0, protocol.MaxRedundancy)
 	for _, c := range b.Copies {
 		if a.isTrusted(c.Node, HeldVersion(c)) {
 			nodes = append(nodes, c.Node)
 		}
 	}
-	return len(nodes) >= int(quorum) && a.spansQuorumZones(nodes, quorum) || a.hasQuorumByStripe(b, quorum)
+	return len(nodes) >= int(quorum) && a.spansQuorumZones(nodes, quorum) || a.hasQuorumByStripe(b, quorum, who)
 }
 
 // isQuorum reports whether the believed claims on a block are a quorum.

@@ -60,6 +60,7 @@ func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
 	if row.Owner != "" && row.FormerTrashed > 0 {
 		a.keepDeleted(q.Bucket, row, implicitBucket())
 	}
+	changed = append(changed, a.giveDefaultCode(q.Bucket, row)...)
 	a.storeChange(q.Bucket, row, q.Change)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: q.Bucket, Changed: changed})
 	return a.resultWithBucket(q.Bucket, false)
@@ -122,6 +123,8 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	}
 	if a.hasRows(keyTrashName(q.Bucket, "")) {
 		row.FormerOwner = cmp.Or(a.describeBucket(q.Bucket, row).Owner, row.FormerOwner)
+	} else {
+		dropDefaultCode(row)
 	}
 	deleted := a.describeDeletedBucket(q.Bucket)
 	a.removeOld(q.Bucket, keyOldBucketSettings(q.Bucket), maxOldBucketSettings)

@@ -17,7 +17,7 @@ func checkBuckets(w *world) error {
 		return brokenInvariant("buckets", "a bucket's settings ended at %s, and the present version is %s", cleared, present)
 	}
 	for _, b := range w.buckets {
-		if err := validatePutBucket(&record.PutBucket{Bucket: string(b.key), TrashKeepMs: b.row.TrashKeepMs, Redundancy: b.row.Redundancy, Code: b.row.Code}); err != nil {
+		if err := validatePutBucket(&record.PutBucket{Bucket: string(b.key), TrashKeepMs: b.row.TrashKeepMs, Redundancy: b.row.Redundancy, Code: b.row.Code, CodeWrites: b.row.CodeWrites}); err != nil {
 			return brokenInvariant("buckets", "%s: %v", b.key, err)
 		}
 		version, adopted, created := VersionFromPB(b.row.Version), VersionFromPB(b.row.Adopted), VersionFromPB(b.row.Created)

@@ -16,6 +16,9 @@ func (f *request) addPutBucket(q *record.PutBucket) {
 		addFlag(asked.TrashKeepMs != nil).addNumber(asked.GetTrashKeepMs()).
 		addFlag(asked.Redundancy != nil).addNumber(uint64(asked.GetRedundancy())).
 		addFlag(asked.Code != nil).addNumber(uint64(asked.GetCode())).addFlag(asked.AutoCode).addFlag(asked.AcceptZoneLoss)
+	if asked.CodeWrites != nil {
+		f.addNumber(340).addFlag(*asked.CodeWrites)
+	}
 }
 
 func validatePutBucket(q *record.PutBucket) error {
@@ -42,13 +45,15 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 		{Name: "redundancy", Before: uint64(row.Redundancy), After: uint64(q.Redundancy)},
 		{Name: "code", Before: uint64(row.Code), After: uint64(q.Code)},
 		{Name: "accept_zone_loss", After: numberOf(q.AcceptZoneLoss && q.Code != 0)},
+		{Name: "code_writes", Before: numberOf(row.CodeWrites), After: numberOf(q.CodeWrites)},
 	}
 	switchesTrash := (row.TrashKeepMs > 0) != (q.TrashKeepMs > 0)
 	a.addCode(q)
 	if q.Convert || askedByBucket(row) != cmp.Or(q.Code, q.Redundancy) && a.isConverting(q.Bucket) {
 		a.beginConversion(q.Bucket)
 	}
-	row.TrashKeepMs, row.Redundancy, row.Code = q.TrashKeepMs, q.Redundancy, q.Code
+	row.CodeByDefault = row.CodeByDefault && q.Code == row.Code && q.CodeWrites && !q.Convert
+	row.TrashKeepMs, row.Redundancy, row.Code, row.CodeWrites = q.TrashKeepMs, q.Redundancy, q.Code, q.CodeWrites
 	if row.Version == nil && !needsRow(row) {
 		return a.success()
 	}

@@ -56,7 +56,7 @@ func (a *applier) guardReturn(bucket string) error {
 func (a *applier) bringBucketBack(bucket string, d *record.DeletedBucket) {
 	name, row := a.bucketRow(bucket), d.Row
 	row.TrashKeepMs, row.Redundancy, row.Code, row.FormerTrashed = name.TrashKeepMs, name.Redundancy, name.Code, name.FormerTrashed
-	row.QuotaBytes, row.QuotaObjects = name.QuotaBytes, name.QuotaObjects
+	row.QuotaBytes, row.QuotaObjects, row.CodeWrites, row.CodeByDefault = name.QuotaBytes, name.QuotaObjects, name.CodeWrites, name.CodeByDefault
 	row.Adopted, row.Created, row.CreatedUnixMs = cmp.Or(row.Adopted, a.nextVersion()), a.nextVersion(), cmp.Or(row.CreatedUnixMs, a.nowUnixMs)
 	row.SettingKinds, row.Shows = 0, nil
 	tenures := tenuresOf(d)

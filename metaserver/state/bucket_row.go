@@ -112,7 +112,7 @@ func hasRows(r Reader, prefix []byte) (found bool, err error) {
 func describeBucket(r Reader, c *record.Cluster, bucket string, row *record.Bucket) (*pb.BucketInfo, error) {
 	info := &pb.BucketInfo{
 		Bucket: bucket, TrashKeepMs: row.TrashKeepMs, Redundancy: row.Redundancy, Code: row.Code, Version: VersionToPB(bucketVersion(c, row)),
-		State: pb.BucketState_BUCKET_STATE_CREATED, Created: row.Created, CreatedUnixMs: row.CreatedUnixMs, AdoptionCursor: row.AdoptionCursor,
+		State: pb.BucketState_BUCKET_STATE_CREATED, Created: row.Created, CreatedUnixMs: row.CreatedUnixMs, AdoptionCursor: row.AdoptionCursor, CodeWrites: row.CodeWrites,
 	}
 	for _, f := range bucketFields {
 		if f.show != nil {

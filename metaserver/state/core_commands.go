@@ -156,7 +156,9 @@ var commands = []command{
 	&kind[pb.UploadAppendRequest]{
 		name: "append-upload", body: (*record.Command).GetAppendUpload, validate: validateAppendUpload, apply: (*applier).appendUpload,
 		call: (*pb.UploadAppendRequest).GetCall, request: (*request).addAppendUpload,
-		rows: func(q *pb.UploadAppendRequest) int { return 2*fewRows + rowsOfBlocks(q.Blocks, q.Claims) },
+		rows: func(q *pb.UploadAppendRequest) int {
+			return 2*fewRows + rowsOfBlocks(q.Blocks, q.Claims) + rowsOfBirths(q.Stripes)
+		},
 	},
 	&kind[pb.UploadCopyRequest]{
 		name: "copy-page", level: 2, body: (*record.Command).GetCopyPage, validate: validateCopyPage, apply: (*applier).copyPage,
@@ -203,6 +205,11 @@ var commands = []command{
 	&kind[record.StripeList]{
 		name: "dissolve-stripes", level: 3, body: (*record.Command).GetDissolveStripes, validate: validateStripeList, apply: (*applier).dissolveStripes, rows: rowsOfStripeList,
 	},
+	&kind[record.CheckStripes]{
+		name: "check-stripes", level: BornLevel, body: (*record.Command).GetCheckStripes, validate: validateCheckStripes, apply: (*applier).checkStripes,
+		rows: func(q *record.CheckStripes) int { return 2*fewRows + rowsOfStripeItem*len(q.Surveyed) },
+	},
+	&kind[pb.NewBuckets]{name: "set-new-buckets", level: BornLevel, body: (*record.Command).GetSetNewBuckets, validate: validateNewBuckets, apply: (*applier).setNewBuckets},
 	&kind[record.ConvertStep]{
 		name: "convert-step", level: 3, body: (*record.Command).GetConvertStep, validate: validateConvertStep, apply: (*applier).convertObjects,
 		rows: func(*record.ConvertStep) int { return 2*fewRows + rowsOfItem*MaxBatch },

@@ -18,6 +18,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, sampleEncryption()...)
 	all = append(all, sampleCopyWithParts())
 	all = append(all, sampleIdentities()...)
+	all = append(all, sampleBirths()...)
 	return all
 }
 
@@ -31,6 +32,7 @@ func sampleRowsLevel4() []sample {
 	all = append(all, sampleRowsOfEncryption()...)
 	all = append(all, sampleRowsLeftOut()...)
 	all = append(all, sampleRowsOfIdentities()...)
+	all = append(all, sampleRowsOfBirths()...)
 	return all
 }
 

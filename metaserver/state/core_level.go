@@ -52,6 +52,7 @@ import (
 //	   copies keep long tables of parts (object_parttable.go), keep to BlockPublicAcls, and count what they leave out (prefix_leftout.go)
 //	   the rows of members say whether their folders are encrypted, and a cluster can require it (encryption_require.go)
 //	   users, groups, roles, named policies and providers (identity_put.go), their keys (identity_keys.go) and sessions (identity_revoke.go)
+//	   stripes are born with a commit (stripe_born.go), in buckets that ask for it, and new buckets can get a code (bucket_codewrites.go)
 const FeatureLevel = 4
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -278,6 +278,28 @@ const (
 	RemoveCountsStripes
 	// DissolveGuard: a stripe is dissolved only if each block that objects use has its copies, or another whole stripe.
 	DissolveGuard
+	// BornWhole: a stripe is born only if all its pieces are trusted and on wanted nodes.
+	BornWhole
+	// BornOnDistinct: no node holds two pieces of a stripe that is born.
+	BornOnDistinct
+	// BornSpread: no stripe is born with more than m pieces in one of several zones.
+	BornSpread
+	// FloorForParity: the parity of a stripe that is born needs claims at or above the floor, as its data does.
+	FloorForParity
+	// BornIsNew: no block of a stripe that is born has a record.
+	BornIsNew
+	// ClaimSealsForm: a data piece is born only with a claim that names the stripe's form.
+	ClaimSealsForm
+	// BornIsPrivate: a client that has the bytes of a block does not rely on its born stripe.
+	BornIsPrivate
+	// SharedKeepsCopies: a block that such a client has stored asks for copies until its born stripe is sealed.
+	SharedKeepsCopies
+	// UncheckedIsPrivate: no commit relies on a stripe that has ended without a survey that confirms its parity.
+	UncheckedIsPrivate
+	// BornParityTwice: a born stripe is sealed only by a survey that gives the same forms and hashes.
+	BornParityTwice
+	// DropNeedsSealed: a drop treats a born stripe as one that is not whole.
+	DropNeedsSealed
 
 	ruleEnd
 )

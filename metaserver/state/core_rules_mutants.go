@@ -57,6 +57,8 @@ var ruleNames = [ruleEnd]string{
 	NodesRememberLocks: "NodesRememberLocks",
 	StripeHolds:        "StripeHolds", ParityTwice: "ParityTwice", PieceHasForm: "PieceHasForm", OnePiecePerNode: "OnePiecePerNode", SealNeedsWhole: "SealNeedsWhole", Spread: "Spread",
 	PieceStays: "PieceStays", DropNeedsWhole: "DropNeedsWhole", CommitByStrength: "CommitByStrength", LostEndsPiece: "LostEndsPiece", RemoveCountsStripes: "RemoveCountsStripes", DissolveGuard: "DissolveGuard",
+	BornWhole: "BornWhole", BornOnDistinct: "BornOnDistinct", BornSpread: "BornSpread", FloorForParity: "FloorForParity", BornIsNew: "BornIsNew", ClaimSealsForm: "ClaimSealsForm",
+	BornIsPrivate: "BornIsPrivate", SharedKeepsCopies: "SharedKeepsCopies", UncheckedIsPrivate: "UncheckedIsPrivate", BornParityTwice: "BornParityTwice", DropNeedsSealed: "DropNeedsSealed",
 }
 
 // String returns the rule's name.

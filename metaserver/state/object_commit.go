@@ -117,7 +117,7 @@ func validateContent(q *pb.CommitRequest) error {
 		return protocol.Errorf(protocol.InvalidArgument, "an object is inline bytes, blocks or an upload, not two of them")
 	}
 	if upload {
-		if len(q.Claims) > 0 {
+		if len(q.Claims)+len(q.Stripes) > 0 {
 			return protocol.Errorf(protocol.InvalidArgument, "an upload's claims go with its pages")
 		}
 		return validateID("an upload", q.Upload)
@@ -132,7 +132,7 @@ func validateContent(q *pb.CommitRequest) error {
 	if size += uint64(len(q.Inline)); size != q.Size {
 		return protocol.Errorf(protocol.InvalidArgument, "the content has %d bytes and the request says %d", size, q.Size)
 	}
-	return nil
+	return validateBirths(q.Blocks, q.Stripes)
 }
 
 // levelOfCommit returns the feature level that a commit needs for its inline content, for its
@@ -145,7 +145,7 @@ func levelOfCommit(q *pb.CommitRequest) uint32 {
 }
 
 func rowsOfCommit(q *pb.CommitRequest) int {
-	rows := 2*fewRows + rowsOfBlocks(q.Blocks, q.Claims)
+	rows := 2*fewRows + rowsOfBlocks(q.Blocks, q.Claims) + rowsOfBirths(q.Stripes)
 	if _, removes := splitPrecondition(q); removes != nil {
 		rows += fewRows
 	}
@@ -292,8 +292,8 @@ func (a *applier) attachContent(object *record.Object, q *pb.CommitRequest) *rec
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	object.Redundancy = a.bucketRedundancy(q.Bucket)
-	if refusal := a.referenceBlocks(groups, object.Redundancy, q.Claims); refusal != nil {
+	object.Redundancy = a.objectRedundancy(q.Bucket, q.Name)
+	if refusal := a.referenceBlocks(groups, object.Redundancy, a.writtenTo(q.Bucket, object.Redundancy, q.Claims, q.Stripes)); refusal != nil {
 		return refusal
 	}
 	object.Blocks = knownBlockFields(q.Blocks)

@@ -102,7 +102,7 @@ func (a *applier) addHeldBlocks(hold *record.Hold, more *pb.Blocks) (refusal *re
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	if refusal := a.referenceBlocks(groups, content.Redundancy, nil); refusal != nil {
+	if refusal := a.referenceBlocks(groups, content.Redundancy, written{}); refusal != nil {
 		return refusal
 	}
 	for i := range more.PlainSizes {

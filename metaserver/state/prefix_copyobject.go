@@ -225,7 +225,7 @@ func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) bloc
 			}
 		case state == blocksReady:
 			object.Upload, object.Redundancy, p.Upload = p.Upload, upload.Redundancy, nil
-			s.convertUploaded(s.job.Copy.ToBucket, object)
+			s.convertUploaded(s.job.Copy.ToBucket, "", object)
 			return blocksReady
 		default:
 			return blocksPending
@@ -237,7 +237,7 @@ func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) bloc
 // one page. So most short objects need no upload.
 func (s *copyStep) referenceAtOnce(source, object *record.Object) bool {
 	blocks, groups := s.readPage(source, 0)
-	if groups == nil || uint64(len(blocks.PlainSizes)) != source.BlockCount || s.referenceBlocks(groups, s.redundancy, nil) != nil {
+	if groups == nil || uint64(len(blocks.PlainSizes)) != source.BlockCount || s.referenceBlocks(groups, s.redundancy, written{}) != nil {
 		return false
 	}
 	object.Blocks, object.Redundancy = blocks, s.redundancy
@@ -313,7 +313,7 @@ func (s *copyStep) checkQuorums(p pendingCopy, end uint64) blocksState {
 				s.noteError(err)
 				return blocksLost
 			}
-			if !s.hasQuorum(row, settingsOf(s.cluster).quorumOf(row)) && s.m.enforces(CopyAwaitsQuorum) {
+			if !s.hasQuorum(row, settingsOf(s.cluster).quorumOf(row), sharesObject) && s.m.enforces(CopyAwaitsQuorum) {
 				s.lacking = true
 				return blocksPending
 			}

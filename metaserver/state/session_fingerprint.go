@@ -23,7 +23,7 @@ func (a *applier) fingerprint(describe func(*request)) uint64 {
 // request is what a request asks for, encoded field by field. Each field has a fixed length
 // or begins with its length. The functions below name each field, so builds that know more
 // fields get the same result. Some fields are left out because they may differ in a
-// repetition: the call, the claims and stored sizes of blocks, and the id that a server
+// repetition: the call, the claims, stripes and stored sizes of blocks, and the id that a server
 // chooses for an upload.
 type request []byte
 
@@ -82,7 +82,12 @@ func (f *request) addCopyPrefix(q *pb.CopyPrefixRequest) {
 	f.addNumber(kind).addText(q.Bucket).addText(q.Prefix).addText(q.ToBucket).addText(q.ToPrefix)
 }
 
-func (f *request) addCreateUpload(q *record.CreateUpload) { f.addNumber(5).addText(q.Bucket) }
+func (f *request) addCreateUpload(q *record.CreateUpload) {
+	if q.Part != "" {
+		f.addNumber(340).addText(q.Part)
+	}
+	f.addNumber(5).addText(q.Bucket)
+}
 
 func (f *request) addAppendUpload(q *pb.UploadAppendRequest) {
 	f.addNumber(6).addText(string(q.Upload)).addNumber(uint64(q.Page)).addBlocks(q.Blocks)

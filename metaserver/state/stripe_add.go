@@ -33,11 +33,17 @@ func validateAddStripes(q *record.AddStripes) error {
 
 // ValidateNewStripe returns an error unless AddStripes may name this stripe.
 func ValidateNewStripe(s *record.NewStripe) error {
-	code, pieces := protocol.Code(s.GetRecipe().GetCode()), s.GetRecipe().GetPieces()
+	return validateRecipe(s.GetRecipe(), s.GetPartition() < protocol.Partitions && s.GetSurveyor() != 0)
+}
+
+// validateRecipe accepts a recipe that describes all pieces of a stripe, as the response to a survey does. placed says that
+// the stripe has a partition and a surveyor, if it needs them.
+func validateRecipe(r *pb.Recipe, placed bool) error {
+	code, pieces := protocol.Code(r.GetCode()), r.GetPieces()
 	if err := code.Check(); err != nil {
 		return err
 	}
-	if s.Recipe.Stripe == 0 || s.Partition >= protocol.Partitions || s.Surveyor == 0 || len(pieces) != code.Pieces() {
+	if r.Stripe == 0 || !placed || len(pieces) != code.Pieces() {
 		return protocol.Errorf(protocol.InvalidArgument, "a stripe of the code %s has an id, a partition, a surveyor and %d blocks", code, code.Pieces())
 	}
 	for i, piece := range pieces {

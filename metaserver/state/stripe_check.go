@@ -33,7 +33,7 @@ func checkCodes(w *world) error {
 				return brokenInvariant("codes", "block %x asks for the code %s, whose left-over blocks have no table", b.key, code)
 			}
 		}
-		if code, _ := askedCode(b.row); b.row.LeftOver && code == 0 {
+		if code, _ := askedCode(b.row); b.row.LeftOver && code == 0 && !IsBornIn(b.row) {
 			return brokenInvariant("codes", "block %x is left over, and nothing asks for a code", b.key)
 		}
 	}
@@ -44,7 +44,7 @@ func checkCodes(w *world) error {
 func checkStripes(w *world) error {
 	links := 0
 	for _, b := range w.blocks {
-		if links += len(b.row.Stripes); len(b.row.Stripes) > maxLinks || IsParity(b.row) && len(b.row.Stripes) > 1 {
+		if links += len(b.row.Stripes); len(b.row.Stripes) > maxLinks || (IsParity(b.row) || IsBornIn(b.row)) && len(b.row.Stripes) > 1 {
 			return brokenInvariant("stripes", "block %x is in %d stripes", b.key, len(b.row.Stripes))
 		}
 	}
@@ -71,6 +71,8 @@ func checkStripe(w *world, id uint64, s *record.Stripe) error {
 		return fmt.Errorf("has the code %s, %d blocks, state %d and partition %d", protocol.Code(s.Code), len(s.Pieces), s.State, s.Partition)
 	case (s.Surveyor != 0) != (s.State == pb.StripeState_STRIPE_STATE_FORMING):
 		return fmt.Errorf("is in state %s with the surveyor %d", s.State, s.Surveyor)
+	case s.Unchecked && s.State != pb.StripeState_STRIPE_STATE_ENDING:
+		return fmt.Errorf("is unchecked in state %s", s.State)
 	case !isAscending(nodes):
 		return fmt.Errorf("has two pieces on one of the nodes %v", nodes)
 	}

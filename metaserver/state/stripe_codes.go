@@ -126,6 +126,8 @@ func findCode(c *record.Cluster, code uint32) (at int, found bool) {
 
 func validateBucketCode(q *record.PutBucket) error {
 	switch {
+	case q.Code == 0 && q.CodeWrites:
+		return protocol.Errorf(protocol.InvalidArgument, "writes can be coded only in a bucket with an erasure code; give it one, such as 4+2 or auto")
 	case q.Code == 0:
 		return nil
 	case q.Redundancy != 0:

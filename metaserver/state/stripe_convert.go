@@ -43,8 +43,9 @@ func (a *applier) mayBeHalfConverted(bucket string, o *record.Object) bool {
 }
 
 // convertUploaded is called when an object gets the pages of an upload, which may be older than the bucket's code.
-func (a *applier) convertUploaded(bucket string, o *record.Object) {
-	if len(a.cluster.Codes) > 0 && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) {
+// name matters only for a part that a client has sent.
+func (a *applier) convertUploaded(bucket, name string, o *record.Object) {
+	if len(a.cluster.Codes) > 0 && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) && needsConversion(o.Redundancy, a.objectRedundancy(bucket, name)) {
 		a.askForPass(bucket)
 	}
 }
@@ -265,7 +266,7 @@ func (s *convertStep) convertReferences(blocks *pb.Blocks, from, to uint32) (fit
 		}
 		gainReferences(m.row, to, m.count)
 	}
-	if s.storeMentions(groups) != nil || s.err != nil {
+	if s.storeMentions(groups, 0) != nil || s.err != nil {
 		return false
 	}
 	s.budget -= costOfBlock * len(groups)

@@ -25,6 +25,8 @@ const (
 	SealLacking uint32 = 0
 	// SealComplete: every piece has a node.
 	SealComplete uint32 = 1
+	// SealBorn: the stripe is born, and waits for its survey.
+	SealBorn uint32 = 2
 )
 
 // IsStripeClass reports whether the rows of a class are about stripes, not about blocks.
@@ -87,6 +89,8 @@ func stripeFootprintOf(s *record.Stripe) (f stripeFootprint) {
 		f.works = append(f.works, work{ClassSeal, SealLacking})
 	case forming:
 		f.works = append(f.works, work{ClassSeal, SealComplete})
+	case s.State == pb.StripeState_STRIPE_STATE_BORN:
+		f.works = append(f.works, work{ClassSeal, SealBorn})
 	}
 	return f
 }
@@ -115,7 +119,7 @@ func recodeLane(s *record.Stripe) (lane uint32, due bool) {
 	switch {
 	case free == data || s.State == pb.StripeState_STRIPE_STATE_ENDING:
 		return RecodeDissolve, true
-	case s.State == pb.StripeState_STRIPE_STATE_FORMING:
+	case s.State != pb.StripeState_STRIPE_STATE_SEALED:
 		return 0, false
 	case other > 0 || 4*free >= data:
 		return RecodeSoon, true
@@ -166,6 +170,8 @@ func (f *stripeFootprint) count(c *pb.Counters, sign uint64) {
 		return
 	case f.state == pb.StripeState_STRIPE_STATE_SEALED:
 		c.SealedStripes += sign
+	case f.state == pb.StripeState_STRIPE_STATE_BORN:
+		c.BornStripes += sign
 	default:
 		c.EndingStripes += sign
 	}

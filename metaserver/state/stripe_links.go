@@ -18,16 +18,30 @@ func isSealed(l *record.StripeLink) bool { return l.State == pb.StripeState_STRI
 
 func isForming(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_FORMING }
 
+func isBorn(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_BORN }
+
+// ReplacesCopies reports whether the blocks of a stripe in this state can do without copies.
+func ReplacesCopies(state pb.StripeState) bool {
+	return state == pb.StripeState_STRIPE_STATE_SEALED || state == pb.StripeState_STRIPE_STATE_BORN
+}
+
 func isParityLink(l *record.StripeLink) bool {
 	return l.Position >= uint32(protocol.Code(l.Code).Data())
 }
 
-func isSealedIn(b *record.Block) bool { return slices.ContainsFunc(b.GetStripes(), isSealed) }
+// isSealedIn reports whether a block has a stripe in place of copies: a sealed one, or a born one unless another client
+// has stored the block too (SharedKeepsCopies).
+func isSealedIn(b *record.Block) bool {
+	return slices.ContainsFunc(b.GetStripes(), func(l *record.StripeLink) bool { return isSealed(l) || isBorn(l) && !b.LeftOver })
+}
+
+// IsBornIn reports whether a block's stripe waits for its survey. The block is in no other stripe then.
+func IsBornIn(b *record.Block) bool { return slices.ContainsFunc(b.GetStripes(), isBorn) }
 
 // IsParity reports whether a block is the parity of a stripe.
 func IsParity(b *record.Block) bool { return slices.ContainsFunc(b.GetStripes(), isParityLink) }
 
-// IsCoded reports whether objects use a block, and it relies on a sealed stripe alone.
+// IsCoded reports whether objects use a block, and it relies on a sealed or born stripe alone.
 func IsCoded(b *record.Block) bool { return isSealedIn(b) && BlockCode(b) != 0 }
 
 // HasPieceOn reports whether a stripe relies on the node's copy of a block.
@@ -51,7 +65,8 @@ func removeLink(b *record.Block, stripe uint64) {
 
 // CanJoinStripe reports whether AddStripes accepts a block as data of a stripe of this code.
 func CanJoinStripe(b *record.Block, code protocol.Code) bool {
-	return code != 0 && BlockCode(b) == code && hasCodableSize(b) && len(b.Stripes) < maxLinks && !IsParity(b) && !slices.ContainsFunc(b.Stripes, isForming)
+	return code != 0 && BlockCode(b) == code && hasCodableSize(b) && len(b.Stripes) < maxLinks && !IsParity(b) &&
+		!slices.ContainsFunc(b.Stripes, isForming) && !IsBornIn(b)
 }
 
 // awaitedCode returns the code of the stripe that a block waits for, or 0.
@@ -74,9 +89,9 @@ func codeWork(b *record.Block, copies uint32) (w work, found bool) {
 	return work{ClassCode, CodeLane(code, b.StoredSize)}, shared || awaitedCode(b) != 0
 }
 
-// followCode ends LeftOver with the last reference to a code.
+// followCode ends LeftOver with the last reference to a code. In a born stripe it lasts, because any bucket may get a code.
 func followCode(b *record.Block) {
-	if b.LeftOver {
+	if b.LeftOver && !IsBornIn(b) {
 		code, _ := askedCode(b)
 		b.LeftOver = code != 0
 	}

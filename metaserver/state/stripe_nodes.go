@@ -10,13 +10,25 @@ import (
 // copies do, and of a zone if there are several. If it can, it leaves one node out of each stripe. Then repair
 // begins without a new node, as it does for copies.
 func (p *Placing) CheapestCode(copies uint32) (protocol.Code, error) {
+	return p.findCheapestCode(copies, func(int) bool { return true })
+}
+
+// blocksOfUsualPart is how many blocks a part of 8 MiB has, which most S3 clients send.
+const blocksOfUsualPart = 8 << 20 / protocol.DefaultBlockSize
+
+// CheapestWriteCode is CheapestCode among the codes whose stripes the usual part of a multipart upload fills.
+func (p *Placing) CheapestWriteCode(copies uint32) (protocol.Code, error) {
+	return p.findCheapestCode(copies, func(k int) bool { return blocksOfUsualPart%k == 0 })
+}
+
+func (p *Placing) findCheapestCode(copies uint32, allows func(k int) bool) (protocol.Code, error) {
 	nodes := len(placeableZones(sitesOf(p.Nodes)))
 	for _, widest := range []int{nodes - 1, nodes} {
 		var best protocol.Code
 		pieces, data := int(copies), 1
 		for m := max(int(copies)-1, 1); m <= protocol.MaxParityBlocks; m++ {
 			for k := protocol.MinDataBlocks; k <= protocol.MaxDataBlocks && k+m <= widest; k++ {
-				if code, err := protocol.NewCode(k, m); err == nil && (k+m)*data < pieces*k && p.CheckCode(code, false) == nil {
+				if code, err := protocol.NewCode(k, m); err == nil && allows(k) && (k+m)*data < pieces*k && p.CheckCode(code, false) == nil {
 					best, pieces, data = code, k+m, k
 				}
 			}

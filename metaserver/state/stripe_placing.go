@@ -61,12 +61,17 @@ func (p *Placing) IsWhole(c *record.Cluster, s *record.Stripe) bool {
 // or if an operator has accepted the loss of one. That acceptance holds for the code: buckets share blocks, so a
 // stripe has no bucket.
 func (p *Placing) IsSpread(c *record.Cluster, s *record.Stripe) bool {
-	if at, known := findCode(c, s.Code); known && c.Codes[at].AcceptsZoneLoss {
-		return true
-	}
-	zones := p.zonesOf(pieceNodes(s))
-	crowded := slices.ContainsFunc(zones, func(zone string) bool { return countEqual(zones, zone) > protocol.Code(s.Code).Parity() })
-	return !crowded || countDistinct(placeableZones(sitesOf(p.Nodes))) < 2
+	return !p.isCrowded(protocol.Code(s.Code), pieceNodes(s)) || !p.needsSpread(c, s.Code)
+}
+
+func (p *Placing) isCrowded(code protocol.Code, nodes []uint32) bool {
+	zones := p.zonesOf(nodes)
+	return slices.ContainsFunc(zones, func(zone string) bool { return countEqual(zones, zone) > code.Parity() })
+}
+
+func (p *Placing) needsSpread(c *record.Cluster, code uint32) bool {
+	at, known := findCode(c, code)
+	return !(known && c.Codes[at].AcceptsZoneLoss) && countDistinct(placeableZones(sitesOf(p.Nodes))) > 1
 }
 
 // ReadStanding does the same as StandingOf, and also finds the block's pieces that have to move. A piece stays
@@ -95,7 +100,7 @@ func (p *Placing) ReadStanding(r Reader, hash []byte, b *record.Block) (Standing
 }
 
 // CopiesForDrop returns how many trusted copies a drop must leave, beside the pieces. That is the block's replication factor,
-// or at least the cluster's while the block relies on a stripe that is not whole (DropNeedsWhole).
+// or at least the cluster's while the block relies on a stripe that is not sealed and whole (DropNeedsWhole).
 func (p *Placing) CopiesForDrop(r Reader, c *record.Cluster, b *record.Block) (uint32, error) {
 	copies := p.RedundancyOf(b)
 	if _, coded := askedCode(b); len(b.GetStripes()) == 0 || b.Refs > 0 && (coded == 0 || !isSealedIn(b)) {

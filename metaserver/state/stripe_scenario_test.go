@@ -35,6 +35,22 @@ func (s *scenario) stripeVerbs() map[string]func(*arguments) string {
 			}
 			return s.runCommand(placePiecesCommand(claim))
 		},
+		"bear": func(a *arguments) string {
+			c := s.buildCommit(a)
+			born := &pb.BornStripe{Recipe: s.parseRecipe(a, a.number("stripe", 0), c.GetCommit().Blocks)}
+			for at, text := range a.list("pieces") {
+				born.Claims = append(born.Claims, s.parseClaim(uint32(at), text))
+				born.Claims[at].Form = slices.Clone(born.Recipe.Pieces[at].Form)
+			}
+			if a.text("form") == "other" {
+				born.Claims[0].Form[0]++
+			}
+			c.GetCommit().Stripes = []*pb.BornStripe{born}
+			return s.runCommand(c)
+		},
+		"survey": func(a *arguments) string {
+			return s.runCommand(checkStripesCommand(s.parseRecipe(a, s.parseStripe(a), s.blocksNamed(a.list("data")))))
+		},
 		"seal":     onList(sealStripesCommand),
 		"end":      onList(endStripesCommand),
 		"dissolve": onList(dissolveStripesCommand),
@@ -48,6 +64,12 @@ func (s *scenario) parseStripe(a *arguments) uint64 {
 	id, err := strconv.ParseUint(a.word(0), 10, 64)
 	s.requireNoError(err)
 	return id
+}
+
+// parseRecipe needs the size pieceSize for stored blocks.
+func (s *scenario) parseRecipe(a *arguments, id uint64, data *pb.Blocks) *pb.Recipe {
+	hashes := slices.Concat(data.Hashes, s.blocksNamed(a.list("parity")).Hashes)
+	return addStripeCommand(id, s.parseCode(a), 1, hashes).GetAddStripes().Stripes[0].Recipe
 }
 
 func (s *scenario) parseCode(a *arguments) protocol.Code {

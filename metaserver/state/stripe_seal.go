@@ -31,12 +31,12 @@ func (a *applier) maySeal(s *record.Stripe) bool {
 		(a.placing().IsWhole(a.cluster, s) || !a.m.enforces(SealNeedsWhole)) && (a.placing().IsSpread(a.cluster, s) || !a.m.enforces(Spread))
 }
 
-// endStripes makes the blocks of sealed stripes ask for copies again. The pieces stay until the stripe is dissolved.
+// endStripes makes the blocks of sealed or born stripes ask for copies again. The pieces stay until the stripe is dissolved.
 func (a *applier) endStripes(q *record.StripeList) *record.Result {
 	var e effect
 	for _, id := range q.Stripes {
 		d := a.openStripe(id)
-		e.countItem(d.row.GetState() == pb.StripeState_STRIPE_STATE_SEALED && a.setStripeState(&d, pb.StripeState_STRIPE_STATE_ENDING))
+		e.countItem(ReplacesCopies(d.row.GetState()) && a.setStripeState(&d, pb.StripeState_STRIPE_STATE_ENDING))
 	}
 	return a.finishBatch(e, e.applied > 0)
 }
@@ -44,6 +44,7 @@ func (a *applier) endStripes(q *record.StripeList) *record.Result {
 // setStripeState changes a stripe and the links of its blocks. Blocks that lose their sealed stripe are left over, so
 // they go on surviving as much as before.
 func (a *applier) setStripeState(d *stripeDraft, state pb.StripeState) bool {
+	d.row.Unchecked = d.row.State == pb.StripeState_STRIPE_STATE_BORN && state == pb.StripeState_STRIPE_STATE_ENDING && a.m.enforces(UncheckedIsPrivate)
 	d.row.State, d.row.Surveyor, d.row.Placed = state, 0, nil
 	blocks := a.openBlocksOf(d.row)
 	for i := range blocks {

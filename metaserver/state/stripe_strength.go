@@ -10,7 +10,37 @@ import (
 )
 
 // A block's strength is how many nodes must be lost before the block is. It is the number of its trusted copies. In
-// a sealed or ending stripe with p trusted pieces, it is p-k+1 if that is more.
+// a born, sealed or ending stripe with p trusted pieces, it is p-k+1 if that is more.
+
+// reliance says who asks for a block's strength. That decides whether parity counts which no node has computed.
+type reliance int
+
+const (
+	// hasBytes is a client that can store the block itself. Such parity does not count (BornIsPrivate).
+	hasBytes reliance = iota
+	// sharesObject is a copy of an object, or a hold. It takes no risk that the object has not taken, so a born stripe counts.
+	sharesObject
+	// onlyReads is a report. For it, even a stripe that has ended unchecked may be the way to the block.
+	onlyReads
+)
+
+// limit returns the most strength that a stripe can give.
+func (who reliance) limit(s *record.Stripe) int {
+	switch {
+	case s.Unchecked && who == onlyReads:
+		return 1
+	case s.Unchecked, s.State == pb.StripeState_STRIPE_STATE_BORN && who == hasBytes:
+		return 0
+	}
+	return math.MaxInt
+}
+
+func (a *applier) relianceOf(m *mention) reliance {
+	if m.claimed && a.m.enforces(BornIsPrivate) {
+		return hasBytes
+	}
+	return sharesObject
+}
 
 // PieceVersion returns the version of the last claim that has named the piece's form.
 func PieceVersion(piece *record.Piece) protocol.Version {
@@ -45,12 +75,12 @@ func trustedNodes(c *record.Cluster, b *record.Block) []uint32 {
 
 // Strength returns the strength of a block. b may be nil.
 func Strength(r Reader, c *record.Cluster, b *record.Block) (int, error) {
-	strength, err := strengthByStripes(r, c, b, 0)
+	strength, err := strengthByStripes(r, c, b, 0, onlyReads)
 	return max(strength, len(trustedNodes(c, b))), err
 }
 
 // strengthByStripes returns the strength that a block has by its stripes, without the pieces on one node.
-func strengthByStripes(r Reader, c *record.Cluster, b *record.Block, without uint32) (strength int, err error) {
+func strengthByStripes(r Reader, c *record.Cluster, b *record.Block, without uint32, who reliance) (strength int, err error) {
 	for _, l := range b.GetStripes() {
 		if isForming(l) {
 			continue
@@ -60,19 +90,19 @@ func strengthByStripes(r Reader, c *record.Cluster, b *record.Block, without uin
 			return 0, err
 		}
 		trusted := countPieces(s, func(piece *record.Piece) bool { return piece.Node != without && IsTrustedPiece(c, piece) })
-		strength = max(strength, protocol.Code(s.Code).Strength(trusted))
+		strength = max(strength, min(protocol.Code(s.Code).Strength(trusted), who.limit(s)))
 	}
 	return strength, nil
 }
 
 // hasQuorumByStripe reports whether a stripe gives the block the strength of a quorum (CommitByStrength).
-func (a *applier) hasQuorumByStripe(b *record.Block, quorum uint32) bool {
+func (a *applier) hasQuorumByStripe(b *record.Block, quorum uint32, who reliance) bool {
 	if len(b.Stripes) == 0 {
 		return false
 	}
-	strength, err := strengthByStripes(a, a.cluster, b, 0)
+	strength, err := strengthByStripes(a, a.cluster, b, 0, who)
 	a.noteError(err)
-	return strength >= max(int(quorum), 1) || isSealedIn(b) && !a.m.enforces(CommitByStrength)
+	return strength >= max(int(quorum), 1) || slices.ContainsFunc(b.Stripes, isSealed) && !a.m.enforces(CommitByStrength)
 }
 
 // isRecoverable reports whether members have a counted copy of a block, or k pieces of one of its stripes.
@@ -97,7 +127,7 @@ func isRemoved(c *record.Cluster, node uint32) bool {
 	return slices.ContainsFunc(c.Suspects, func(s *record.Suspect) bool { return s.Node == node && VersionFromPB(s.Below) == highestVersion })
 }
 
-// CriticalStripes counts the sealed and ending stripes with a piece on the node, whose strength by counted pieces is at
+// CriticalStripes counts the born, sealed and ending stripes with a piece on the node, whose strength by counted pieces is at
 // most the cluster's quorum (RemoveCountsStripes). Nodes count their stripes by strength, so that a new quorum needs
 // no walk over all stripes.
 func CriticalStripes(c *record.Cluster, n *record.Node) uint64 {
@@ -147,10 +177,10 @@ func guardSurplusCopies(r Reader, n *record.Node, id, quorum uint32) error {
 	return nil
 }
 
-// hasCopyInSealed reports whether a stripe is sealed, and the node has a counted copy of one of its blocks.
+// hasCopyInSealed reports whether a stripe is sealed or born, and the node has a counted copy of one of its blocks.
 func hasCopyInSealed(r Reader, stripe uint64, node uint32) (bool, error) {
 	s, _, err := StripeRow(r, stripe)
-	if s.GetState() != pb.StripeState_STRIPE_STATE_SEALED {
+	if !ReplacesCopies(s.GetState()) {
 		return false, err
 	}
 	for _, piece := range s.Pieces {
@@ -167,9 +197,11 @@ func hasCopyInSealed(r Reader, stripe uint64, node uint32) (bool, error) {
 // stripes would be weaker than a quorum without that node.
 func isCriticalPiece(r Reader, c *record.Cluster, b *record.Block, node uint32) (bool, error) {
 	_, holds := findHeld(b.Copies, node)
-	if !slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.Node == node && !isForming(l) || holds && isSealed(l) }) {
+	if !slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool {
+		return l.Node == node && !isForming(l) || holds && ReplacesCopies(l.State)
+	}) {
 		return false, nil
 	}
-	strength, err := strengthByStripes(r, c, b, node)
+	strength, err := strengthByStripes(r, c, b, node, sharesObject)
 	return strength < int(c.Settings.GetQuorum()), err
 }

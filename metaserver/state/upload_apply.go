@@ -32,6 +32,9 @@ func validateCreateUpload(q *record.CreateUpload) error {
 	if err := protocol.CheckBucket(q.Bucket); err != nil {
 		return err
 	}
+	if q.Part != "" && !isPart(q.Bucket, q.Part) || len(q.Part) > protocol.MaxNameLength {
+		return protocol.Errorf(protocol.InvalidArgument, "%s in bucket %s is no part of a multipart upload", protocol.Quote(q.Part), q.Bucket)
+	}
 	return validateID("an upload", q.Upload)
 }
 
@@ -42,8 +45,10 @@ func validateAppendUpload(q *pb.UploadAppendRequest) error {
 	if err := validateID("an upload", q.Upload); err != nil {
 		return err
 	}
-	_, err := validateBlocks(q.Blocks, q.Claims, 1)
-	return err
+	if _, err := validateBlocks(q.Blocks, q.Claims, 1); err != nil {
+		return err
+	}
+	return validateBirths(q.Blocks, q.Stripes)
 }
 
 func validateAbortUpload(q *pb.UploadAbortRequest) error {
@@ -65,7 +70,7 @@ func (a *applier) createUpload(q *record.CreateUpload) *record.Result {
 	}
 	session.Uploads++
 	a.store(keySession(q.Call.Session), session)
-	upload := &record.Upload{Session: q.Call.Session, Bucket: q.Bucket, Redundancy: a.bucketRedundancy(q.Bucket)}
+	upload := &record.Upload{Session: q.Call.Session, Bucket: q.Bucket, Redundancy: a.objectRedundancy(q.Bucket, q.Part)}
 	a.store(key, upload)
 	a.followUpload(q.Upload, upload, 1)
 	a.put(keySessionUpload(q.Call.Session, q.Upload), nil)
@@ -82,7 +87,7 @@ func (a *applier) appendUpload(q *pb.UploadAppendRequest) *record.Result {
 	if refusal != nil {
 		return refusal
 	}
-	return a.appendPage(q.Upload, upload, q.Blocks, q.Claims)
+	return a.appendPage(q.Upload, upload, q.Blocks, a.writtenTo(upload.Bucket, upload.Redundancy, q.Claims, q.Stripes))
 }
 
 // findNextPage finds an open upload whose next page is this one.
@@ -101,15 +106,15 @@ func (a *applier) findNextPage(id []byte, page uint32) (*record.Upload, *record.
 
 // appendPage references the blocks and stores them as the upload's next page, or returns a
 // refusal.
-func (a *applier) appendPage(id []byte, upload *record.Upload, blocks *pb.Blocks, claims []*pb.Claim) *record.Result {
+func (a *applier) appendPage(id []byte, upload *record.Upload, blocks *pb.Blocks, w written) *record.Result {
 	if err := a.guardPage(upload, blocks); err != nil {
 		return a.refuseWith(err)
 	}
-	groups, err := a.groupMentions(blocks, claims)
+	groups, err := a.groupMentions(blocks, w.claims)
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	if refusal := a.referenceBlocks(groups, upload.Redundancy, claims); refusal != nil {
+	if refusal := a.referenceBlocks(groups, upload.Redundancy, w); refusal != nil {
 		return refusal
 	}
 	a.storePage(id, upload, blocks)
@@ -167,7 +172,7 @@ func (a *applier) attachUpload(object *record.Object, q *pb.CommitRequest) *reco
 	a.closeUpload(q.Upload, upload)
 	if upload.BlockCount > 0 {
 		object.Upload, object.BlockCount, object.Redundancy = q.Upload, upload.BlockCount, upload.Redundancy
-		a.convertUploaded(q.Bucket, object)
+		a.convertUploaded(q.Bucket, q.Name, object)
 	}
 	return nil
 }

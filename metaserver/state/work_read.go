@@ -46,12 +46,12 @@ const (
 	// ClassCode: a block waits for a stripe of its code. The lane is its CodeLane. The due time is the
 	// counted time at which it began to wait. This class and the next ones need feature level 3.
 	ClassCode uint32 = 9
-	// ClassRebuild: a sealed or ending stripe lacks a piece. The lane is its strength by counted pieces.
+	// ClassRebuild: a born, sealed or ending stripe lacks a piece. The lane is its strength by counted pieces.
 	ClassRebuild uint32 = 10
 	// ClassRecode: a stripe has spent blocks, or is ending. In the lanes RecodeSoon and RecodeLater, the
 	// due time is the counted time at which it entered the lane.
 	ClassRecode uint32 = 11
-	// ClassSeal: a stripe is forming. The lane is SealLacking or SealComplete.
+	// ClassSeal: a stripe is forming or born. The lane is SealLacking, SealComplete or SealBorn.
 	ClassSeal uint32 = 12
 
 	classEnd uint32 = 13

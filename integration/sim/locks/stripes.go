@@ -35,9 +35,13 @@ func (w *world) codeObject() any {
 		return &record.Tick{}
 	}
 	if wanted := placing.WantedForStripe(code, 0); len(wanted) == code.Pieces() {
+		if w.chance(0.5) {
+			w.bearStripe(wanted)
+		}
 		w.commitCodedBlocks(wanted)
 		w.formStripe(wanted)
 	}
+	w.apply(&pb.NewBuckets{AutoCode: w.chance(0.5)})
 	list := &record.StripeList{}
 	w.Require(state.ScanStripes(w.table, 0, state.MaxStripeBatch, func(id uint64, _ *record.Stripe) bool {
 		list.Stripes = append(list.Stripes, id)
@@ -46,7 +50,27 @@ func (w *world) codeObject() any {
 	return seeded.Pick(w.rng, &record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, &record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}})
 }
 
-func (w *world) commitCodedBlocks(on []uint32) {
+// bearStripe commits the blocks with their stripe, which is refused unless they are new. Its survey may find other parity.
+func (w *world) bearStripe(on []uint32) {
+	q, born := w.newCodedCommit(nil), &pb.BornStripe{Recipe: newRecipe(protocol.StripeID(0, w.rng.Uint64()))}
+	at, nodes := w.m.Version(), w.nodes()
+	for i, id := range on {
+		born.Claims = append(born.Claims, &pb.Claim{
+			Block: uint32(i), Node: id, Incarnation: nodes[id-1].Incarnation, Generation: at.Generation, Counter: at.Counter, Form: born.Recipe.Pieces[i].Form,
+		})
+	}
+	q.Stripes = []*pb.BornStripe{born}
+	w.apply(q)
+	surveyed := newRecipe(born.Recipe.Stripe)
+	if w.chance(0.3) {
+		surveyed.Pieces[code.Data()].Hash[0]++
+	}
+	w.apply(&record.CheckStripes{Surveyed: []*pb.Recipe{surveyed}})
+}
+
+func (w *world) commitCodedBlocks(on []uint32) { w.apply(w.newCodedCommit(on)) }
+
+func (w *world) newCodedCommit(on []uint32) *pb.CommitRequest {
 	q := &pb.CommitRequest{Bucket: buckets[0], Name: seeded.Pick(w.rng, names...), Blocks: &pb.Blocks{}, Lock: &pb.LockChange{LegalHold: new(true)}}
 	at, nodes := w.m.Version(), w.nodes()
 	for i, h := range codedHashes() {
@@ -57,21 +81,27 @@ func (w *world) commitCodedBlocks(on []uint32) {
 			q.Claims = append(q.Claims, &pb.Claim{Block: uint32(i), Node: id, Incarnation: nodes[id-1].Incarnation, Generation: at.Generation, Counter: at.Counter})
 		}
 	}
-	w.apply(q)
+	return q
+}
+
+func newRecipe(id uint64) *pb.Recipe {
+	recipe := &pb.Recipe{Stripe: id, Code: uint32(code)}
+	for _, h := range codedHashes() {
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: h[:], Form: h[:protocol.FormSize], Size: protocol.MinCodedSize})
+	}
+	parity := protocol.HashOf(fmt.Append(nil, id))
+	recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: parity[:], Size: protocol.MinCodedSize, StoredSize: protocol.MinCodedSize})
+	return recipe
 }
 
 // formStripe takes the steps of a leader, and lets the state refuse what it must.
 func (w *world) formStripe(wanted []uint32) {
-	recipe := &pb.Recipe{Stripe: w.rng.Uint64() | 1, Code: uint32(code)}
-	drop := &record.Drop{}
+	recipe, drop := newRecipe(w.rng.Uint64()|1), &record.Drop{}
 	for _, h := range codedHashes() {
-		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: h[:], Form: h[:protocol.FormSize], Size: protocol.MinCodedSize})
 		for _, id := range wanted {
 			drop.Items = append(drop.Items, &record.NodeBlock{Hash: h[:], Node: id})
 		}
 	}
-	parity := protocol.HashOf(fmt.Append(nil, recipe.Stripe))
-	recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: parity[:], Size: protocol.MinCodedSize, StoredSize: protocol.MinCodedSize})
 	w.apply(&record.AddStripes{Stripes: []*record.NewStripe{{Recipe: recipe, Surveyor: wanted[0]}}})
 
 	place, nodes := &record.PlacePieces{}, w.nodes()

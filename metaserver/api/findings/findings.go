@@ -139,6 +139,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeNodes()
 	j.judgeCopies()
 	j.judgeStripes()
+	j.judgeBornStripes()
 	j.judgeCodes()
 	j.judgeRefusedZones()
 	j.judgeQuorum()
@@ -352,6 +353,7 @@ const (
 	classRedundancy = 1
 	classDelete     = 3
 	classRebuild    = 10
+	classSeal       = 12
 )
 
 // classes are the names of the classes by number. Lifecycle rules are left out.

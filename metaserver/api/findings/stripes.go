@@ -3,7 +3,10 @@ package findings
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -55,6 +58,27 @@ func (j *judge) judgeStripes() {
 		next = moreNodesForCode
 	}
 	j.add(warning, "stripes-degraded", next, "%s lost pieces; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
+}
+
+// wrongParityShown is for how long wrong parity stays a finding. Nothing in the cluster shows that its cause is mended.
+const wrongParityShown = 7 * 24 * time.Hour
+
+// judgeBornStripes finds what hinders stripes that gateways write.
+func (j *judge) judgeBornStripes() {
+	wrong := j.Status.GetWrongParity()
+	if age := j.Now.Sub(time.UnixMilli(wrong.GetLastUnixMs())); wrong != nil && age < wrongParityShown {
+		j.add(warning, "parity-wrong", "test the memory of the machines that run gateways and blockservers; the blocks get copies automatically",
+			"a gateway and a blockserver have computed different parity for %s, last %s ago", text.Count(wrong.GetStripes(), "stripe"), text.Age(age))
+	}
+	born := j.Status.GetCounters().GetBornStripes()
+	if born < state.MaxBornStripes {
+		return
+	}
+	next := "`ashlar resync list --class seal` shows what they wait for"
+	if j.Status.GetPausedClasses()&(1<<classSeal) != 0 {
+		next = "the checks are paused: `ashlar resync resume seal` continues them"
+	}
+	j.add(warning, "parity-unchecked", next, "%d new stripes wait for a check of their parity, so gateways write copies", born)
 }
 
 const moreNodesForCode = "add blockservers; or give these buckets a smaller erasure code with `ashlar bucket set`"

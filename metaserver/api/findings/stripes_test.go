@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -35,6 +36,16 @@ func TestStripes(t *testing.T) {
 		{name: "a conversion", zones: "aabbcc", spoil: func(f *Facts) {
 			f.Converting = []Converting{{"photos", code, 2, 7}}
 		}, code: "converting", what: "bucket photos are being converted to the code 4+2: 2 of 7"},
+		{name: "some born stripes", zones: "aabbcc", spoil: func(f *Facts) { f.Status.Counters.BornStripes = state.MaxBornStripes - 1 }},
+		{"too many born stripes", "aabbcc", func(f *Facts) {
+			f.Status.Counters.BornStripes = state.MaxBornStripes
+		}, "parity-unchecked", "gateways write copies", "--class seal"},
+		{"wrong parity", "aabbcc", func(f *Facts) {
+			f.Status.WrongParity = &pb.WrongParity{Stripes: 2, LastUnixMs: f.Now.UnixMilli()}
+		}, "parity-wrong", "for 2 stripes", "test the memory"},
+		{name: "wrong parity long ago", zones: "aabbcc", spoil: func(f *Facts) {
+			f.Status.WrongParity = &pb.WrongParity{Stripes: 2, LastUnixMs: f.Now.Add(-wrongParityShown).UnixMilli()}
+		}},
 		{"a removed node", "aabbcc", func(f *Facts) {
 			f.Status.Nodes[0].State = pb.NodeState_NODE_STATE_REMOVED
 		}, "code-needs-nodes", "needs 6 blockservers, and the layout has 5", "add blockservers"},

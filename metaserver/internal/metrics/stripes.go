@@ -17,6 +17,7 @@ func stripeGauges(n *pb.Counters) []gauge {
 		{"ashlar_meta_parity_stored_bytes", "Size of the parity blocks, counting one copy of each.", float64(n.GetParityStoredBytes())},
 		{"ashlar_meta_striped_copies_bytes", "Size of all counted copies of coded and spent blocks, and of the parity of stripes that are not forming.", float64(n.GetStripedCopiesBytes())},
 		{"ashlar_meta_forming_stripes", "Stripes that are being made, or wait for a backup of the metadata.", float64(n.GetFormingStripes())},
+		{"ashlar_meta_born_stripes", "Stripes that gateways have written, and whose parity no blockserver has checked yet.", float64(n.GetBornStripes())},
 		{"ashlar_meta_sealed_stripes", "Stripes that blocks rely on.", float64(n.GetSealedStripes())},
 		{"ashlar_meta_ending_stripes", "Stripes whose blocks get copies again.", float64(n.GetEndingStripes())},
 		{"ashlar_meta_degraded_stripes", "Sealed and ending stripes that have lost pieces. Pieces on a blockserver that does not respond are not lost yet.", float64(degraded)},

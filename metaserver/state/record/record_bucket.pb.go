@@ -185,6 +185,8 @@ type Bucket struct {
 	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	// From feature level 4 on, as in BucketInfo.
 	CodeWrites bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
+	// The code comes from Cluster.new_buckets, so it does not stay with the name.
+	CodeByDefault bool `protobuf:"varint,341,opt,name=code_by_default,json=codeByDefault,proto3" json:"code_by_default,omitempty"`
 	// From feature level 4 on: the objects in the trash of this name that the rows of DeletedBucket count.
 	FormerTrashed uint64 `protobuf:"varint,220,opt,name=former_trashed,json=formerTrashed,proto3" json:"former_trashed,omitempty"`
 	// Set if the bucket has come back after its deletion.
@@ -394,6 +396,13 @@ func (x *Bucket) GetBlockSize() uint32 {
 func (x *Bucket) GetCodeWrites() bool {
 	if x != nil {
 		return x.CodeWrites
+	}
+	return false
+}
+
+func (x *Bucket) GetCodeByDefault() bool {
+	if x != nil {
+		return x.CodeByDefault
 	}
 	return false
 }
@@ -681,7 +690,7 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xff\b\n" +
+	"codeWrites\"\xa8\t\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -717,7 +726,8 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\n" +
 	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\x12&\n" +
+	"codeWrites\x12'\n" +
+	"\x0fcode_by_default\x18\xd5\x02 \x01(\bR\rcodeByDefault\x12&\n" +
 	"\x0eformer_trashed\x18\xdc\x01 \x01(\x04R\rformerTrashed\x127\n" +
 	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\"\x9d\x01\n" +
 	"\bReturned\x122\n" +

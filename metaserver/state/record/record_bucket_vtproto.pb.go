@@ -187,6 +187,18 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CodeByDefault {
+		i--
+		if m.CodeByDefault {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x15
+		i--
+		dAtA[i] = 0xa8
+	}
 	if m.CodeWrites {
 		i--
 		if m.CodeWrites {
@@ -994,6 +1006,9 @@ func (m *Bucket) SizeVT() (n int) {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.CodeWrites {
+		n += 3
+	}
+	if m.CodeByDefault {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -2193,6 +2208,26 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CodeWrites = bool(v != 0)
+		case 341:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CodeByDefault", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CodeByDefault = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

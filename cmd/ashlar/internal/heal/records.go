@@ -148,7 +148,9 @@ func copiesLikeCode(info *pb.BlockInfoAnswer) int {
 
 // wantedStrength returns how many nodes must be lost before the block may be.
 func wantedStrength(info *pb.BlockInfoAnswer) int {
-	if slices.ContainsFunc(info.GetStripes(), func(s *pb.StripeInfo) bool { return s.GetState() == pb.StripeState_STRIPE_STATE_SEALED }) {
+	if slices.ContainsFunc(info.GetStripes(), func(s *pb.StripeInfo) bool {
+		return s.GetState() == pb.StripeState_STRIPE_STATE_SEALED || s.GetState() == pb.StripeState_STRIPE_STATE_BORN
+	}) {
 		return max(int(info.GetRedundancy()), copiesLikeCode(info))
 	}
 	return int(info.GetRedundancy())

@@ -125,7 +125,7 @@ func (s AuditSetting) Text() string {
 	}
 	show := func(n uint64) string {
 		switch {
-		case s.Name != "code":
+		case s.Name != "code" && s.Name != "new_buckets_code":
 			return strconv.FormatUint(n, 10)
 		case n == 0:
 			return "off"

@@ -33,7 +33,9 @@ type Coding struct {
 	FormingStripes uint64 `json:"forming_stripes"`
 	SealedStripes  uint64 `json:"sealed_stripes"`
 	EndingStripes  uint64 `json:"ending_stripes"`
-	// StripesByLack[n] counts the sealed and ending stripes that have lost n pieces, and StripesByStrength[n] those
+	// BornStripes were written by gateways, and wait for a check of their parity.
+	BornStripes uint64 `json:"born_stripes"`
+	// StripesByLack[n] counts the born, sealed and ending stripes that have lost n pieces, and StripesByStrength[n] those
 	// that are worth n copies. Pieces on silent nodes are not lost yet.
 	StripesByLack     []uint64 `json:"stripes_by_lack"`
 	StripesByStrength []uint64 `json:"stripes_by_strength"`
@@ -48,7 +50,7 @@ func codingOf(s *pb.ClusterStatus) *Coding {
 	c := &Coding{
 		CodedBlocks: n.GetCodedBlocks(), CodedStoredBytes: n.GetCodedStoredBytes(), WaitingBlocks: n.GetWaitingBlocks(), WaitingStoredBytes: n.GetWaitingStoredBytes(),
 		SpentBlocks: n.GetSpentBlocks(), SpentStoredBytes: n.GetSpentStoredBytes(), ParityBlocks: n.GetParityBlocks(), ParityStoredBytes: n.GetParityStoredBytes(),
-		CopiesBytes: n.GetStripedCopiesBytes(), FormingStripes: n.GetFormingStripes(), SealedStripes: n.GetSealedStripes(), EndingStripes: n.GetEndingStripes(),
+		CopiesBytes: n.GetStripedCopiesBytes(), FormingStripes: n.GetFormingStripes(), SealedStripes: n.GetSealedStripes(), EndingStripes: n.GetEndingStripes(), BornStripes: n.GetBornStripes(),
 		StripesByLack: append([]uint64{}, n.GetStripesByLack()...), StripesByStrength: append([]uint64{}, n.GetStripesByStrength()...),
 	}
 	for _, use := range s.GetCodes() {
@@ -81,6 +83,9 @@ func (c *Coding) StripesText() string {
 		default:
 			parts = append(parts, fmt.Sprintf("%d without %s", n, text.Count(uint64(lack), "piece")))
 		}
+	}
+	if c.BornStripes > 0 {
+		parts = append(parts, fmt.Sprintf("%d of these not checked yet", c.BornStripes))
 	}
 	if c.EndingStripes > 0 {
 		parts = append(parts, fmt.Sprintf("%d of these ending", c.EndingStripes))

@@ -17,8 +17,8 @@ func describeCoding(s *report.Status) []task {
 	switch {
 	case len(c.StripesByLack) > 1:
 		t.Tone, t.State, classes = "warn", "Rebuilding", []string{"rebuild"}
-		t.Done, t.Total = c.StripesByLack[0], c.SealedStripes+c.EndingStripes
-	case c.FormingStripes > 0:
+		t.Done, t.Total = c.StripesByLack[0], c.BornStripes+c.SealedStripes+c.EndingStripes
+	case c.FormingStripes+c.BornStripes > 0:
 		t.Tone, t.State, classes = "info", "Running", []string{"code", "seal"}
 	case c.EndingStripes > 0:
 		t.Tone, t.State, classes = "info", "Running", []string{"recode"}

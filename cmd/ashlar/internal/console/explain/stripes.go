@@ -46,7 +46,7 @@ func (b block) GoodStrength() uint32 {
 func (b block) WantedStrength() uint32 {
 	strength := b.Redundancy
 	for _, s := range b.Stripes {
-		if s.State == "sealed" {
+		if s.State == "sealed" || s.State == "born" {
 			strength = max(strength, uint32(s.Code.Strength(s.Code.Pieces())))
 		}
 	}

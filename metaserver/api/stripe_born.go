@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// mayBringStripes reports whether the cluster trusts the sender's parity until a node has computed it (stripes.md, BornByGateway).
+func mayBringStripes(ctx context.Context) bool {
+	sender := senderOf(ctx)
+	return sender.IsGateway()
+}
+
+// checkStripes returns ClaimsRefused with the data of each stripe for which some claim has no seal of its node. The seal
+// covers the form (ClaimSealsForm). k is nil if the cluster has no seals. Seals are removed, because the log does not know them.
+func checkStripes(ctx context.Context, k *access.BlockKeys, blocks *pb.Blocks, stripes []*pb.BornStripe) error {
+	switch {
+	case len(stripes) == 0:
+		return nil
+	case !mayBringStripes(ctx):
+		return protocol.RefusedGrant.Errorf("only a key with the grant gateway, or an operator, may bring stripes; store copies of the blocks")
+	}
+	if err := state.ValidateBirths(blocks, stripes); err != nil {
+		return err
+	}
+	plainSizes := map[protocol.Hash]uint32{}
+	for i, h := range splitHashes(blocks.Hashes) {
+		plainSizes[h] = blocks.PlainSizes[i]
+	}
+	refused := protocol.Errorf(protocol.ClaimsRefused, "some stripes have claims that no blockserver has made; store copies of their blocks")
+	for _, s := range stripes {
+		data, sealed := s.Recipe.Pieces[:protocol.Code(s.Recipe.Code).Data()], true
+		for at, piece := range s.Recipe.Pieces {
+			c, h, size := s.Claims[at], protocol.Hash(piece.Hash), piece.Size
+			if at < len(data) {
+				size = plainSizes[h]
+			}
+			sealed = sealed && (k == nil || k.IsSealed(claimFromWire(c, h, size), string(c.Seal)))
+			c.Seal, piece.Sources = nil, nil
+		}
+		for i := 0; i < len(data) && !sealed; i++ {
+			refused.Refused = append(refused.Refused, protocol.Hash(data[i].Hash))
+		}
+	}
+	if len(refused.Refused) > 0 {
+		return refused
+	}
+	return nil
+}
+
+// requireBornStripes refuses a request to code writes below the feature level at which apply would see it.
+func (a *API) requireBornStripes(ctx context.Context) error {
+	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)
+	if level := cluster.GetSettings().GetFeatureLevel(); err == nil && level < state.BornLevel {
+		return protocol.Errorf(protocol.Unsupported, "coded writes need feature level %d, and the cluster is at %d; upgrade all metaservers", state.BornLevel, level)
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// surveyBorn orders a node to compute the parity of a born stripe again, or says what that waits for. A survey needs a
+// file of each data block, so a lost piece is rebuilt first. If that cannot be done, the stripe is ended.
+func (p *planner) surveyBorn(s *stripe, w state.DueWork) (v verdict, why string) {
+	first := s.hashAt(0)
+	switch {
+	case p.obs.isSurveyed(first):
+		return acted, ""
+	case w.Attempts >= maxStripeAttempts:
+		return addStripe(&p.ends, s.id), ""
+	case !p.hasCopySlot():
+		return full, ""
+	}
+	recipe, holders := &pb.Recipe{Stripe: s.id, Code: s.Code}, []uint32(nil)
+	for at, b := range p.blocksOf(s)[:s.code.Data()] {
+		piece := s.Pieces[at]
+		sources := p.sourcesFrom(&p.obs, b, piece.Node, 0)
+		switch isGone := piece.Node == 0 || p.isAway(piece.Node); {
+		case len(sources) > 0:
+		case isGone && len(p.placing.FreeNodes(s.Stripe)) == 0:
+			return addStripe(&p.ends, s.id), ""
+		default:
+			return blocked, "pieces that have to be rebuilt, or that are on nodes that do not respond"
+		}
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: piece.Hash, Size: piece.Size, Sources: sources})
+		holders = append(holders, piece.Node)
+	}
+	// The node of a data piece fetches one block less.
+	if holders = slices.DeleteFunc(holders, func(node uint32) bool { return !p.responds(node) }); len(holders) == 0 {
+		holders = p.placing.WantedForStripe(s.code, s.Partition)
+	}
+	surveyor := p.chooseSurveyor(holders, first)
+	if surveyor == nil {
+		return blocked, ""
+	}
+	surveyor.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: first[:], Version: state.VersionToPB(p.version), Recipe: recipe})
+	return acted, ""
+}
+
+func (p *planner) responds(node uint32) bool {
+	n := p.obs.node(node)
+	return n != nil && n.Reachable && p.isMember(node)
+}

@@ -1,0 +1,234 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A stripe is born with the commit or page that first names its blocks (stripes.md, Stripes at write time). Its blocks
+// rely on it at once, but only a gateway has computed its parity. A node's survey then seals it or ends it.
+
+// BornLevel is the feature level from which stripes can be born.
+const BornLevel = 4
+
+// MaxBornStripes is how many stripes may wait for their survey before gateways are told to write copies. It bounds what
+// wrong parity and a lost node can cost together. Puts that have begun may exceed it.
+const MaxBornStripes = 4096
+
+// ValidateBirths returns an error unless a commit or a page may have these blocks and stripes.
+func ValidateBirths(b *pb.Blocks, stripes []*pb.BornStripe) error {
+	if _, err := validateBlocks(b, nil, 1); err != nil {
+		return err
+	}
+	return validateBirths(b, stripes)
+}
+
+// validateBirths accepts stripes whose data are blocks of the request, and whose parity is not. No block is in two.
+func validateBirths(b *pb.Blocks, stripes []*pb.BornStripe) error {
+	if len(stripes) == 0 {
+		return nil
+	}
+	// unused has the stored size of each block that is in no stripe yet, and 0 for those that are.
+	unused := map[protocol.Hash]uint32{}
+	for i, size := range slices.Backward(b.GetStoredSizes()) {
+		unused[protocol.Hash(hashAt(b.Hashes, i))] = size
+	}
+	for i, s := range stripes {
+		if err := validateRecipe(s.GetRecipe(), true); err != nil {
+			return err
+		}
+		if len(s.Claims) != len(s.Recipe.Pieces) || slices.ContainsFunc(stripes[:i], func(other *pb.BornStripe) bool { return other.Recipe.Stripe == s.Recipe.Stripe }) {
+			return protocol.Errorf(protocol.InvalidArgument, "stripe %d needs an id of its own, and one claim for each of its %d pieces", i, len(s.Recipe.Pieces))
+		}
+		for at, piece := range s.Recipe.Pieces {
+			size, named := unused[protocol.Hash(piece.Hash)]
+			fits := !named
+			if at < protocol.Code(s.Recipe.Code).Data() {
+				fits = size == piece.Size && size >= protocol.MinCodedSize && size <= protocol.MaxCodedSize
+			}
+			if !fits || s.Claims[at] == nil || s.Claims[at].Block != uint32(at) {
+				return protocol.Errorf(protocol.InvalidArgument, "piece %d of stripe %d does not fit the request: each piece is in one stripe and has the claim at its position, "+
+					"and only data is among the blocks, with the same stored size of %d to %d bytes", at, i, protocol.MinCodedSize, protocol.MaxCodedSize)
+			}
+			unused[protocol.Hash(piece.Hash)] = 0
+		}
+	}
+	return nil
+}
+
+// rowsOfBirths bounds the rows that stripes touch when they are born: their own and their work, each block's record and
+// mark, and the nodes.
+func rowsOfBirths(stripes []*pb.BornStripe) (rows int) {
+	var claims []*pb.Claim
+	for _, s := range stripes {
+		rows += 2 + 2*len(s.GetClaims())
+		claims = append(claims, s.GetClaims()...)
+	}
+	return rows + countClaimNodes(claims)
+}
+
+// birth is a stripe that may be born, with the changed records of its blocks.
+type birth struct {
+	stripeDraft
+	blocks []mention
+	claims []*pb.Claim
+}
+
+// draftBirths takes the data blocks of the stripes out of groups, by marking them as born. It stores nothing, and returns
+// the data blocks of the stripes that are refused.
+func (a *applier) draftBirths(groups []mention, redundancy uint32, stripes []*pb.BornStripe) (births []birth, refused []byte) {
+	for _, s := range stripes {
+		b := a.openBirth(groups, redundancy, s)
+		if b.before.code == 0 && s.Recipe.Code == redundancy && a.mayBeBorn(&b) {
+			a.linkBirth(&b)
+			births = append(births, b)
+			continue
+		}
+		for _, m := range b.blocks[:protocol.Code(s.Recipe.Code).Data()] {
+			refused = append(refused, m.hash...)
+		}
+	}
+	return births, refused
+}
+
+func (a *applier) openBirth(groups []mention, redundancy uint32, s *pb.BornStripe) birth {
+	b := birth{stripeDraft: a.openStripe(s.Recipe.Stripe), claims: s.Claims}
+	b.row = &record.Stripe{Code: s.Recipe.Code, State: pb.StripeState_STRIPE_STATE_BORN, Partition: PartitionOfStripe(b.id)}
+	for at, piece := range s.Recipe.Pieces {
+		m, c := mention{plain: piece.Size, stored: piece.StoredSize, born: true}, s.Claims[at]
+		if i, isData := slices.BinarySearchFunc(groups, piece.Hash, func(m mention, hash []byte) int { return bytes.Compare(m.hash, hash) }); isData {
+			groups[i].born, groups[i].redundancy = true, redundancy
+			m = groups[i]
+		} else {
+			m.draft = a.openDraft(piece.Hash)
+		}
+		b.blocks = append(b.blocks, m)
+		b.row.Pieces = append(b.row.Pieces, &record.Piece{Hash: piece.Hash, Form: piece.Form, Size: piece.Size, Node: c.Node, Generation: c.Generation, Counter: c.Counter})
+	}
+	return b
+}
+
+// mayBeBorn has the rules for a new stripe. Its strength is then m+1, and no reference to its code needs a higher quorum.
+func (a *applier) mayBeBorn(b *birth) bool {
+	if _, known := findCode(a.cluster, b.row.Code); !known {
+		return false
+	}
+	for at, c := range b.claims {
+		piece, row := b.row.Pieces[at], b.blocks[at].row
+		isData := len(piece.Form) > 0
+		switch {
+		case !a.isValidClaim(c),
+			claimVersion(c).Less(floorOf(a.cluster, row)) && (isData || a.m.enforces(FloorForParity)),
+			row.Phase != record.Block_NONE && a.m.enforces(BornIsNew),
+			isData && !bytes.Equal(c.Form, piece.Form) && a.m.enforces(ClaimSealsForm),
+			slices.ContainsFunc(b.claims[:at], func(other *pb.Claim) bool { return other.Node == c.Node }) && a.m.enforces(BornOnDistinct):
+			return false
+		}
+	}
+	return (a.placing().IsWhole(a.cluster, b.row) || !a.m.enforces(BornWhole)) && (a.placing().IsSpread(a.cluster, b.row) || !a.m.enforces(BornSpread))
+}
+
+// linkBirth gives each block its references, its piece and its link.
+func (a *applier) linkBirth(b *birth) {
+	for at := range b.blocks {
+		m, piece := &b.blocks[at], b.row.Pieces[at]
+		a.referenceBlock(m)
+		m.row.Copies, _ = raiseHeld(m.row.Copies, piece.Node, PieceVersion(piece))
+		m.row.Stripes = append(m.row.Stripes, &record.StripeLink{
+			Stripe: b.id, Code: b.row.Code, State: b.row.State, Partition: b.row.Partition, Position: uint32(at), Node: piece.Node,
+		})
+	}
+}
+
+// storeBirths stores stripes and their blocks. The caller has checked that the entry has room.
+func (a *applier) storeBirths(births []birth) {
+	for i := range births {
+		b := &births[i]
+		a.storeStripe(&b.stripeDraft)
+		for at := range b.blocks {
+			d := &b.blocks[at].draft
+			a.storeDraft(d, a.diffFootprint(d, a.refreshFootprint(d)))
+		}
+		a.raiseAckCounts(b.claims)
+	}
+}
+
+// askForCopies leaves a block over that a client has just stored, if it needs more copies than its references ask for: its
+// born stripe may be wrong (SharedKeepsCopies), or its bucket promises the strength of the code at once.
+func (a *applier) askForCopies(m *mention, atOnce bool) {
+	switch code, _ := askedCode(m.row); {
+	case !m.claimed:
+	case IsBornIn(m.row):
+		m.row.LeftOver = a.m.enforces(SharedKeepsCopies)
+	case atOnce && !isSealedIn(m.row) && CopiesLike(code) > a.cluster.Settings.GetRedundancy():
+		m.row.LeftOver = true
+	}
+}
+
+func validateCheckStripes(q *record.CheckStripes) error {
+	for _, recipe := range q.Surveyed {
+		if err := validateRecipe(recipe, true); err != nil {
+			return err
+		}
+	}
+	return validateStripeBatch(len(q.Surveyed))
+}
+
+// checkStripes seals the born stripes whose survey agrees with their row, and ends the others (BornParityTwice). Such a
+// seal needs no whole stripe and no backup: the blocks have relied on the pieces since their first record. It has no
+// audit row, because every large put would push a real deletion out.
+func (a *applier) checkStripes(q *record.CheckStripes) *record.Result {
+	var e effect
+	for _, recipe := range q.Surveyed {
+		e.countItem(a.checkStripe(recipe))
+	}
+	return a.finishBatch(e, e.applied > 0)
+}
+
+func (a *applier) checkStripe(surveyed *pb.Recipe) bool {
+	d, k := a.openStripe(surveyed.Stripe), protocol.Code(surveyed.Code).Data()
+	sameBlock := func(x *record.Piece, y *pb.RecipePiece) bool { return bytes.Equal(x.Hash, y.Hash) }
+	sameFile := func(x *record.Piece, y *pb.RecipePiece) bool {
+		return sameBlock(x, y) && bytes.Equal(x.Form, y.Form) && x.Size == y.Size
+	}
+	switch {
+	case d.row.GetState() != pb.StripeState_STRIPE_STATE_BORN || d.row.Code != surveyed.Code || !slices.EqualFunc(d.row.Pieces[:k], surveyed.Pieces[:k], sameBlock):
+		return false
+	case slices.EqualFunc(d.row.Pieces, surveyed.Pieces, sameFile) || !a.m.enforces(BornParityTwice):
+		return a.setStripeState(&d, pb.StripeState_STRIPE_STATE_SEALED)
+	case !a.setStripeState(&d, pb.StripeState_STRIPE_STATE_ENDING):
+		return false
+	}
+	// A survey that has read another form of some block says nothing about the parity.
+	if slices.EqualFunc(d.row.Pieces[:k], surveyed.Pieces[:k], sameFile) {
+		a.cluster.WrongParity = &pb.WrongParity{Stripes: a.cluster.WrongParity.GetStripes() + 1, LastUnixMs: a.nowUnixMs}
+	}
+	return true
+}
+
+// StripeTables returns for each code the nodes on which the stripes of each partition can be born now.
+func StripeTables(r Reader) (tables []*pb.LayoutTable, err error) {
+	c, err := ClusterRow(r)
+	if err != nil || len(c.GetCodes()) == 0 {
+		return nil, err
+	}
+	p, err := ReadPlacing(r)
+	if err != nil {
+		return nil, err
+	}
+	for _, use := range c.Codes {
+		code, needsSpread := protocol.Code(use.Code), p.needsSpread(c, use.Code)
+		table := make([]uint32, protocol.Partitions*code.Pieces())
+		for partition := range protocol.Partitions {
+			if nodes := p.WantedForStripe(code, uint32(partition)); len(nodes) == code.Pieces() && !(needsSpread && p.isCrowded(code, nodes)) {
+				copy(table[partition*code.Pieces():], nodes)
+			}
+		}
+		tables = append(tables, &pb.LayoutTable{Redundancy: use.Code, Width: uint32(code.Pieces()), Table: table})
+	}
+	return tables, nil
+}
