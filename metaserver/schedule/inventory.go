@@ -261,7 +261,9 @@ func (w *walker) checkPiece(h protocol.Hash, b *record.Block, item *pb.Inventory
 		w.out.Open++
 	}
 	if len(seats) > 0 && (open || changed) {
-		w.addOrder(h, w.newMakeOrder(&w.obs, seats[0], b, w.node, false))
+		// After such a change, the file may fit only one of two stripes. An order in its form would never settle the other.
+		oldest := slices.MinFunc(seats, func(x, y seat) int { return state.PieceVersion(x.piece()).Compare(state.PieceVersion(y.piece())) })
+		w.addOrder(h, w.newMakeOrder(&w.obs, oldest, b, w.node, false))
 	}
 }
 

@@ -77,7 +77,8 @@ func (p *picture) seatsOf(links []*record.StripeLink) (seats []seat) {
 	return seats
 }
 
-// seatsOn returns the seats of a block whose piece is on the node. They share one file, so they have one form.
+// seatsOn returns the seats of a block whose piece is on the node. They share one file, so they have one form, unless that
+// file was lost and stored again before the log knew.
 func (p *picture) seatsOn(b *record.Block, node uint32) []seat {
 	if !state.HasPieceOn(b, node) {
 		return nil

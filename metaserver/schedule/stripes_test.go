@@ -609,3 +609,26 @@ func TestWeakBlocksAreThoseOfStripesUnderRepair(t *testing.T) {
 	b.pass(0)
 	want(10, moving)
 }
+
+func TestInventoryFindsFileThatFitsOneOfTwoStripes(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	node, h := b.nodeOfPiece(texts[0]), hashOf(texts[0])
+	order := &pb.Order{Recipe: &pb.Recipe{Stripe: 2, Code: uint32(fourThree)}}
+	for _, text := range texts {
+		order.Recipe.Pieces = append(order.Recipe.Pieces, &pb.RecipePiece{Hash: hashBytes(text), Sources: []string{"n" + b.nodeOfPiece(text).String()}})
+	}
+	second, other := b.survey(order).Surveyed, protocol.FormOf(nil)
+	second.Pieces[0].Form = other[:]
+	b.mustApply(&record.Command{Body: &record.Command_AddStripes{AddStripes: &record.AddStripes{Stripes: []*record.NewStripe{{Recipe: second, Surveyor: 1}}}}})
+	b.storeFiles(texts[0], node)
+	ack := &pb.Ack{Hash: h[:], Node: uint32(node), Incarnation: b.incarnation(node), Version: state.VersionToPB(b.m.Version()), Form: other[:]}
+	b.mustApply(&record.Command{Body: &record.Command_PlacePieces{PlacePieces: &record.PlacePieces{Items: []*record.PieceClaim{{Stripe: 2, Ack: ack}}}}})
+	nodeOfSecond := func() uint32 { return b.blockRow(texts[0]).Stripes[1].Node }
+	if nodeOfSecond() != uint32(node) {
+		t.Fatalf("the second stripe has no piece: %v", b.blockRow(texts[0]))
+	}
+	b.takeInventory(node)
+	if b.takeInventory(node); nodeOfSecond() != 0 {
+		t.Errorf("a file in another form stays a piece: %v", b.blockRow(texts[0]))
+	}
+}
