@@ -37,6 +37,7 @@ func TestChooseCode(t *testing.T) {
 	}{
 		{"for the bucket's copies", auto, &pb.BucketInfo{Redundancy: 3}, 0, "4+2"},
 		{"for the bucket's code", auto, &pb.BucketInfo{Code: twoThree}, 0, "3+3"},
+		{"for coded writes", auto, &pb.BucketInfo{Code: twoThree, CodeWrites: true}, 0, "2+3"},
 		{"for the cluster's one copy", auto, nil, 0, "no erasure code survives as much as a replication factor of 1 in less space"},
 		{"with an old node", certain, nil, 5, "node 5 runs a release without erasure coding"},
 		{"unchanged, with an old node", certain, &pb.BucketInfo{Code: twoThree}, 5, "2+3"},

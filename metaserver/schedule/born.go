@@ -30,7 +30,7 @@ func (p *planner) surveyBorn(s *stripe, w state.DueWork) (v verdict, why string)
 		default:
 			return blocked, "pieces that have to be rebuilt, or that are on nodes that do not respond"
 		}
-		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: piece.Hash, Size: piece.Size, Sources: sources})
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: piece.Hash, Form: piece.Form, Size: piece.Size, Sources: sources})
 		holders = append(holders, piece.Node)
 	}
 	// The node of a data piece fetches one block less.
@@ -43,6 +43,13 @@ func (p *planner) surveyBorn(s *stripe, w state.DueWork) (v verdict, why string)
 	}
 	surveyor.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: first[:], Version: state.VersionToPB(p.version), Recipe: recipe})
 	return acted, ""
+}
+
+// checksBorn reports whether a survey is that of a born stripe: only those name forms. The state would not tell, because a
+// response may come after the stripe's end, and must not begin another one with its id.
+func checksBorn(o *pb.Order) bool {
+	pieces := o.GetRecipe().GetPieces()
+	return len(pieces) > 0 && len(pieces[0].Form) > 0
 }
 
 func (p *planner) responds(node uint32) bool {

@@ -61,7 +61,7 @@ func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 		!slices.EqualFunc(asked.Pieces, got.Pieces[:protocol.Code(got.Code).Data()], sameHash) {
 		return s.postponeSurvey(o, &pb.OrderAnswer{Kind: uint32(protocol.InvalidArgument), Detail: "the answer does not fit the survey"})
 	}
-	if born := s.readStripe(got.Stripe); born != nil && born.isBorn() {
+	if checksBorn(o) {
 		s.checked = append(s.checked, got)
 	} else {
 		s.stripes = append(s.stripes, stripe)
@@ -72,8 +72,8 @@ func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 // postponeSurvey postpones the work of the block that the response blames, or else of each block by another time.
 // So a bad block does not hold up the same partners again.
 func (s *interpreter) postponeSurvey(o *pb.Order, a *pb.OrderAnswer) error {
-	if born := s.readStripe(o.GetRecipe().GetStripe()); born != nil && born.isBorn() {
-		return s.postponeRow(state.StripeWorkHash(born.id), state.ClassSeal, state.SealBorn, a)
+	if checksBorn(o) {
+		return s.postponeRow(state.StripeWorkHash(o.Recipe.Stripe), state.ClassSeal, state.SealBorn, a)
 	}
 	hashes := SurveyedBlocks(o)
 	if at := slices.IndexFunc(hashes, func(h protocol.Hash) bool { return bytes.Equal(h[:], a.Unreadable) }); at >= 0 {
