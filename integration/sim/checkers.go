@@ -20,6 +20,7 @@ type facts struct {
 	members []*record.Node
 	rows    []*record.Block
 	stripes []stripe
+	born    bornFacts
 	// decoded has the sets of pieces that the checker has tried.
 	decoded map[decoding]bool
 	// hurt[i] is true after a disk has lost a copy of block i, or the metadata was
@@ -92,7 +93,7 @@ type start struct {
 
 func (f *facts) init(w *world) {
 	*f = facts{
-		w: w, decoded: map[decoding]bool{},
+		w: w, decoded: map[decoding]bool{}, born: newBornFacts(),
 		outcomes: map[string]*outcome{}, told: told.New(), tables: map[string]bool{}, starts: map[string]start{}, cluster: &record.Cluster{},
 	}
 }

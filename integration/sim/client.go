@@ -295,6 +295,7 @@ func (c *client) commit(j *job, tries int) {
 	}
 	q := &pb.CommitRequest{Bucket: j.bucket, Name: c.drawName()}
 	q.Blocks, q.Claims, q.Size = j.content()
+	q.Stripes = j.stripesFor(q.Blocks)
 	c.drawMetadata(q)
 	c.callInSession(j.at, func(call *pb.Call) *record.Command {
 		q.Call = call
@@ -303,7 +304,7 @@ func (c *client) commit(j *job, tries int) {
 		if protocol.Kind(r.GetKind()) == protocol.ClaimsRefused && tries > 0 && c.session != nil {
 			again := *j
 			again.at = state.VersionFromPB(r.Version)
-			again.live, again.claims = make([]bool, len(j.blocks)), nil
+			again.live, again.claims, again.birth = make([]bool, len(j.blocks)), nil, nil
 			c.pauseThen(func() { again.sendBlocks(func() { c.commit(&again, tries-1) }) })
 			return
 		}
@@ -353,6 +354,7 @@ func (c *client) appendPage(bucket string, upload []byte, page, pages uint32, si
 			q := &pb.UploadAppendRequest{Upload: upload, Page: page}
 			added := uint64(0)
 			q.Blocks, q.Claims, added = j.content()
+			q.Stripes = j.stripesFor(q.Blocks)
 			c.callInSession(j.at, func(call *pb.Call) *record.Command {
 				q.Call = call
 				return &record.Command{Body: &record.Command_AppendUpload{AppendUpload: q}}

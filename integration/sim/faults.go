@@ -128,14 +128,16 @@ func (w *world) causeFaults() {
 type Cover struct {
 	cover.Cover
 	Faults [faultEnd]int
-	// Stripes is left out of Missing and String, because most worlds have none.
+	// Stripes and Births are left out of Missing and String, because most worlds have none.
 	Stripes cover.Stripes
+	Births  cover.Births
 }
 
 // Add adds the counts of another run.
 func (c *Cover) Add(o Cover) {
 	c.Cover.Add(o.Cover)
 	c.Stripes.Add(o.Stripes)
+	c.Births.Add(o.Births)
 	for i := range c.Faults {
 		c.Faults[i] += o.Faults[i]
 	}

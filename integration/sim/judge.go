@@ -88,6 +88,9 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects m
 	if w.opt.Stripes {
 		f.checkStripeEntry(batch, results, before, stripes, members)
 	}
+	if w.opt.Born {
+		f.checkBornEntry(batch, results, before, stripes)
+	}
 	if slices.ContainsFunc(batch, changesNames) {
 		f.checkObjects()
 	}
@@ -313,6 +316,7 @@ func (f *facts) resetAfterRestore() {
 	}
 	f.readTruth()
 	f.resetTold()
+	clear(f.born.stored)
 	f.checkVersions(nil)
 	f.resetBackups()
 	f.watermark = protocol.Version{}

@@ -240,13 +240,13 @@ func describeResult(c *record.Command, r *record.Result) string {
 func describeCommand(c *record.Command) string {
 	switch b := c.Body.(type) {
 	case *record.Command_Commit:
-		name := b.Commit.Name
+		name := b.Commit.Name + describeStripes(b.Commit.Stripes)
 		if r := b.Commit.Removes; r != nil {
 			name += fmt.Sprintf(" (deletes %s at %s)", r.Name, state.VersionFromPB(r.Version))
 		}
 		return fmt.Sprintf("commit %s %s, claims%s, call %s", name, describeHashes(b.Commit.Blocks.GetHashes()), describeClaims(b.Commit.Claims), describeCall(b.Commit.Call))
 	case *record.Command_AppendUpload:
-		return fmt.Sprintf("append %s, claims%s, call %s", describeHashes(b.AppendUpload.Blocks.GetHashes()), describeClaims(b.AppendUpload.Claims), describeCall(b.AppendUpload.Call))
+		return fmt.Sprintf("append%s %s, claims%s, call %s", describeStripes(b.AppendUpload.Stripes), describeHashes(b.AppendUpload.Blocks.GetHashes()), describeClaims(b.AppendUpload.Claims), describeCall(b.AppendUpload.Call))
 	case *record.Command_Copied:
 		return fmt.Sprintf("copied %s, claims%s", describeHashes(b.Copied.Blocks.GetHashes()), describeClaims(b.Copied.Claims))
 	case *record.Command_Condemn:
@@ -270,6 +270,13 @@ func describeCommand(c *record.Command) string {
 		return fmt.Sprintf("register %s, acks %d, start %x", b.Register.Address, b.Register.Disks[0].Acks, b.Register.Start[:3])
 	}
 	return strings.TrimPrefix(fmt.Sprintf("%T", c.Body), "*record.Command_") + fmt.Sprintf(" %.160v", c)
+}
+
+func describeStripes(list []*pb.BornStripe) (text string) {
+	for _, s := range list {
+		text += fmt.Sprintf(" with stripe %016x (%s)", s.Recipe.Stripe, strings.TrimSpace(describeClaims(s.Claims)))
+	}
+	return text
 }
 
 func describeCall(c *pb.Call) string {

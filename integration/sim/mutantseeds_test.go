@@ -95,5 +95,12 @@ var lastSeeds = map[string]uint64{
 	"without ExpiryAwaitsReaders":           2,
 	"without DeliveryNotesGap":              1,
 	"without EventsKeepTheirRules":          1,
+	"without BornWhole":                     9,
+	"without BornSpread":                    17,
+	"without FloorForParity":                50,
+	"without ClaimSealsForm":                38,
+	"without BornIsPrivate":                 5,
+	"without UncheckedIsPrivate":            12,
+	"without BornParityTwice":               2,
 	"without Spread":                        40,
 }

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("sim.seeds", 0, "how many seeds TestSim and TestStripes run; 0 means a short campaign")
+	seeds = flag.Int("sim.seeds", 0, "how many seeds TestSim, TestStripes and TestBornStripes run; 0 means a short campaign")
 	first = flag.Uint64("sim.first", 1, "the first seed")
 	steps = flag.Int("sim.steps", 0, "events of a run before the faults stop; 0 means the default")
 	only  = flag.Uint64("sim.seed", 0, "run this seed alone and print what happened")

@@ -30,7 +30,7 @@ func (f *facts) checkStripes() {
 			pieces[at] = f.pieceOnDisk(p)
 			f.checkPiece(s, p, pieces[at] != nil)
 		}
-		if s.protects() {
+		if s.protects() && !f.born.wrong[s.id] {
 			f.checkDecodes(s, pieces)
 		}
 	}
@@ -134,12 +134,12 @@ func (f *facts) strength(i int, row *record.Block, stripes []stripe) (strength i
 
 // isJudgedAlone reports whether a command gets its own entry, because the checkers compare stripes before and after it.
 func (w *world) isJudgedAlone(p proposal) bool {
-	return w.shape.stripes != nil && (mustKeepStrength(p.cmd) || p.cmd.GetRemoveNode() != nil)
+	return w.shape.stripes != nil && (mustKeepStrength(p.cmd) || p.cmd.GetRemoveNode() != nil || w.opt.Born && addsReferences(p))
 }
 
 func mustKeepStrength(c *record.Command) bool {
 	switch c.Body.(type) {
-	case *record.Command_Drop, *record.Command_PlacePieces, *record.Command_SealStripes, *record.Command_EndStripes, *record.Command_DissolveStripes:
+	case *record.Command_Drop, *record.Command_PlacePieces, *record.Command_SealStripes, *record.Command_EndStripes, *record.Command_DissolveStripes, *record.Command_CheckStripes:
 		return true
 	}
 	return false
@@ -153,7 +153,7 @@ func (f *facts) checkStripeEntry(batch []proposal, results []*record.Result, row
 	}
 	switch c := batch[0].cmd; {
 	case mustKeepStrength(c):
-		f.checkStrengthKept(rows, stripes)
+		f.checkStrengthKept(rows, stripes, f.stripes)
 		f.checkSeals(stripes)
 	case c.GetRemoveNode() != nil && !c.GetRemoveNode().AcceptLoss:
 		if id := c.GetRemoveNode().Node; state.IsMember(members[id-1]) {
@@ -167,7 +167,7 @@ func (f *facts) checkStripeEntry(batch []proposal, results []*record.Result, row
 }
 
 // checkStrengthKept checks that no block that objects use becomes weaker than R copies or its weakest stripe promise.
-func (f *facts) checkStrengthKept(rows []*record.Block, stripes []stripe) {
+func (f *facts) checkStrengthKept(rows []*record.Block, stripes, after []stripe) {
 	for i, before := range rows {
 		if before.GetRefs() == 0 || len(before.Stripes) == 0 {
 			continue
@@ -176,29 +176,33 @@ func (f *facts) checkStrengthKept(rows []*record.Block, stripes []stripe) {
 		for _, l := range before.Stripes {
 			promised = min(promised, protocol.Code(l.Code).Parity()+1)
 		}
-		if is := f.strength(i, f.rows[i], f.stripes); is < promised {
+		if is := f.strength(i, f.rows[i], after); is < promised {
 			f.w.fail("strength", "the strength of %s falls below %d, to %d: %s", f.w.blockLabel(i), promised, is, f.explainBlock(i))
 		}
 	}
 }
 
-// checkSeals checks that a stripe that was just sealed survives any m nodes, and any one of its zones.
+// checkSeals checks the forming stripes that were just sealed.
 func (f *facts) checkSeals(before []stripe) {
 	for _, s := range f.stripes {
-		if old, found := findStripe(before, s.id); !found || old.protects() || !s.protects() {
-			continue
+		if old, found := findStripe(before, s.id); found && !old.protects() && s.protects() {
+			f.checkSurvival("seals", s)
 		}
-		if f.strengthOf(s, 0) <= s.code().Parity() {
-			f.w.fail("seals", "stripe %016x is sealed with the strength %d: %v", s.id, f.strengthOf(s, 0), s.Stripe)
-			return
-		}
-		inZone := map[string]int{}
-		for _, p := range s.Pieces {
-			inZone[f.members[p.Node-1].Zone]++
-		}
-		if f.w.shape.stripes.zoned && len(inZone) > 1 && slices.Max(slices.Collect(maps.Values(inZone))) > s.code().Parity() {
-			f.w.fail("seals", "stripe %016x of the code %s is sealed with these pieces in its zones: %v", s.id, s.code(), inZone)
-		}
+	}
+}
+
+// checkSurvival checks that a stripe on which blocks begin to rely survives any m nodes, and any one of its zones.
+func (f *facts) checkSurvival(checker string, s stripe) {
+	if f.strengthOf(s, 0) <= s.code().Parity() {
+		f.w.fail(checker, "blocks begin to rely on stripe %016x with the strength %d: %v", s.id, f.strengthOf(s, 0), s.Stripe)
+		return
+	}
+	inZone := map[string]int{}
+	for _, p := range s.Pieces {
+		inZone[f.members[p.Node-1].Zone]++
+	}
+	if f.w.shape.stripes.zoned && len(inZone) > 1 && slices.Max(slices.Collect(maps.Values(inZone))) > s.code().Parity() {
+		f.w.fail(checker, "blocks begin to rely on stripe %016x of the code %s with these pieces in its zones: %v", s.id, s.code(), inZone)
 	}
 }
 
@@ -279,9 +283,9 @@ func (f *facts) whyStripeNotQuiet(s stripe) string {
 	return ""
 }
 
-// isBeyondRepair reports whether objects use a block that has no copy and too few neighbours. Its stripe stays, because
-// a node may return.
+// isBeyondRepair reports whether objects use a block that has no copy, and too few neighbours or wrong parity. Its stripe stays,
+// because a node may return.
 func (f *facts) isBeyondRepair(s stripe, p *record.Piece) bool {
 	row := f.rows[f.w.indexOfBlock(p.Hash)]
-	return row.GetRefs() > 0 && len(row.Copies) == 0 && f.strengthOf(s, 0) == 0
+	return row.GetRefs() > 0 && len(row.Copies) == 0 && (f.strengthOf(s, 0) == 0 || f.born.wrong[s.id])
 }

@@ -52,12 +52,17 @@ type stripeShape struct {
 	mixed bool
 	// miscomputes: the first two nodes compute wrong parity until the faults stop, each in its own way.
 	miscomputes bool
+	// wrongGateways: some stripes are born with wrong parity.
+	wrongGateways bool
 }
 
 // NeedsStripes reports whether only a world with stripes can notice the mutant.
 func (m Mutant) NeedsStripes() bool {
 	return m.Rule >= state.StripeHolds && m.Rule <= state.DissolveGuard || m.Seam == SeamFormUnread
 }
+
+// NeedsBorn reports whether only a world with born stripes can notice the mutant.
+func (m Mutant) NeedsBorn() bool { return m.Rule >= state.BornWhole && m.Rule <= state.DropNeedsSealed }
 
 func (w *world) shapeForStripes() {
 	s := &w.shape
@@ -70,6 +75,9 @@ func (w *world) shapeForStripes() {
 	s.redundancy, s.quorum = uint32(2+w.intN(2)), uint32(1+min(w.intN(4), 1))
 	s.level, s.buckets, s.copies, s.twoDisks = state.FeatureLevel, s.buckets[:min(len(s.buckets), 2)], nil, false
 	s.backups, w.restless, w.frail = w.chance(0.5) || s.stripes.zoned, false, false
+	if w.opt.Born {
+		s.blocks, s.stripes.wrongGateways = bornBlocks, w.chance(0.5)
+	}
 }
 
 // shortenCodingWaits takes a command of its own, because Bootstrap is applied below feature level 3.

@@ -18,10 +18,20 @@ func TestStripes(t *testing.T) {
 	}
 }
 
+func TestBornStripes(t *testing.T) {
+	cover, ran := runCampaign(t, sim.Options{Born: true}, tier.Pick(1, coveredStripes, 500))
+	t.Logf("\n%s%s", cover.Births.String(), cover.Stripes.String())
+	if missing := cover.Births.Missing(); ran >= coveredStripes && len(missing) > 0 {
+		t.Errorf("never happened: %q", missing)
+	}
+}
+
 func TestSeedReplaysARunWithStripes(t *testing.T) {
 	tier.Need(t, tier.Full)
-	once, again := sim.Run(sim.Options{Seed: 1, Stripes: true}), sim.Run(sim.Options{Seed: 1, Stripes: true, Trace: true})
-	if once.Fingerprint != again.Fingerprint || once.Steps != again.Steps {
-		t.Errorf("%d steps to %s, then %d to %s", once.Steps, once.Fingerprint, again.Steps, again.Fingerprint)
+	for _, born := range []bool{false, true} {
+		once, again := sim.Run(sim.Options{Seed: 1, Stripes: true, Born: born}), sim.Run(sim.Options{Seed: 1, Stripes: true, Born: born, Trace: true})
+		if once.Fingerprint != again.Fingerprint || once.Steps != again.Steps {
+			t.Errorf("%d steps to %s, then %d to %s", once.Steps, once.Fingerprint, again.Steps, again.Fingerprint)
+		}
 	}
 }

@@ -19,6 +19,8 @@ type job struct {
 	blocks             []int
 	live               []bool
 	claims             []heldClaim
+	// birth is the stripe of the blocks, if the client writes one.
+	birth *birth
 }
 
 // beginJob chooses random blocks and asks a metaserver which of them are stored already.
@@ -26,9 +28,16 @@ func (c *client) beginJob(bucket string) *job {
 	w := c.w
 	j := &job{client: c, bucket: bucket}
 	for range 1 + w.intN(2) {
-		j.blocks = append(j.blocks, w.intN(w.shape.blocks))
+		if w.opt.Born {
+			j.blocks = append(j.blocks, w.drawSharedBlock())
+		} else {
+			j.blocks = append(j.blocks, w.intN(w.shape.blocks))
+		}
 	}
 	v := c.drawReplica()
+	if w.opt.Born && w.chance(0.6) {
+		j.planBirth(v)
+	}
 	q := &pb.PrepareRequest{Bucket: bucket}
 	for _, i := range j.blocks {
 		q.Hashes = append(q.Hashes, w.blocks[i].hash[:]...)
@@ -48,7 +57,12 @@ func (j *job) sendBlocks(then func()) {
 	c, w := j.client, j.client.w
 	layout := c.knownLayout()
 	if layout == nil || j.at.IsZero() {
+		j.birth = nil
 		then()
+		return
+	}
+	if j.birth != nil {
+		j.sendStripe(then)
 		return
 	}
 	waiting, gone := 1, false

@@ -96,6 +96,13 @@
 //     removed or stopped only if its stripes stay worth Q copies.
 //   - seals: a stripe is sealed only if it survives any m nodes, and any one zone.
 //
+// With [Options.Born], clients also write stripes as gateways do, with mistakes and wrong parity (borncheck.go):
+//
+//   - births: a stripe is born only if it survives any m nodes and any one zone, and no piece stays misplaced.
+//   - surveys: no stripe with wrong parity is sealed.
+//   - private: a client that has stored a block does not rely on unchecked parity, and no copy relies on it after the
+//     stripe has ended. The checker strength also runs without such stripes.
+//
 // No checker tests that nothing depends on a clock. The other checkers show this, because
 // every run has arbitrary clocks.
 //
@@ -136,6 +143,8 @@ type Options struct {
 	Off []Fault
 	// Stripes makes a world whose buckets ask for erasure codes. It runs longer than DefaultSteps says.
 	Stripes bool
+	// Born makes a world with stripes whose clients write some themselves.
+	Born bool
 	// Trace records the events as text.
 	Trace bool
 }
@@ -178,7 +187,8 @@ func Run(o Options) *Result {
 		r, _ := RunExpiry(o)
 		return r
 	}
-	o.Stripes = o.Stripes || o.Mutant.NeedsStripes()
+	o.Born = o.Born || o.Mutant.NeedsBorn()
+	o.Stripes = o.Stripes || o.Born || o.Mutant.NeedsStripes()
 	if o.Steps == 0 {
 		o.Steps = DefaultSteps * o.stretch()
 	}
@@ -273,6 +283,8 @@ type world struct {
 	frames [][]byte
 	// forms has the frames of each good file of data that a world with stripes has seen.
 	forms map[protocol.Form][]byte
+	// lastBorn has the data of the last stripe that a gateway has begun to write.
+	lastBorn []int
 
 	// late are the last batches with delete orders. ghosts are such batches from before a
 	// restore of the metadata. holding: the network does not deliver batches with delete
