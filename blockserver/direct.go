@@ -36,8 +36,12 @@ func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err e
 				return err
 			}
 		}
+		if b.IsPiece {
+			s.noteStripes(ctx)
+		}
 		claim, err := s.store.Put(ctx, store.PutRequest{
 			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true, Warm: b.Warm,
+			WithForm: b.Form != protocol.Form{}, Form: b.Form,
 		})
 		if err != nil {
 			return err

@@ -98,6 +98,7 @@ func (s *Server) postBlock(ctx *fasthttp.RequestCtx) error {
 // readPutHeaders reads the headers of a PUT or POST.
 func (s *Server) readPutHeaders(ctx *fasthttp.RequestCtx) (store.PutRequest, error) {
 	r := store.PutRequest{Version: s.highestSeen(), PlainSize: -1, Warm: len(ctx.Request.Header.Peek(protocol.HeaderWarm)) > 0}
+	r.WithForm = len(ctx.Request.Header.Peek(protocol.HeaderForm)) > 0
 	var err error
 	if v := ctx.Request.Header.Peek(protocol.HeaderVersion); len(v) > 0 {
 		if r.Version, err = protocol.ParseVersion(string(v)); err != nil {
@@ -174,6 +175,9 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 		}
 	}
 	s.metrics.received.Add(float64(len(r.Body)))
+	if r.WithForm {
+		s.noteStripes(rpc.Context(ctx))
+	}
 	writing := rpc.BeginSpan(ctx, trace.Disk)
 	claim, err := s.store.Put(rpc.Context(ctx), r)
 	writing.End()
@@ -215,6 +219,9 @@ func (s *Server) acknowledge(c protocol.Claim, pass string) (*pb.Ack, *access.No
 	ack := &pb.Ack{
 		Hash: c.Hash[:], Node: uint32(c.Node), Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack,
 		Version: pbversion.To(c.Version), PlainSize: c.PlainSize, StoredSize: c.StoredSize,
+	}
+	if c.Form != (protocol.Form{}) {
+		ack.Form = c.Form[:]
 	}
 	k := s.keys.Load()
 	if !k.sealsFor(pass, c.Hash) {

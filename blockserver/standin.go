@@ -44,8 +44,8 @@ func (s *Server) newFetcher(memory int64, patience time.Duration) *pieces.Fetche
 	})
 }
 
-// notePieces notices orders about stripes. Only they make a node a stand-in, so until then a read of a missing block
-// costs no request to the metaservers.
+// notePieces notices orders about stripes. Only they and the pieces from writers make a node a stand-in, so until then
+// a read of a missing block costs no request to the metaservers.
 func (s *Server) notePieces(ctx context.Context, q *pb.OrdersRequest) {
 	if slices.ContainsFunc(q.GetOrders(), func(o *pb.Order) bool {
 		return o.GetKind() == pb.OrderKind_ORDER_KIND_MAKE || len(o.GetForm()) > 0

@@ -21,6 +21,8 @@ type Bucket struct {
 	Redundancy int
 	// Code is the erasure code of its objects. If there is one, Redundancy is 0.
 	Code Code
+	// CodeWrites means that large objects are erasure coded as they are written, and get no copies first.
+	CodeWrites bool
 	// Version is the version of the log entry that made these settings. For a bucket with
 	// default settings it is the entry that last reset any bucket to the defaults, or
 	// zero if there is none.
@@ -71,11 +73,14 @@ type BucketChange struct {
 	// are nodes. A commit never waits for more than the cluster's quorum.
 	Redundancy *int
 	// Code is the erasure code; 0 removes it. Setting Code clears Redundancy, and setting Redundancy clears Code. Either
-	// way, the cluster converts the existing objects in the background. Blocks are written as copies, and coded
-	// later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
+	// way, the cluster converts the existing objects in the background. Without CodeWrites, blocks are written as
+	// copies, and coded later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
 	Code *Code
 	// AutoCode, in place of Code, chooses the cheapest erasure code that survives as many failures as the bucket's replication factor.
 	AutoCode bool
+	// CodeWrites is as in Bucket. It needs an erasure code and feature level 4, and ends with the code. Only gateways and
+	// operators write stripes; other clients go on writing copies.
+	CodeWrites *bool
 	// AcceptZoneLoss allows an erasure code that would not survive the loss of a zone.
 	AcceptZoneLoss bool
 
@@ -132,7 +137,7 @@ func (ch BucketChange) toRequest(bucket string) (*pb.BucketSetRequest, error) {
 		return nil, err
 	}
 	q := &pb.BucketSetRequest{Bucket: bucket}
-	if ch.TrashKeep == nil && ch.Redundancy == nil && ch.Code == nil && !ch.AutoCode && !ch.AcceptZoneLoss {
+	if ch.TrashKeep == nil && ch.Redundancy == nil && ch.Code == nil && ch.CodeWrites == nil && !ch.AutoCode && !ch.AcceptZoneLoss {
 		return nil, nil
 	}
 	if keep := ch.TrashKeep; keep != nil {
@@ -224,6 +229,11 @@ func (c *Client) sendBucketSet(ctx context.Context, q *pb.BucketSetRequest) (Buc
 			return Bucket{}, err
 		}
 	}
+	if q.GetCodeWrites() {
+		if err := c.requireLevel(ctx, 4, "erasure coded writes"); err != nil {
+			return Bucket{}, err
+		}
+	}
 	var ans pb.BucketSetAnswer
 	err := c.requireLevel(ctx, 4, "bucket settings in a session")
 	if err == nil {
@@ -250,6 +260,6 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: pbversion.From(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
-		BlockSize: int(b.GetBlockSize()), Code: Code(b.GetCode()),
+		BlockSize: int(b.GetBlockSize()), Code: Code(b.GetCode()), CodeWrites: b.GetCodeWrites(),
 	}
 }

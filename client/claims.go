@@ -21,6 +21,9 @@ func (p *put) sendUntilAccepted(ctx context.Context, pg *page, send func() error
 		err = send()
 		if err == nil && pg != nil {
 			p.client.fleet.QueueClaims(pg.markCommitted()...)
+			for _, s := range pg.stripes {
+				p.counters.addCoding(coded, s.dataBytes())
+			}
 		}
 		if err == nil || pg == nil || protocol.KindOf(err) != protocol.ClaimsRefused {
 			return err
@@ -29,7 +32,7 @@ func (p *put) sendUntilAccepted(ctx context.Context, pg *page, send func() error
 		if len(refused) == 0 {
 			return err
 		}
-		if mending := p.renewClaims(ctx, pg, refused, round > 0); mending != nil {
+		if mending := p.renewClaims(ctx, pg, p.dropRefusedStripes(pg, refused), round > 0); mending != nil {
 			return mending
 		}
 	}
@@ -59,7 +62,7 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 			return protocol.Errorf(protocol.Internal, "the metaservers refused block %s, which this request did not name", h)
 		}
 		touched := claims[h]
-		if !isQuorum(touched) || b.pass == "" && c.fleet.NeedsPasses() { // only a node that gets the bytes gives a pass
+		if !isQuorum(touched) || len(touched) < need.Awaited || b.pass == "" && c.fleet.NeedsPasses() { // only a node that gets the bytes gives a pass
 			if touched, err = p.storeAgain(ctx, pg, b, touched, need); err != nil {
 				return err
 			}
@@ -76,7 +79,7 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 // selectUnclaimed returns every refused block, with the cluster's quorum, which is always
 // enough.
 func (p *put) selectUnclaimed(ctx context.Context, refused []protocol.Hash, again bool) ([]protocol.Hash, blocks.Need) {
-	fleet, bucket := p.client.fleet, p.request.GetBucket()
+	fleet, bucket := p.client.fleet, p.targetBucket()
 	fleet.ForgetNeed(bucket)
 	// Ask even if again is set, because the responses also contain the newest version, which
 	// new claims need.
@@ -94,7 +97,7 @@ func (p *put) findNotLive(ctx context.Context, hashes []protocol.Hash) []protoco
 	dead := make([]bool, len(hashes))
 	var wg sync.WaitGroup
 	for i, h := range hashes {
-		wg.Go(func() { dead[i] = !p.client.fleet.IsLive(ctx, p.request.GetBucket(), h) })
+		wg.Go(func() { dead[i] = !p.client.fleet.IsLive(ctx, p.targetBucket(), h) })
 	}
 	wg.Wait()
 	var out []protocol.Hash
@@ -140,8 +143,8 @@ func (p *put) storeAgain(ctx context.Context, pg *page, b *block, touched []prot
 	return claims, err
 }
 
-// reloadBlock reads the plain bytes of b from a node in touched, or from the caller's
-// reader. If neither works, it waits for the nodes, which may only be busy or restarting.
+// reloadBlock reads the plain bytes of b from a node in touched, from the caller's
+// reader, or from its stripe. If nothing works, it waits for the nodes, which may only be busy or restarting.
 func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Claim, need blocks.Need) ([]byte, error) {
 	c := p.client
 	if len(touched) > 0 {
@@ -154,6 +157,11 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 		return buf, nil
 	}
 	c.buffers.Put(buf)
+	if b.stripe != nil {
+		if plain, err := c.decodeBlock(ctx, b); err == nil {
+			return plain, nil
+		}
+	}
 	for round := 1; ; round++ {
 		found, err := c.fleet.TouchPatiently(ctx, b.hash, c.meta.HighestSeen(), need)
 		if err != nil {

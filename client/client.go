@@ -65,7 +65,8 @@ type Config struct {
 	BlockSize int
 	// MemoryBudget bounds the bytes of blocks in flight, for all puts and for the
 	// read-ahead of all Readers; 0 means DefaultMemoryBudget. One block is always
-	// allowed, however large, and every open Reader may hold two more.
+	// allowed, however large, and every open Reader may hold two more. Puts into buckets with
+	// Bucket.CodeWrites may together use eight times as much again, for their stripes.
 	MemoryBudget int64
 	// CacheSize bounds the memory for blocks that Readers have asked for more than once, in bytes, so that they
 	// need not be fetched again. 0 means none. Every Get still asks the metaservers for the object.
@@ -129,6 +130,7 @@ type Client struct {
 	// room, it fetches nothing ahead.
 	putBudget *cut.Budget
 	getBudget *readBudget
+	stripeMemory *stripeMemory
 	// hasOwnReadAhead: the caller has set cfg.ReadAhead, so the read-ahead does not adapt.
 	hasOwnReadAhead bool
 
@@ -182,6 +184,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c := &Client{
 		cfg: cfg, keepAlive: keepAlive, holdAfter: holdAfter, abortTimeout: abortTimeout, rpc: transport, meta: group, codec: codec, buffers: &blocks.Buffers{},
 		putBudget: cut.NewBudget(cfg.MemoryBudget, MaxBlocksInFlight), getBudget: newReadBudget(cfg.MemoryBudget),
+		stripeMemory: newStripeMemory(cfg.MemoryBudget),
 	}
 	c.life, c.end = context.WithCancel(context.Background())
 	status, err := meta.ReadFromAny[pb.ClusterStatus](ctx, group, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Level: Stale.toWire()})

@@ -60,7 +60,7 @@ func (ch BucketChange) addCode(q *pb.BucketSetRequest) error {
 	if ch.Code != nil {
 		q.Code = new(uint32(*ch.Code))
 	}
-	q.AutoCode, q.AcceptZoneLoss = ch.AutoCode, ch.AcceptZoneLoss
+	q.AutoCode, q.AcceptZoneLoss, q.CodeWrites = ch.AutoCode, ch.AcceptZoneLoss, ch.CodeWrites
 	switch {
 	case ch.AutoCode && ch.Code != nil:
 		return protocol.Errorf(protocol.InvalidArgument, "set Code or AutoCode, not both")

@@ -121,6 +121,10 @@ type options struct {
 	// ciphertext lets the call take the bytes of an encrypted object.
 	ciphertext bool
 	trailer    []byte
+	// codeOf is the object that the put is a part of, if that decides how its blocks are stored.
+	codeOf struct{ bucket, name string }
+	noDigest         bool
+	takeStripeMemory func(bytes int64) (giveBack func())
 }
 
 // applyOptions collects opts for a call of kind v.
@@ -219,6 +223,18 @@ func AsCopy() Option {
 // so slow sources cannot hold up other puts. Each such put needs memory for one more block.
 func WithSlowSource() Option {
 	return Option{"WithSlowSource", verbPut, func(o *options) { o.slowSource = true }}
+}
+
+// WithCodeOf stores the blocks of a put as those of another object, whose bucket has Bucket.CodeWrites. It is for the S3
+// gateway, which keeps the parts of multipart uploads in a bucket of its own.
+func WithCodeOf(bucket, name string) Option {
+	return Option{"WithCodeOf", verbPut, func(o *options) { o.codeOf.bucket, o.codeOf.name = bucket, name }}
+}
+
+// WithoutDigest spares a put one pass over its content. An object of several blocks then has no digest, like the result of
+// Compose. Its blocks are verified as always.
+func WithoutDigest() Option {
+	return Option{"WithoutDigest", verbPut, func(o *options) { o.noDigest = true }}
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to

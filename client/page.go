@@ -16,6 +16,8 @@ type block struct {
 	size   int
 	hash   protocol.Hash
 	err    error
+	// known: the metaservers know the block, so it cannot be in a new stripe.
+	known bool
 
 	// page.mu protects these fields. stored is the compressed size, if the client knows
 	// it; the metaservers know the size of a live block. claims are all claims received
@@ -26,6 +28,8 @@ type block struct {
 	// pass shows that the client may have the block's bytes. It is empty if the client's key may
 	// read every object.
 	pass string
+	// stripe is the one that the put has stored the block in, also after it was refused.
+	stripe *bornStripe
 }
 
 // page is a list of blocks that is sent in one commit or in one page of an upload.
@@ -35,13 +39,19 @@ type page struct {
 	// them.
 	copied []*pb.CopySource
 	mixed  bool
-	// transfers ends when every block is stored or has failed.
+	// transfers ends when every block is stored, is with the collector, or has failed.
 	transfers sync.WaitGroup
 	reused    reusedBlocks
+	// collector is nil if all new blocks get copies.
+	collector *collector
 
 	mu sync.Mutex
 	// firstOf is the first block of each hash; only that one is uploaded.
 	firstOf map[protocol.Hash]*block
+	// stripes go with the page, in place of claims for their blocks.
+	stripes []*bornStripe
+	// strays are the claims for the data of stripes that were not made.
+	strays []protocol.Claim
 	// committed: the commit has succeeded, so later claims are reported separately.
 	committed bool
 }
@@ -116,7 +126,7 @@ func (pg *page) markCommitted() []protocol.Claim {
 	pg.mu.Lock()
 	defer pg.mu.Unlock()
 	pg.committed = true
-	var late []protocol.Claim
+	late := pg.strays
 	for _, b := range pg.firstOf {
 		late = append(late, b.claims[min(b.claimsSent, len(b.claims)):]...)
 		b.claims = nil

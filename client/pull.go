@@ -162,7 +162,7 @@ func (p *pull) storePages(ctx context.Context, cancel context.CancelCauseFunc, u
 
 // storePage cancels ctx with the first error.
 func (p *pull) storePage(ctx context.Context, cancel context.CancelCauseFunc, extents []extent) *page {
-	pg, slots := newPage(), make(chan struct{}, maxPulling)
+	pg, slots := p.newCodedPage(cancel), make(chan struct{}, maxPulling)
 	for _, e := range extents {
 		b := &block{offset: e.offset, size: e.ref.Size}
 		if pg.blocks = append(pg.blocks, b); !pg.setHash(b, e.ref.Hash) {
@@ -179,7 +179,7 @@ func (p *pull) storePage(ctx context.Context, cancel context.CancelCauseFunc, ex
 			}
 		})
 	}
-	pg.transfers.Wait()
+	pg.finish(ctx)
 	return pg
 }
 
@@ -192,7 +192,7 @@ func (p *pull) skipBlock(b *block) {
 // rename costs no second transfer.
 func (p *pull) pullBlock(ctx context.Context, pg *page, b *block, e extent) error {
 	c := p.client
-	if c.fleet.IsLive(ctx, p.request.GetBucket(), b.hash) {
+	if p.isLive(ctx, b) {
 		p.skipBlock(b)
 		return nil
 	}

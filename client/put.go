@@ -110,7 +110,7 @@ type put struct {
 	// If that block was found live, it is not compressed yet, and is singlePiece instead.
 	singleParcel *blocks.Parcel
 	singlePiece  *cut.Piece
-	// digest hashes the whole stream, if it has more than one block.
+	// digest hashes the whole stream, if it has more than one block and needs a digest.
 	digest *protocol.Hasher
 
 	mu   sync.Mutex
@@ -149,7 +149,9 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 	if !more {
 		return p.putSingleBlock(ctx, first)
 	}
-	p.digest = protocol.NewHasher()
+	if !p.options.noDigest {
+		p.digest = protocol.NewHasher()
+	}
 	return p.putStream(ctx, k, first)
 }
 
@@ -200,6 +202,7 @@ func (p *put) commitObject(ctx context.Context, pg *page) (Object, error) {
 			p.request.Call = call
 			if pg != nil {
 				p.request.Blocks, p.request.Claims, p.request.Passes = pg.toWire()
+				p.request.Stripes = pg.stripesToWire()
 			}
 			return &p.request
 		}, &ans)

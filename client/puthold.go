@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -59,7 +60,7 @@ func (u *reusedBlocks) send(ctx context.Context, p *put, more *pb.Blocks) error 
 		return nil
 	}
 	if u.hold == nil {
-		u.hold = p.client.newHold(p.request.GetBucket(), p.request.GetName(), nil)
+		u.hold = p.client.newHold(p.targetBucket(), cmp.Or(p.options.codeOf.name, p.request.GetName()), nil)
 	}
 	err := u.hold.send(ctx, &pb.HoldRequest{Blocks: more})
 	if u.hopeless = isWithoutHolds(err); !u.hopeless && u.stop == nil {

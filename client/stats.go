@@ -23,7 +23,43 @@ type Stats struct {
 	BytesCached  int64 `json:"bytes_cached,omitempty"`
 	// BytesInline is the sum of the contents stored in metadata, read or written.
 	BytesInline int64 `json:"bytes_inline"`
+	// BytesCoded is the part of BytesSent that was committed in stripes, without their parity. BytesUncoded is the part
+	// that got copies, although its bucket has Bucket.CodeWrites.
+	BytesCoded   int64   `json:"bytes_coded,omitempty"`
+	BytesUncoded Uncoded `json:"bytes_uncoded,omitzero"`
 }
+
+// Uncoded counts compressed bytes by the reason why they were not erasure coded as they were written.
+type Uncoded struct {
+	// Size is for blocks below protocol.MinCodedSize or above protocol.MaxCodedSize.
+	Size int64 `json:"size,omitempty"`
+	// Tail is for blocks that their put had too few others of their size for.
+	Tail int64 `json:"tail,omitempty"`
+	// Known is for blocks that the cluster has a record of, but that a new object cannot rely on.
+	Known int64 `json:"known,omitempty"`
+	// Held is for blocks for which the metaservers took no stripes: from this client, or for the moment.
+	Held int64 `json:"held,omitempty"`
+	// Memory is for blocks whose stripe had no memory.
+	Memory int64 `json:"memory,omitempty"`
+	// Nodes is for stripes that needed a node which was down, full, late or of an earlier release.
+	Nodes int64 `json:"nodes,omitempty"`
+	// Refused is for stripes that the commit refused.
+	Refused int64 `json:"refused,omitempty"`
+}
+
+// uncoded is a field of Uncoded, or coded.
+type uncoded int
+
+const (
+	coded uncoded = iota
+	uncodedSize
+	uncodedTail
+	uncodedKnown
+	uncodedHeld
+	uncodedMemory
+	uncodedNodes
+	uncodedRefused
+)
 
 // counters is a Stats that many goroutines can add to. Everything is also added to
 // parent.
@@ -31,6 +67,8 @@ type counters struct {
 	parent *counters
 
 	blocksSent, bytesSent, blocksSame, bytesSame, blocksFetched, bytesFetched, blocksCached, bytesCached, bytesInline atomic.Int64
+
+	coding [uncodedRefused + 1]atomic.Int64
 }
 
 func (c *counters) addSent(n int) {
@@ -67,12 +105,23 @@ func (c *counters) addInline(n int) {
 	}
 }
 
+func (c *counters) addCoding(why uncoded, n int) {
+	for ; c != nil; c = c.parent {
+		c.coding[why].Add(int64(n))
+	}
+}
+
 func (c *counters) snapshot() Stats {
 	return Stats{
 		BlocksSent: c.blocksSent.Load(), BytesSent: c.bytesSent.Load(),
 		BlocksDeduplicated: c.blocksSame.Load(), BytesDeduplicated: c.bytesSame.Load(),
 		BlocksFetched: c.blocksFetched.Load(), BytesFetched: c.bytesFetched.Load(),
 		BlocksCached: c.blocksCached.Load(), BytesCached: c.bytesCached.Load(),
-		BytesInline: c.bytesInline.Load(),
+		BytesInline: c.bytesInline.Load(), BytesCoded: c.coding[coded].Load(),
+		BytesUncoded: Uncoded{
+			Size: c.coding[uncodedSize].Load(), Tail: c.coding[uncodedTail].Load(), Known: c.coding[uncodedKnown].Load(),
+			Held: c.coding[uncodedHeld].Load(), Memory: c.coding[uncodedMemory].Load(), Nodes: c.coding[uncodedNodes].Load(),
+			Refused: c.coding[uncodedRefused].Load(),
+		},
 	}
 }

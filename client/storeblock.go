@@ -14,7 +14,7 @@ import (
 // in p.singlePiece or p.singleParcel, and can be stored again if the commit is refused.
 func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, keep bool) {
 	c := p.client
-	if !pg.setHash(b, protocol.HashOf(pc.Plain)) || c.fleet.IsLive(ctx, p.request.GetBucket(), b.hash) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b)) {
+	if !pg.setHash(b, protocol.HashOf(pc.Plain)) || p.isLive(ctx, b) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b)) {
 		if keep {
 			p.singlePiece = pc
 		} else {
@@ -27,7 +27,18 @@ func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece,
 	p.sendBlock(ctx, pg, b, pc, keep)
 }
 
-// sendBlock is storeBlock for a block that has its hash, and is not live.
+// isLive asks whether b needs no upload, and notes whether the metaservers know it.
+func (p *put) isLive(ctx context.Context, b *block) bool {
+	found := p.client.fleet.Prepare(ctx, p.targetBucket(), b.hash)
+	b.known = found.Known
+	return found.Live
+}
+
+// targetBucket returns the bucket that says how the blocks are stored.
+func (p *put) targetBucket() string { return cmp.Or(p.options.codeOf.bucket, p.request.GetBucket()) }
+
+// sendBlock is storeBlock for a block that has its hash, and is not live. A block for a stripe is stored only when the
+// page is finished.
 func (p *put) sendBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, keep bool) {
 	c := p.client
 	parcel := c.compressPiece(b.hash, pc)
@@ -44,20 +55,31 @@ func (p *put) sendBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, 
 	if keep {
 		version = c.meta.UploadVersion()
 	}
-	need := c.fleet.Need(ctx, p.request.GetBucket())
-	claims, err := c.fleet.Store(ctx, parcel, version, need, p.lateClaimHandler(pg, b))
+	need, m := c.fleet.Need(ctx, p.targetBucket()), member{b, parcel}
+	if need.Code != 0 {
+		why := pg.collector.offer(ctx, m, pc, need)
+		if why == coded {
+			return
+		}
+		p.counters.addCoding(why, len(parcel.Body))
+	}
+	b.err = p.storeCopies(ctx, pg, m, version, need)
+}
+
+func (p *put) storeCopies(ctx context.Context, pg *page, m member, version Version, need blocks.Need) error {
+	claims, err := p.client.fleet.Store(ctx, m.parcel, version, need, p.lateClaimHandler(pg, m.block))
 	if err != nil {
-		b.err = err
-		return
+		return err
 	}
 	pg.mu.Lock()
-	b.claims = append(claims, b.claims...)
+	m.claims = append(claims, m.claims...)
 	for _, c := range claims {
-		b.pass = cmp.Or(c.Pass, b.pass)
+		m.pass = cmp.Or(c.Pass, m.pass)
 	}
 	pg.mu.Unlock()
-	p.counters.addSent(len(parcel.Body))
-	p.addProgress(b.size)
+	p.counters.addSent(len(m.parcel.Body))
+	p.addProgress(m.size)
+	return nil
 }
 
 // lateClaimHandler returns a function that receives claims of b after the quorum: they

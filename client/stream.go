@@ -50,7 +50,7 @@ func (p *put) putStream(ctx context.Context, k *cut.Cutter, first *cut.Piece) (O
 	last, err := p.cutStream(ctx, cancel, k, first, u.full)
 	close(u.full)
 	<-u.ended
-	last.transfers.Wait()
+	last.finish(ctx)
 	if err == nil {
 		err = last.firstError()
 	}
@@ -60,8 +60,10 @@ func (p *put) putStream(ctx context.Context, k *cut.Cutter, first *cut.Piece) (O
 	}
 	if err == nil {
 		p.request.Size = uint64(k.Offset())
-		digest := p.digest.Sum()
-		p.request.Digest = digest[:]
+		if p.digest != nil {
+			digest := p.digest.Sum()
+			p.request.Digest = digest[:]
+		}
 		return u.commitLastPage(ctx, last)
 	}
 	u.abortUpload(ctx)
@@ -83,9 +85,11 @@ func withCanceledKind(cause error) error {
 // hold any of the budget while it waits for the channel, because renewing the claims of a
 // page may need it.
 func (p *put) cutStream(ctx context.Context, cancel context.CancelCauseFunc, k *cut.Cutter, first *cut.Piece, full chan<- *page) (*page, error) {
-	pg := newPage()
+	pg := p.newCodedPage(cancel)
 	for pc := first; ; {
-		p.digest.Write(pc.Plain)
+		if p.digest != nil {
+			p.digest.Write(pc.Plain)
+		}
 		p.startBlock(ctx, cancel, pg, pc)
 		more, err := k.HasMore()
 		if err == nil && !more {
@@ -94,7 +98,7 @@ func (p *put) cutStream(ctx context.Context, cancel context.CancelCauseFunc, k *
 		if err == nil && len(pg.blocks) == protocol.MaxBlocksPerPage {
 			select {
 			case full <- pg:
-				pg = newPage()
+				pg = p.newCodedPage(cancel)
 			case <-ctx.Done():
 				return pg, withCanceledKind(context.Cause(ctx))
 			}

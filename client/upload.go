@@ -28,7 +28,7 @@ type upload struct {
 func (u *upload) appendPages(ctx context.Context, cancel context.CancelCauseFunc) {
 	defer close(u.ended)
 	for pg := range u.full {
-		pg.transfers.Wait()
+		pg.finish(ctx)
 		if ctx.Err() != nil {
 			continue
 		}
@@ -55,7 +55,7 @@ func (u *upload) appendPage(ctx context.Context, pg *page) error {
 	if !copied && err == nil {
 		err = u.put.sendUntilAccepted(ctx, pg, func() error {
 			return u.put.client.meta.Mutate(ctx, u.put.session, protocol.PathUploadAppend, func(call *pb.Call) rpc.Message {
-				q := &pb.UploadAppendRequest{Call: call, Upload: u.id, Page: u.pages}
+				q := &pb.UploadAppendRequest{Call: call, Upload: u.id, Page: u.pages, Stripes: pg.stripesToWire()}
 				q.Blocks, q.Claims, q.Passes = pg.toWire()
 				return q
 			}, &pb.UploadAppendAnswer{})
@@ -130,7 +130,11 @@ func (u *upload) createUpload(ctx context.Context) error {
 			}
 		})()
 		err := c.meta.Mutate(through, session, protocol.PathUploadCreate, func(call *pb.Call) rpc.Message {
-			return &pb.UploadCreateRequest{Call: call, Bucket: u.put.request.GetBucket()}
+			q := &pb.UploadCreateRequest{Call: call, Bucket: u.put.request.GetBucket()}
+			if u.put.options.codeOf.bucket != "" {
+				q.Part = u.put.request.GetName()
+			}
+			return q
 		}, &ans)
 		select {
 		case created <- err:

@@ -23,6 +23,21 @@ func (s *Store) FormOf(ctx context.Context, h protocol.Hash) (protocol.Form, err
 	return protocol.FormOf(*buf), nil
 }
 
+// readForm returns the form of this disk's file of h. The caller holds h's lock.
+func (d *disk) readForm(h protocol.Hash) (protocol.Form, error) {
+	file, head, err := d.openBlock(h, false)
+	if err != nil {
+		return protocol.Form{}, d.wrapVanishedError(err)
+	}
+	defer file.Close()
+	buf := getBuffer()
+	defer putBuffer(buf)
+	if *buf, err = d.readStored(h, file, head, *buf); err != nil {
+		return protocol.Form{}, err
+	}
+	return protocol.FormOf(*buf), nil
+}
+
 // VerifyFrames verifies zstd frames against a hash, and stores nothing. It returns the plain size, and frames that
 // every client can decode: the same ones, unless their window is too wide. Wrong frames are Corrupt.
 func (s *Store) VerifyFrames(ctx context.Context, h protocol.Hash, frames []byte) (plainSize int, portable []byte, err error) {

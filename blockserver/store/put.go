@@ -24,6 +24,9 @@ type PutRequest struct {
 	// Verified says that the caller, which is in this process, has checked the frames against Hash. Put then hashes them only if it
 	// has to compress them again.
 	Verified bool
+	// WithForm asks for a claim with the form of the file. Form may be that of a Verified body, which spares its hash.
+	WithForm bool
+	Form     protocol.Form
 	// Warm says that readers prefer this copy. Other large blocks leave the page cache as soon as they are synced.
 	Warm bool
 	// PlainSize is the declared length of the plain bytes. If it is unknown, it is -1, and
@@ -44,6 +47,8 @@ type parcel struct {
 	plainSize uint32
 	stored    []byte
 	warm      bool
+	// form is that of stored, if the claim needs it.
+	form protocol.Form
 	// written releases the body's memory. It is nil if another disk may need the body.
 	written func()
 }
@@ -67,6 +72,9 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 	p, err := s.prepareParcel(ctx, r, buf)
 	if err != nil {
 		return protocol.Claim{}, err
+	}
+	if r.WithForm && p.form == (protocol.Form{}) {
+		p.form = protocol.FormOf(p.stored)
 	}
 	p.warm = r.Warm
 	if len(s.disks) == 1 {
@@ -96,7 +104,7 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 // compress the bytes, it uses buf.
 func (s *Store) prepareParcel(ctx context.Context, r PutRequest, buf *[]byte) (parcel, error) {
 	if r.Verified && r.Zstd && blockfile.IsStorable(r.Body, r.PlainSize) {
-		return parcel{hash: r.Hash, plainSize: uint32(r.PlainSize), stored: r.Body}, nil
+		return parcel{hash: r.Hash, plainSize: uint32(r.PlainSize), stored: r.Body, form: r.Form}, nil
 	}
 	codec, err := s.codecs.get(ctx)
 	if err != nil {
@@ -135,6 +143,9 @@ func (s *Store) putLocked(ctx context.Context, adm *admission, p parcel, r PutRe
 			continue
 		}
 		held, err := s.touchCopy(ctx, p.hash, c, v)
+		if err == nil && r.WithForm {
+			held.form, err = c.disk.readForm(p.hash)
+		}
 		if err == nil {
 			return held, nil
 		}
@@ -183,7 +194,7 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p parcel, v protocol.Versio
 	if p.warm {
 		d.keepFresh(p.hash, size)
 	}
-	return &held{disk: d, info: (&copyOf{disk: d, head: head}).info(p.hash), job: job}, nil
+	return &held{disk: d, info: (&copyOf{disk: d, head: head}).info(p.hash), job: job, form: p.form}, nil
 }
 
 // leaf is what the store knows about the directory of one group of hashes.

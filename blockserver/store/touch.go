@@ -12,6 +12,8 @@ type held struct {
 	disk *disk
 	info Info
 	job  *job
+	// form is set if the claim names it.
+	form protocol.Form
 }
 
 // waitForClaim waits until the acknowledgement is counted durably, and returns the claim.
@@ -22,7 +24,7 @@ func (h *held) waitForClaim(ctx context.Context, adm *admission) (protocol.Claim
 	}
 	return protocol.Claim{
 		Hash: h.info.Hash, Version: h.info.Version, Node: adm.node, Incarnation: adm.incarnation,
-		Disk: h.disk.number.Load(), Ack: ack, PlainSize: h.info.PlainSize, StoredSize: h.info.StoredSize,
+		Disk: h.disk.number.Load(), Ack: ack, PlainSize: h.info.PlainSize, StoredSize: h.info.StoredSize, Form: h.form,
 	}, nil
 }
 

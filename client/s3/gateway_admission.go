@@ -143,12 +143,16 @@ func (q *request) release() {
 }
 
 func (q *request) giveBack(kind int) {
-	if c, a := q.charges[kind], q.gateway.admission; c.share != nil {
+	if c := q.charges[kind]; c.share != nil {
 		q.charges[kind] = charge{}
-		c.share.Give(c.sender, c.amount)
-		a.queue.grant()
-		a.noteChange(c)
+		q.gateway.admission.giveBack(c)
 	}
+}
+
+func (a *admission) giveBack(c charge) {
+	c.share.Give(c.sender, c.amount)
+	a.queue.grant()
+	a.noteChange(c)
 }
 
 // noteChange is called when c was taken or given back.

@@ -82,6 +82,7 @@ func (q *request) putPart() error {
 		}
 		return metadata, err
 	})
+	opts = append(opts, q.partOptions()...)
 	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
 	if err != nil {
 		return err
@@ -145,7 +146,7 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 	defer source.close()
 	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
 	stop := q.keepAlive(cmp.Or(length, source.Object.Size))
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, final)
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(q.partOptions(), final)...)
 	stop()
 	if err == nil {
 		q.writeCopy("CopyPartResult", o, partChecksum(q.reveal(o), needed))

@@ -214,7 +214,7 @@ func (q *request) copyBytes() (o client.Object, err error) {
 			return plan.metadata, nil
 		})
 	}
-	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content, append(plan.options, final)...)
+	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content, append(plan.options, final, q.stripeMemory())...)
 	if err == nil {
 		q.copyPartTable(from, o)
 	}

@@ -21,7 +21,7 @@ type (
 // BucketProperties describes a bucket. Settings that limit access come before those that give it.
 var BucketProperties = []*BucketProperty{
 	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, BucketTags,
-	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, BlockSize, Published,
+	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, CodeWrites, BlockSize, Published,
 }
 
 // The properties of a bucket.
@@ -49,6 +49,8 @@ var (
 				c.Redundancy = &r.copies
 			}
 		})
+	CodeWrites = plainField("erasure coding of writes", func(b client.Bucket) bool { return b.CodeWrites },
+		func(c *client.BucketChange, on bool) { c.CodeWrites = &on })
 	BlockSize = plainField("block size", func(b client.Bucket) int { return b.BlockSize },
 		func(c *client.BucketChange, size int) { c.BlockSize = &size })
 	Published = plainField("published snapshot", func(b client.Bucket) client.SnapshotRef { return b.Shows },

@@ -34,6 +34,9 @@ type Block struct {
 	PlainSize int
 	// Frames is the zstd form. The caller must know that it decodes to bytes with this hash.
 	Frames []byte
+	// IsPiece is protocol.HeaderForm. But the claim names a form only if Form is set, which must be that of Frames.
+	IsPiece bool
+	Form    protocol.Form
 	// Warm is protocol.HeaderWarm.
 	Warm bool
 	// Pass is the client's pass; empty if it has none.

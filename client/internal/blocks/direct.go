@@ -32,12 +32,15 @@ func (f *Fleet) directCaller(ctx context.Context) direct.Caller {
 }
 
 // putDirectly is the shortcut of a PUT.
-func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, warm bool, resp *fasthttp.Response) shortcut {
+func (f *Fleet) putDirectly(l *layout, p *Parcel, q putRequest, resp *fasthttp.Response) shortcut {
 	return func(ctx context.Context, node direct.Node) (bool, error) {
 		if !f.isSound(p) {
 			return false, nil
 		}
-		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Warm: warm, Pass: string(l.response.GetPass())}
+		b := direct.Block{Hash: p.Hash, Version: q.version, PlainSize: p.Plain, Frames: p.Body, Warm: q.warm, Pass: string(l.response.GetPass())}
+		if b.IsPiece = q.isPiece; q.isPiece {
+			b.Form = p.Form
+		}
 		from := f.directCaller(ctx)
 		ack, done, err := awaitDirect(ctx, func() ([]byte, error) {
 			ack, err := node.Put(from, b)

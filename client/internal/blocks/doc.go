@@ -7,9 +7,10 @@
 //     many a commit waits for.
 //   - [Fleet.Store] uploads a compressed block to that many nodes at once and returns
 //     when a quorum has acknowledged it. The other uploads finish in the background.
+//   - [Fleet.StoreStripe] sends each piece of a stripe to one node, and needs all of them.
 //   - [Fleet.Fetch] reads a block from its best copy. It sends a second request when the
 //     first is slow, and tries the next copy after any failure.
-//   - [Fleet.IsLive] asks which blocks need no upload. Many callers share one request.
+//   - [Fleet.Prepare] asks which blocks need no upload. Many callers share one request.
 //   - [Fleet.ClaimStored] does the same for blocks that nodes have, and no object.
 //
 // One copy of a large block is warm: it stays in the page cache, and reads prefer it (warm.go).

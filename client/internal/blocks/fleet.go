@@ -69,7 +69,7 @@ type Fleet struct {
 	pace    pace
 	// up and down limit the bytes in flight to and from the nodes.
 	up, down *flow
-	asks     queries[bool]
+	asks     queries[Prepared]
 	touches  queries[[]protocol.Claim]
 	needs    needs
 	notifier *notifier

@@ -33,8 +33,10 @@ type layout struct {
 	fetched  time.Time
 	// refreshing: a newer layout is being requested in the background.
 	refreshing atomic.Bool
-	// refused: a node has refused the client's pass, so a new one is needed.
+	// refused: a node has refused the client's pass, or the metaservers a stripe, so a new layout is needed.
 	refused atomic.Bool
+	// hasStripes: the request has asked for the tables of erasure codes.
+	hasStripes bool
 }
 
 func newLayout(a *pb.Layout, now time.Time) *layout {
@@ -131,6 +133,8 @@ type layouts struct {
 	current atomic.Pointer[layout]
 	// atLeast is the highest layout version mentioned in any response.
 	atLeast atomic.Uint64
+	// needsStripes is set when the client may bring stripes to some bucket. Their tables are large.
+	needsStripes atomic.Bool
 	// asking is a lock; its holder is requesting a layout.
 	asking chan struct{}
 	// revokedMark is that of the last response. The holder of asking uses it.
@@ -156,7 +160,7 @@ func (c *layouts) failedSince(t time.Time) error {
 // usable returns the current layout, or nil if it must be requested again.
 func (c *layouts) usable(refresh bool) *layout {
 	l := c.current.Load()
-	if l == nil || l.response.GetLayoutVersion() < c.atLeast.Load() {
+	if l == nil || l.response.GetLayoutVersion() < c.atLeast.Load() || c.needsStripes.Load() && !l.hasStripes {
 		return nil
 	}
 	age := time.Since(l.fetched)
@@ -222,7 +226,7 @@ func (f *Fleet) layoutFor(ctx context.Context, refresh bool, n Need) (*layout, e
 // revoked. The caller holds layouts.asking.
 func (f *Fleet) fetchLayout(ctx context.Context) (*layout, error) {
 	var a pb.Layout
-	q := &pb.LayoutRequest{}
+	q := &pb.LayoutRequest{Stripes: f.layouts.needsStripes.Load()}
 	if f.cfg.Trust != nil {
 		q.RevokedMark = &f.layouts.revokedMark
 	}
@@ -234,6 +238,7 @@ func (f *Fleet) fetchLayout(ctx context.Context) (*layout, error) {
 		f.layouts.revokedMark = a.GetRevokedMark()
 	}
 	l := newLayout(&a, time.Now())
+	l.hasStripes = q.GetStripes()
 	f.layouts.current.Store(l)
 	// If a lagging replica responded, this layout may be old. It is used until another
 	// response mentions a newer version.

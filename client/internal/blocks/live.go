@@ -11,32 +11,48 @@ import (
 // livePatience is longer than a prepare request takes in a local network, so there they stay shared.
 const livePatience = 10 * time.Millisecond
 
-// IsLive reports whether a commit to bucket can use h without an upload. It is a hint:
-// after any error it returns false. Simultaneous callers for the same bucket share
-// requests, and no request is delayed to wait for more callers.
-func (f *Fleet) IsLive(ctx context.Context, bucket string, h protocol.Hash) bool {
-	return f.asks.ask(ctx, f, bucket, &query[bool]{hash: h}, (*Fleet).sendLiveBatch)
+// Prepared is what the metaservers say about a block before its upload.
+type Prepared struct {
+	// Live means that a commit can use the block without an upload. Known means that it cannot be in a new stripe.
+	Live, Known bool
 }
 
-func (f *Fleet) sendLiveBatch(ctx context.Context, bucket string, batch []*query[bool]) {
+// Prepare asks about h, for a commit to bucket. The result is a hint: after any error it is
+// zero. Simultaneous callers for the same bucket share requests, and no request is delayed to
+// wait for more callers.
+func (f *Fleet) Prepare(ctx context.Context, bucket string, h protocol.Hash) Prepared {
+	return f.asks.ask(ctx, f, bucket, &query[Prepared]{hash: h}, (*Fleet).sendLiveBatch)
+}
+
+// IsLive is Prepare for a caller that makes no stripes.
+func (f *Fleet) IsLive(ctx context.Context, bucket string, h protocol.Hash) bool {
+	return f.Prepare(ctx, bucket, h).Live
+}
+
+func (f *Fleet) sendLiveBatch(ctx context.Context, bucket string, batch []*query[Prepared]) {
 	packed := make([]byte, 0, len(batch)*protocol.HashSize)
 	for _, q := range batch {
 		packed = append(packed, q.hash[:]...)
 	}
-	live, err := f.askPrepare(ctx, bucket, packed)
+	a, _ := f.askPrepare(ctx, bucket, packed)
+	live, known := a.GetLive(), a.GetKnown()
 	for i, q := range batch {
-		q.response = err == nil && len(live) == len(batch) && live[i]
+		q.response.Live = len(live) == len(batch) && live[i]
+		q.response.Known = q.response.Live || len(known) == len(batch) && known[i]
 	}
 }
 
 // askPrepare asks which of the packed hashes are live for bucket. It also records the
 // layout version and the bucket's need from the response.
-func (f *Fleet) askPrepare(ctx context.Context, bucket string, packed []byte) ([]bool, error) {
+func (f *Fleet) askPrepare(ctx context.Context, bucket string, packed []byte) (*pb.PrepareAnswer, error) {
 	var a pb.PrepareAnswer
 	if err := f.meta.Read(ctx, protocol.PathPrepare, &pb.PrepareRequest{Hashes: packed, Bucket: bucket}, &a); err != nil {
 		return nil, err
 	}
 	f.layouts.noteVersion(a.GetLayoutVersion())
+	if takesStripes(&a) {
+		f.layouts.needsStripes.Store(true)
+	}
 	f.needs.noteResponse(bucket, &a)
-	return a.GetLive(), nil
+	return &a, nil
 }

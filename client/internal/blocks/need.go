@@ -16,7 +16,15 @@ const MaxNeeds = 1024
 // acknowledgements Store waits for (Quorum). Zero means the cluster's default, which the
 // layout has. A need is a guess: if it is too low, the commit is refused; if it is too
 // high, the extra copies are deleted again.
-type Need struct{ Redundancy, Quorum int }
+type Need struct {
+	Redundancy, Quorum int
+	// Code is the bucket's erasure code, if it applies as blocks are written. Stripes says that the metaservers take
+	// stripes of it from this client now.
+	Code    protocol.Code
+	Stripes bool
+	// Awaited is how many copies survive what Code does. Store waits for them, unless too few nodes work.
+	Awaited int
+}
 
 // withDefaults replaces zeros by the values of l and raises the redundancy to at least
 // the quorum.
@@ -48,7 +56,10 @@ type knownNeed struct {
 // noteResponse stores the need of bucket from a, unless a later response is known. If MaxNeeds
 // buckets are stored, it removes an arbitrary one.
 func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
-	n := Need{int(min(a.GetRedundancy(), protocol.MaxRedundancy)), int(min(a.GetQuorum(), protocol.MaxRedundancy))}
+	n := Need{Redundancy: int(min(a.GetRedundancy(), protocol.MaxRedundancy)), Quorum: int(min(a.GetQuorum(), protocol.MaxRedundancy))}
+	if code := protocol.Code(a.GetWriteCode()); code != 0 && code.Check() == nil {
+		n.Code, n.Awaited, n.Stripes = code, code.Parity()+1, takesStripes(a)
+	}
 	if bucket == "" || n.Redundancy == 0 || n.Quorum == 0 {
 		return
 	}
@@ -68,6 +79,10 @@ func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
 		k.known = map[string]knownNeed{}
 	}
 	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), v}
+}
+
+func takesStripes(a *pb.PrepareAnswer) bool {
+	return a.GetWriteCode() != 0 && a.GetStripeObstacle() == pb.StripeObstacle_STRIPE_OBSTACLE_NONE
 }
 
 func (k *needs) get(bucket string) (Need, bool) {

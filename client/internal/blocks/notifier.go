@@ -245,8 +245,12 @@ func AppendBlock(b *pb.Blocks, h protocol.Hash, plain, stored uint32) {
 
 // ClaimToWire converts c, a claim of block i of the request.
 func ClaimToWire(i uint32, c protocol.Claim) *pb.Claim {
-	return &pb.Claim{
+	out := &pb.Claim{
 		Block: i, Node: uint32(c.Node), Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack,
 		Generation: c.Version.Generation, Counter: c.Version.Counter, Seal: []byte(c.Seal),
 	}
+	if c.Form != (protocol.Form{}) {
+		out.Form = c.Form[:]
+	}
+	return out
 }

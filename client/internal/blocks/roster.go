@@ -34,6 +34,8 @@ type health struct {
 	inflight  int
 	// lagsUntil is set by a put that had to wait long for this node alone.
 	lagsUntil time.Time
+	// noPiecesUntil is set by a stripe for which the node was too late, or too old.
+	noPiecesUntil time.Time
 	// overtaken is set while a read continues that another node has already served.
 	overtaken bool
 	// full counts refusals for lack of space since the last block that the node stored.

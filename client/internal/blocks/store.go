@@ -28,6 +28,8 @@ type Parcel struct {
 	Hash  protocol.Hash
 	Plain int
 	Body  []byte
+	// Form is that of Body. Only the data of a stripe needs it.
+	Form protocol.Form
 	// Free takes back Body.
 	Free func()
 
@@ -88,7 +90,7 @@ type delivery struct {
 }
 
 // Store uploads p, at version u, to as many nodes as need asks for, and returns the
-// claims of the first quorum. It passes later claims to the function late, from another
+// claims of the first quorum, or need.Awaited of them. It passes later claims to the function late, from another
 // goroutine. If a node fails, the next one in the layout is tried. The error is Canceled,
 // or it is Full, Unavailable, Unauthorized or LayoutUnready and contains a protocol.Obstacle
 // with the causes. Store retries for about five seconds, unless that cannot help. The caller
@@ -177,8 +179,16 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 		d.sendToNext(quorum)
 	}
 	isStored := func() bool { return d.layout.isQuorum(claimants(d.claims), quorum) }
-	for !isStored() && d.pending > 0 {
+	var late <-chan time.Time
+	for (!isStored() || len(d.claims) < need.Awaited) && d.pending > 0 {
+		if late == nil && isStored() {
+			late = time.After(slowFactor*time.Since(begun) + lateWrite)
+		}
 		select {
+		case <-late:
+			if late = nil; d.healthy > 0 {
+				d.sendToNext(quorum)
+			}
 		case r := <-d.results:
 			if !d.recordResult(r) && (d.healthy > 0 || !d.layout.isQuorum(d.asked, quorum)) {
 				d.sendToNext(quorum)
@@ -228,7 +238,7 @@ func (d *delivery) sendToNext(quorum int) {
 	d.parcel.Hold()
 	l, warm := d.layout, n == d.warm
 	go func() {
-		claim, err := d.fleet.putBlock(d.ctx, l, n, d.parcel, d.version, warm)
+		claim, err := d.fleet.putBlock(d.ctx, l, n, d.parcel, putRequest{version: d.version, warm: warm})
 		d.parcel.Release()
 		d.results <- sendResult{n, claim, err}
 	}()
@@ -348,22 +358,31 @@ func withoutRequest(err error) string {
 	return text
 }
 
+// putRequest is what a PUT says besides its block.
+type putRequest struct {
+	version        protocol.Version
+	warm, isPiece bool
+}
+
 // putBlock sends one PUT and checks that the acknowledgement names this block and this
 // node.
-func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *Parcel, u protocol.Version, warm bool) (protocol.Claim, error) {
+func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *Parcel, q putRequest) (protocol.Claim, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	req.Header.SetMethod(fasthttp.MethodPut)
-	req.Header.Set(protocol.HeaderVersion, u.String())
+	req.Header.Set(protocol.HeaderVersion, q.version.String())
 	req.Header.Set(protocol.HeaderPlainSize, strconv.Itoa(p.Plain))
 	req.Header.Set(fasthttp.HeaderContentEncoding, "zstd")
 	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
 	req.Header.SetContentType(protocol.TypeBytes)
-	if warm {
+	if q.warm {
 		req.Header.Set(protocol.HeaderWarm, "1")
+	}
+	if q.isPiece {
+		req.Header.Set(protocol.HeaderForm, "1")
 	}
 	setPass(req, l.response.GetPass())
 	req.SetBodyRaw(p.Body)
-	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, u, warm, resp))
+	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, q, resp))
 	var ack pb.Ack
 	if err == nil && len(resp.Body()) <= maxResponse {
 		err = ack.UnmarshalVT(resp.Body())
@@ -385,8 +404,10 @@ func claimFromWire(a *pb.Ack, h protocol.Hash, n protocol.NodeID) (protocol.Clai
 	if err != nil || got != h || protocol.NodeID(a.GetNode()) != n {
 		return protocol.Claim{}, protocol.Errorf(protocol.Internal, "node %d acknowledged block %x as node %d; the request was for block %s", n, a.GetHash(), a.GetNode(), h)
 	}
+	var form protocol.Form
+	copy(form[:], a.GetForm())
 	return protocol.Claim{
-		Hash: h, Node: n,
+		Hash: h, Node: n, Form: form,
 		Version:     pbversion.From(a.GetVersion()),
 		Incarnation: protocol.Incarnation(a.GetIncarnation()),
 		Disk:        a.GetDisk(), Ack: a.GetAck(),

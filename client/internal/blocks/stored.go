@@ -34,7 +34,7 @@ func (f *Fleet) sendTouchBatch(ctx context.Context, bucket string, batch []*quer
 	claims := map[protocol.Hash][]protocol.Claim{}
 	f.touchAt(ctx, l, responding, slices.Compact(hashes), u, claims)
 	for _, q := range batch {
-		if found := claims[q.hash]; len(found) > 0 && l.isQuorum(claimants(found), need.Quorum) {
+		if found := claims[q.hash]; len(found) >= max(need.Awaited, 1) && l.isQuorum(claimants(found), need.Quorum) {
 			q.response = slices.Clone(found)
 		}
 	}

@@ -25,6 +25,9 @@ func (b wantedBucket) checkCode() error {
 	if code.text != "" && code.text != bucketsetting.CodeText(0) && copies.text != "" && copies.text != bucketsetting.CopiesText(0) {
 		return code.at.errorf("a bucket has either a replication factor (copies) or an erasure code (code); remove one of them")
 	}
+	if writes := findWanted(b.settings, "code-writes"); writes.text == "on" && (code.text == bucketsetting.CodeText(0) || code.text == "" && copies.text != "") {
+		return writes.at.errorf("code-writes needs an erasure code; add one, as in code: 4+2, or remove this line")
+	}
 	return nil
 }
 

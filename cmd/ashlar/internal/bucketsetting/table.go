@@ -36,6 +36,13 @@ var All = []Setting{
 		parseFlag: parseCodeFlag,
 	},
 	{
+		Name: "code-writes", Label: "erasure coding of writes", IsListed: true,
+		Help: "erasure code large objects as they are written, without copies first: the `state` on, or off",
+		value: valueOf(parseOnOff, onOffText,
+			func(b client.Bucket) bool { return b.CodeWrites },
+			func(c *client.BucketChange, v bool) { c.CodeWrites = &v }),
+	},
+	{
 		Name: "versioning", Label: "versioning",
 		Help: "keep old versions of objects: the `state` enabled, or suspended",
 		value: valueOf(parseVersioning, client.Versioning.String,

@@ -157,6 +157,21 @@ func setLock(change *client.BucketChange, on bool) {
 	}
 }
 
+func parseOnOff(word string) (bool, error) {
+	on, err := ParseSwitch(word)
+	if err != nil {
+		return false, fmt.Errorf("on or off, not %s", protocol.Quote(word))
+	}
+	return on, nil
+}
+
+func onOffText(on bool) string {
+	if on {
+		return "on"
+	}
+	return "off"
+}
+
 // ParseSwitch reads true or false, as YAML files write them.
 func ParseSwitch(word string) (bool, error) {
 	switch strings.ToLower(word) {

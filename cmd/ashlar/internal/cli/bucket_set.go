@@ -71,6 +71,9 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"chooses the cheapest erasure code that is as safe as the copies. The cluster converts the existing\n" +
 			"objects too, in the background; `ashlar status` shows the progress. off or --copies turns\n" +
 			"erasure coding off, and replicates them again.\n\n" +
+			"--code-writes on makes gateways send each block of a large object once, with its parity. Then no\n" +
+			"copies are written first, except of tails and small objects. With it, auto prefers 2, 4 or 8 data\n" +
+			"blocks, which parts of 8 MiB fill.\n\n" +
 			"--versioning enabled keeps every version of an object that is overwritten or deleted from now on;\n" +
 			"`ashlar ls --versions` lists them. With suspended, existing versions stay and no more are kept.\n\n" +
 			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +
@@ -86,7 +89,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
 			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
-			"  ashlar bucket set photos --code 6+3",
+			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change, err := parseBucketFlags(a, cmd, bucketArgument(args))

@@ -29,7 +29,11 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 		}
 		if work, err := admin.New(c).WorkSettings(ctx); err == nil {
 			wait := time.Duration(work.GetCodeAfterMs()) * time.Millisecond
-			a.Screen.Notef("blocks are erasure coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
+			if b.CodeWrites {
+				a.Screen.Notef("large objects are erasure coded as they are written; other blocks get %d copies, and are coded after %s (`ashlar gc set --code-after`)", max(int(status.GetRedundancy()), b.Code.Parity()+1), text.Duration(wait))
+			} else {
+				a.Screen.Notef("blocks are erasure coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
+			}
 		}
 	}
 	if used, err := c.Usage(ctx, b.Name); err != nil || used.Total.Objects == 0 {

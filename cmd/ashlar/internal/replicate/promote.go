@@ -152,6 +152,7 @@ func planActivation(target side, overwrite bool) *activation {
 		case p.Same(a.source, target.Bucket):
 			a.next.Shared = append(a.next.Shared, p.Fingerprint(a.source))
 		case staysProtected(p, a.source, target.Bucket):
+		case p == carry.CodeWrites: // It has followed at once, as far as this site's erasure code allows.
 		case overwrite || p == carry.Trash || !p.Has(target.Bucket) || !standby.GetPromoted() && isShared(standby, p, target.Bucket):
 			a.chosen, a.next.Pending = append(a.chosen, p), append(a.next.Pending, p.Name)
 		default:

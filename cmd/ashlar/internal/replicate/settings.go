@@ -151,7 +151,11 @@ func chooseAtOnce(source side, target client.Bucket, next *pb.Standby) (chosen [
 	if source.ObjectLock && !target.ObjectLock {
 		chosen = append(chosen, carry.ObjectLock)
 	}
-	for _, p := range carry.Replicate.Bucket.Differing(source.Bucket, target, carry.Carried) {
+	differing := carry.Replicate.Bucket.Differing(source.Bucket, target, carry.Carried)
+	if target.Code != 0 && source.Code != 0 && !carry.CodeWrites.Same(source.Bucket, target) { // The first copy needs it most.
+		differing = append(differing, carry.CodeWrites)
+	}
+	for _, p := range differing {
 		takes := !p.Has(target) || isShared(next, p, target)
 		switch p {
 		case carry.ObjectLock:

@@ -19,6 +19,7 @@ type Bucket struct {
 	Redundancy int `json:"redundancy"`
 	// Code is the erasure code that they get instead, such as 6+3.
 	Code client.Code `json:"code,omitempty"`
+	CodeWrites bool `json:"code_writes,omitempty"`
 	// Version is the version at which the settings were made; 0.0 for the default
 	// settings.
 	Version string `json:"version"`
@@ -51,7 +52,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out := Bucket{Bucket: b.Name, TrashKeepMs: b.TrashKeep.Milliseconds(), Redundancy: b.Redundancy, Version: b.Version.String()}
 	out.QuotaBytes, out.QuotaObjects = b.Quota.Bytes, b.Quota.Objects
 	_, out.HasPolicy = b.Setting(pb.SettingKind_SETTING_KIND_POLICY)
-	out.BlockSize, out.Code = b.BlockSize, b.Code
+	out.BlockSize, out.Code, out.CodeWrites = b.BlockSize, b.Code, b.CodeWrites
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows

@@ -112,6 +112,27 @@ func (m *Metrics) watchCache(c *client.Client) {
 	)
 }
 
+// watchCoding adds how c has stored the blocks for buckets that erasure code their writes.
+func (m *Metrics) watchCoding(c *client.Client) {
+	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "ashlar_s3_coded_bytes_total", Help: "Compressed bytes that were erasure coded as they were written, without their parity.",
+	}, func() float64 { return float64(c.Stats().BytesCoded) }))
+	for reason, bytesOf := range map[string]func(client.Uncoded) int64{
+		"size":    func(u client.Uncoded) int64 { return u.Size },
+		"tail":    func(u client.Uncoded) int64 { return u.Tail },
+		"known":   func(u client.Uncoded) int64 { return u.Known },
+		"held":    func(u client.Uncoded) int64 { return u.Held },
+		"memory":  func(u client.Uncoded) int64 { return u.Memory },
+		"nodes":   func(u client.Uncoded) int64 { return u.Nodes },
+		"refused": func(u client.Uncoded) int64 { return u.Refused },
+	} {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "ashlar_s3_uncoded_bytes_total", ConstLabels: prometheus.Labels{"reason": reason},
+			Help: "Compressed bytes that got copies in a bucket with code-writes, by reason: size, tail, known, held, memory, nodes or refused.",
+		}, func() float64 { return float64(bytesOf(c.Stats().BytesUncoded)) }))
+	}
+}
+
 // watchMemory adds the memory of the requests of g, which may use limit bytes.
 func (m *Metrics) watchMemory(g *s3.Gateway, limit int64) {
 	m.registry.MustRegister(

@@ -1,0 +1,156 @@
+package blocks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// maxPlacements bounds the partitions that are tried for one stripe.
+	maxPlacements = 64
+	// lateWrite is how long a put waits for a node that it could do without, beyond slowFactor times what the others took.
+	lateWrite = 2 * time.Second
+)
+
+// Placement is the id of a new stripe, and the node of each piece.
+type Placement struct {
+	ID    uint64
+	Code  protocol.Code
+	nodes []protocol.NodeID
+	from  *layout
+}
+
+// PlaceStripe draws a partition whose nodes all take blocks now. It returns false if it finds none.
+func (f *Fleet) PlaceStripe(ctx context.Context, code protocol.Code) (Placement, bool) {
+	for _, refresh := range []bool{false, true} {
+		l, err := f.currentLayout(ctx, refresh)
+		if err != nil {
+			break
+		}
+		if p, found := f.drawPlacement(l, code); found {
+			return p, true
+		}
+	}
+	return Placement{}, false
+}
+
+func (f *Fleet) drawPlacement(l *layout, code protocol.Code) (Placement, bool) {
+	table, width := l.stripeTable(code), code.Pieces()
+	if len(table) < width {
+		return Placement{}, false
+	}
+	isUnfit := func(id uint32) bool {
+		n := protocol.NodeID(id)
+		return !takesNewBlocks(l.nodeState(n)) || !f.roster.takesPieces(n)
+	}
+	for range maxPlacements {
+		partition := rand.IntN(len(table) / width)
+		row := table[partition*width:][:width]
+		if slices.ContainsFunc(row, isUnfit) {
+			continue
+		}
+		p := Placement{ID: protocol.StripeID(uint32(partition), rand.Uint64()), Code: code, from: l}
+		for _, i := range rand.Perm(width) { // Nobody reads parity, so each node gets its share of it.
+			p.nodes = append(p.nodes, protocol.NodeID(row[i]))
+		}
+		return p, true
+	}
+	return Placement{}, false
+}
+
+func (l *layout) stripeTable(code protocol.Code) []uint32 {
+	for _, t := range l.response.GetStripes() {
+		if t.GetRedundancy() == uint32(code) && int(t.GetWidth()) == code.Pieces() {
+			return t.GetTable()
+		}
+	}
+	return nil
+}
+
+// takesPieces reports whether n is healthy, has space, and has not spoiled a stripe recently.
+func (r *roster) takesPieces(n protocol.NodeID) bool {
+	if !r.isHealthy(n) || !r.hasRoom(n) {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !time.Now().Before(r.healthOf(n).noPiecesUntil)
+}
+
+func (r *roster) avoidForPieces(n protocol.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.healthOf(n).noPiecesUntil = time.Now().Add(avoidLagging)
+}
+
+// DoubtLayout makes the fleet ask for the layout again, because a stripe that followed it was refused.
+func (f *Fleet) DoubtLayout() {
+	if l := f.layouts.current.Load(); l != nil {
+		l.refused.Store(true)
+	}
+}
+
+// StoreStripe sends each piece to its node once, at version u, and returns the claims by position. It fails unless
+// every node acknowledges its piece in time, and has the data in the form of its parcel. The claims that it has got
+// are then returned too, and the others are zero. The caller must hold the parcels.
+func (f *Fleet) StoreStripe(ctx context.Context, at Placement, pieces []*Parcel, u protocol.Version) (claims []protocol.Claim, err error) {
+	defer trace.Begin(ctx, trace.Blockservers).End()
+	size := 0
+	for _, p := range pieces {
+		size += len(p.Body)
+	}
+	if !f.up.acquire(ctx, size) {
+		return nil, protocol.Errorf(protocol.Canceled, "storing a stripe: %w", context.Cause(ctx))
+	}
+	begun := time.Now()
+	defer func() { f.up.release(size, begun, err == nil) }()
+	// The stripes before this one may have found that a node fails.
+	if i := slices.IndexFunc(at.nodes, func(n protocol.NodeID) bool { return !f.roster.takesPieces(n) }); i >= 0 {
+		return nil, protocol.Errorf(protocol.Unavailable, "node %d takes no pieces now", at.nodes[i])
+	}
+	sending, cancel := context.WithCancel(ctx)
+	defer cancel()
+	claims = make([]protocol.Claim, len(pieces))
+	results := make(chan error, len(pieces))
+	for i, p := range pieces {
+		go func() {
+			var err error
+			claims[i], err = f.putPiece(sending, at, i, p, u)
+			if err != nil && sending.Err() != nil && ctx.Err() == nil {
+				f.roster.avoidForPieces(at.nodes[i])
+			}
+			results <- err
+		}()
+	}
+	var causes []error
+	for responded := 1; responded <= len(pieces); responded++ {
+		causes = append(causes, <-results)
+		if responded == at.Code.Data() {
+			defer time.AfterFunc(slowFactor*time.Since(begun)+lateWrite, cancel).Stop()
+		}
+	}
+	return claims, errors.Join(causes...)
+}
+
+func (f *Fleet) putPiece(ctx context.Context, at Placement, position int, p *Parcel, u protocol.Version) (protocol.Claim, error) {
+	n, isData := at.nodes[position], position < at.Code.Data()
+	claim, err := f.putBlock(ctx, at.from, n, p, putRequest{version: u, warm: isData && p.Plain > maxWithoutWarm, isPiece: true})
+	switch {
+	case err != nil:
+		return claim, fmt.Errorf("node %d: %w", n, err)
+	case claim.Form == protocol.Form{} && f.cfg.Direct.Find(at.from.nodes[n].GetAddress()) == nil:
+		// It would not stand in for the other pieces either, so it is no place for parity.
+		f.roster.avoidForPieces(n)
+		return claim, protocol.Errorf(protocol.Unsupported, "node %d does not name the form of its files; upgrade it", n)
+	case isData && claim.Form != p.Form:
+		return claim, protocol.Errorf(protocol.HashMismatch, "node %d has block %s in another form", n, p.Hash.Short())
+	}
+	return claim, nil
+}

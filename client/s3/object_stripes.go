@@ -1,0 +1,33 @@
+package s3
+
+import "github.com/ashlar/ashlar/client"
+
+// stripeQuarters is how much of the memory for transfers may be in use after a stripe has taken its part. The rest
+// stays for new requests.
+const stripeQuarters = 3
+
+// stripeMemory lets the stripes of a put count for Config.MaxMemory, and for the share of the request's client.
+func (q *request) stripeMemory() client.Option {
+	a, sender := q.gateway.admission, q.charges[memoryCharge].sender
+	return client.WithStripeMemory(func(bytes int64) func() {
+		c := charge{a.transfers, bytes>>10 + 1, sender}
+		if c.share.Used()+c.amount > c.share.Limit()/4*stripeQuarters || c.share.Take(c.sender, c.amount) != nil {
+			return nil
+		}
+		a.noteChange(c)
+		return func() { a.giveBack(c) }
+	})
+}
+
+// partOptions returns the options for the blocks of a part. Only the first gets a digest, because it may be the only one.
+// An object of several parts has none.
+func (q *request) partOptions() []client.Option {
+	opts := []client.Option{q.stripeMemory()}
+	if number, _ := q.partNumber(); number > 1 {
+		opts = append(opts, client.WithoutDigest())
+	}
+	if q.row.CodeWrites {
+		opts = append(opts, client.WithCodeOf(q.bucket, q.name))
+	}
+	return opts
+}

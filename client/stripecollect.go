@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxGroups bounds the stripes that one page collects at once. Blocks that compress differently need one for each size.
+const maxGroups = 4
+
+// collector groups the new blocks of one page into stripes (docs/internals/stripes.md, Stripes at write time).
+type collector struct {
+	put  *put
+	page *page
+	// fail ends the put.
+	fail  context.CancelCauseFunc
+	sends sync.WaitGroup
+
+	mu sync.Mutex
+	// groups are not full yet. The oldest is first.
+	groups []*group
+}
+
+// group is the blocks of a future stripe, with the memory for all its pieces.
+type group struct {
+	code    protocol.Code
+	members []member
+	// pieceMemory is what each piece may use. least and most are the stored sizes of the members.
+	pieceMemory, least, most int
+	giveBack                 func()
+}
+
+// member is a block of a group, which holds its parcel.
+type member struct {
+	*block
+	parcel *blocks.Parcel
+}
+
+// newCodedPage returns a page whose new blocks become stripes, if the bucket asks for that. The caller must finish it.
+func (p *put) newCodedPage(fail context.CancelCauseFunc) *page {
+	pg := newPage()
+	pg.collector = &collector{put: p, page: pg, fail: fail}
+	return pg
+}
+
+// finish returns when every block of the page is stored, or the put has failed.
+func (pg *page) finish(ctx context.Context) {
+	pg.transfers.Wait()
+	c := pg.collector
+	for _, g := range c.groups {
+		c.send(ctx, g)
+	}
+	c.groups = nil
+	c.sends.Wait()
+}
+
+// offer adds m to a group and releases the budget of pc, or returns why m needs copies. c may be nil.
+func (c *collector) offer(ctx context.Context, m member, pc *cut.Piece, need blocks.Need) (why uncoded) {
+	switch size := len(m.parcel.Body); {
+	case size < protocol.MinCodedSize || size > protocol.MaxCodedSize:
+		return uncodedSize
+	case !need.Stripes:
+		return uncodedHeld
+	case m.known:
+		return uncodedKnown
+	case c == nil:
+		return uncodedTail
+	}
+	if _, found := c.put.client.fleet.PlaceStripe(ctx, need.Code); !found {
+		return uncodedNodes
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	g := c.findGroup(ctx, m.parcel, need.Code)
+	if g == nil {
+		return uncodedMemory
+	}
+	c.put.client.putBudget.Release(pc.Cost)
+	pc.Cost = 0
+	if g.add(m); len(g.members) == g.code.Data() {
+		c.groups = slices.DeleteFunc(c.groups, func(other *group) bool { return other == g })
+		c.send(ctx, g)
+	}
+	return coded
+}
+
+// findGroup returns a group that the parcel fits, which may be a new one, or nil if memory is short.
+func (c *collector) findGroup(ctx context.Context, p *blocks.Parcel, code protocol.Code) *group {
+	for _, g := range c.groups {
+		if g.code == code && g.fits(p) {
+			return g
+		}
+	}
+	if len(c.groups) == maxGroups {
+		c.send(ctx, c.groups[0])
+		c.groups = slices.Delete(c.groups, 0, 1)
+	}
+	g := &group{code: code, pieceMemory: cap(p.Body), least: len(p.Body), most: len(p.Body)}
+	if g.giveBack = c.put.client.stripeMemory.reserve(ctx, g.memory(), c.put.options.takeStripeMemory); g.giveBack == nil {
+		return nil
+	}
+	c.groups = append(c.groups, g)
+	return g
+}
+
+// fits reports whether the stored sizes would differ by at most an eighth. Parity is as long as the longest block.
+func (g *group) fits(p *blocks.Parcel) bool {
+	least, most := min(g.least, len(p.Body)), max(g.most, len(p.Body))
+	return most-least <= least/8 && cap(p.Body) <= g.pieceMemory
+}
+
+func (g *group) add(m member) {
+	m.parcel.Hold()
+	g.members, g.least, g.most = append(g.members, m), min(g.least, len(m.parcel.Body)), max(g.most, len(m.parcel.Body))
+}
+
+// memory has one more piece than the stripe, because each parity block is copied into its frames.
+func (g *group) memory() int64 { return int64(g.code.Pieces()+1) * int64(g.pieceMemory) }
+
+// send stores a group in the background: as a stripe if it is full and the nodes take it, or else as copies.
+func (c *collector) send(ctx context.Context, g *group) {
+	end := c.put.client.stripeMemory.beginSending(int64(g.code.Pieces()) * int64(g.most))
+	c.sends.Go(func() {
+		defer end()
+		defer g.giveBack()
+		defer func() {
+			for _, m := range g.members {
+				m.parcel.Release()
+			}
+		}()
+		why := uncodedTail
+		if len(g.members) == g.code.Data() {
+			err := c.put.storeStripe(ctx, c.page, g)
+			if err == nil {
+				return
+			}
+			why = uncodedNodes
+			c.put.client.cfg.Logger.Debug("a stripe could not be stored, so its blocks get copies", "code", g.code, "err", err)
+		}
+		c.storeCopies(ctx, g, why)
+	})
+}
+
+func (c *collector) storeCopies(ctx context.Context, g *group, why uncoded) {
+	if ctx.Err() != nil {
+		return
+	}
+	need := c.put.client.fleet.Need(ctx, c.put.targetBucket())
+	var copies sync.WaitGroup
+	defer copies.Wait()
+	for _, m := range g.members {
+		copies.Go(func() {
+			if err := c.put.storeCopies(ctx, c.page, m, c.put.client.meta.HighestSeen(), need); err != nil {
+				c.fail(err)
+				return
+			}
+			c.put.counters.addCoding(why, len(m.parcel.Body))
+		})
+	}
+}

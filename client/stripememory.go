@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// stripeBudgets is the memory for the stripes of a client's puts, as a multiple of Config.MemoryBudget.
+const stripeBudgets = 8
+
+// WithStripeMemory lets a put get the memory for its stripes from take, and not from the client. take must not wait. It
+// returns a function that gives the bytes back, or nil if there are not enough. Blocks without memory get copies.
+func WithStripeMemory(take func(bytes int64) (giveBack func())) Option {
+	return Option{"WithStripeMemory", verbPut, func(o *options) { o.takeStripeMemory = take }}
+}
+
+// stripeMemory bounds the stripes of all puts. Blocks that wait for partners are not in the put budget, because their
+// source may stall, and because their partners need that budget.
+type stripeMemory struct {
+	own *semaphore.Weighted
+	// maxSending is how many bytes may be on their way before new stripes wait.
+	maxSending int64
+
+	mu      sync.Mutex
+	sending int64
+	// sent is closed and replaced when sending falls.
+	sent chan struct{}
+}
+
+func newStripeMemory(budget int64) *stripeMemory {
+	return &stripeMemory{own: semaphore.NewWeighted(stripeBudgets * budget), maxSending: budget, sent: make(chan struct{})}
+}
+
+func (m *stripeMemory) takeOwn(bytes int64) (giveBack func()) {
+	if !m.own.TryAcquire(bytes) {
+		return nil
+	}
+	return func() { m.own.Release(bytes) }
+}
+
+// reserve returns what take returns. It waits only for stripes that are on their way, because those end without any source.
+func (m *stripeMemory) reserve(ctx context.Context, bytes int64, take func(int64) func()) (giveBack func()) {
+	if take == nil {
+		take = m.takeOwn
+	}
+	for {
+		m.mu.Lock()
+		sending, sent := m.sending, m.sent
+		m.mu.Unlock()
+		if sending < m.maxSending {
+			if giveBack = take(bytes); giveBack != nil || sending == 0 {
+				return giveBack
+			}
+		}
+		select {
+		case <-sent:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// beginSending counts bytes as on their way, until end is called.
+func (m *stripeMemory) beginSending(bytes int64) (end func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sending += bytes
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.sending -= bytes
+		close(m.sent)
+		m.sent = make(chan struct{})
+	}
+}

@@ -1,0 +1,162 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// bornStripe is a stripe that a put has stored.
+type bornStripe struct {
+	parity.Stripe
+	// claims has one for each piece.
+	claims []protocol.Claim
+}
+
+// storeStripe computes the parity of a full group, sends each piece once, and adds the stripe to the page.
+func (p *put) storeStripe(ctx context.Context, pg *page, g *group) error {
+	c := p.client
+	at, found := c.fleet.PlaceStripe(ctx, g.code)
+	if !found {
+		return protocol.Errorf(protocol.Unavailable, "fewer than %d nodes take pieces", g.code.Pieces())
+	}
+	s := &bornStripe{Stripe: parity.Stripe{ID: at.ID, Code: g.code}}
+	var pieces []*blocks.Parcel
+	var frames [][]byte
+	for _, m := range g.members {
+		m.parcel.Form = protocol.FormOf(m.parcel.Body)
+		s.Data = append(s.Data, parity.Block{Hash: m.hash, Form: m.parcel.Form, Size: len(m.parcel.Body)})
+		pieces, frames = append(pieces, m.parcel), append(frames, m.parcel.Body)
+	}
+	plains := make([][]byte, g.code.Parity())
+	for i := range plains {
+		plains[i] = c.buffers.Get(s.ParitySize())
+	}
+	err := s.WriteParity(plains, frames)
+	if err != nil {
+		return err
+	}
+	for _, plain := range plains {
+		parcel := c.compressPiece(protocol.HashOf(plain), &cut.Piece{Plain: plain})
+		parcel.Hold()
+		defer parcel.Release()
+		pieces = append(pieces, parcel)
+	}
+	if s.claims, err = c.fleet.StoreStripe(ctx, at, pieces, c.meta.HighestSeen()); err != nil {
+		pg.keepStrays(s)
+		return err
+	}
+	pg.addStripe(s, g.members)
+	for _, m := range g.members {
+		p.counters.addSent(len(m.parcel.Body))
+		p.addProgress(m.size)
+	}
+	return nil
+}
+
+func (pg *page) addStripe(s *bornStripe, members []member) {
+	pg.mu.Lock()
+	defer pg.mu.Unlock()
+	pg.stripes = append(pg.stripes, s)
+	for i, m := range members {
+		m.stripe, m.pass = s, s.claims[i].Pass
+	}
+}
+
+// keepStrays notes the data pieces of a stripe that will not be made. They are reported after the commit, so that the
+// cluster drops what is surplus without waiting for an inventory.
+func (pg *page) keepStrays(s *bornStripe) {
+	pg.mu.Lock()
+	defer pg.mu.Unlock()
+	for i, claim := range s.claims {
+		if i < s.Code.Data() && claim.Node != 0 {
+			pg.strays = append(pg.strays, claim)
+		}
+	}
+}
+
+func (pg *page) stripesToWire() (list []*pb.BornStripe) {
+	for _, s := range pg.stripes {
+		born := &pb.BornStripe{Recipe: s.Recipe(nil)}
+		for i, claim := range s.claims {
+			if born.Claims = append(born.Claims, blocks.ClaimToWire(uint32(i), claim)); i >= s.Code.Data() {
+				born.Recipe.Pieces = append(born.Recipe.Pieces, &pb.RecipePiece{Hash: claim.Hash[:], Size: claim.PlainSize, StoredSize: claim.StoredSize})
+			}
+		}
+		list = append(list, born)
+	}
+	return list
+}
+
+func (s *bornStripe) dataBytes() (n int) {
+	for _, b := range s.Data {
+		n += b.Size
+	}
+	return n
+}
+
+// dropRefusedStripes takes the stripes with a refused block out of the page. It returns the blocks that need claims
+// now: the refused ones, and their partners.
+func (p *put) dropRefusedStripes(pg *page, refused []protocol.Hash) []protocol.Hash {
+	all := slices.Clone(refused)
+	pg.stripes = slices.DeleteFunc(pg.stripes, func(s *bornStripe) bool {
+		if !slices.ContainsFunc(s.Data, func(b parity.Block) bool { return slices.Contains(refused, b.Hash) }) {
+			return false
+		}
+		for _, b := range s.Data {
+			if !slices.Contains(refused, b.Hash) {
+				all = append(all, b.Hash)
+			}
+		}
+		pg.keepStrays(s)
+		p.counters.addCoding(uncodedRefused, s.dataBytes())
+		p.client.fleet.DoubtLayout()
+		return true
+	})
+	return all
+}
+
+// decodeBlock computes the plain bytes of b from the other pieces of its refused stripe.
+func (c *Client) decodeBlock(ctx context.Context, b *block) ([]byte, error) {
+	s := b.stripe
+	decoder, err := parity.NewDecoder(s.Stripe)
+	if err != nil {
+		return nil, err
+	}
+	position := slices.IndexFunc(s.Data, func(d parity.Block) bool { return d.Hash == b.hash })
+	for i := 0; i < len(s.claims) && decoder.Lacks() > 0; i++ {
+		if i == position {
+			continue
+		}
+		if err := c.addPiece(ctx, decoder, s, i); err != nil {
+			c.cfg.Logger.Debug("could not read a piece of a refused stripe", "err", err)
+		}
+	}
+	frames, err := decoder.Piece(position)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := c.codec.Decode(c.buffers.Get(b.size), frames)
+	if err != nil {
+		return nil, err
+	}
+	return plain, b.hash.Verify(plain)
+}
+
+func (c *Client) addPiece(ctx context.Context, to *parity.Decoder, s *bornStripe, position int) error {
+	claim := s.claims[position]
+	plain, err := c.fleet.Fetch(ctx, blocks.Ref{Hash: claim.Hash, Size: int(claim.PlainSize), Pass: claim.Pass, Copies: []blocks.Copy{{Node: claim.Node, Trusted: true}}})
+	if err != nil {
+		return err
+	}
+	defer c.buffers.Put(plain)
+	if position >= s.Code.Data() {
+		return to.Add(position, plain)
+	}
+	return to.Add(position, c.codec.Encode(nil, plain)) // The same program has made the frames.
+}
