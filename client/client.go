@@ -128,8 +128,8 @@ type Client struct {
 
 	// Puts wait until putBudget has room. Read-ahead never waits for getBudget: without
 	// room, it fetches nothing ahead.
-	putBudget *cut.Budget
-	getBudget *readBudget
+	putBudget    *cut.Budget
+	getBudget    *readBudget
 	stripeMemory *stripeMemory
 	// hasOwnReadAhead: the caller has set cfg.ReadAhead, so the read-ahead does not adapt.
 	hasOwnReadAhead bool

@@ -8,7 +8,9 @@
 // metaservers which blocks the cluster already has, and uploads only the others. It sends
 // each block to several blockservers at once: as many as the bucket wants copies
 // ([Client.SetBucket]). When a quorum has acknowledged every block, Put commits the name.
-// These steps overlap, and Config.MemoryBudget limits their memory.
+// These steps overlap, and Config.MemoryBudget limits their memory. In a bucket with
+// Bucket.CodeWrites, gateways and operators send most blocks once, with parity, and the commit
+// brings their stripes.
 //
 // [Client.Get] returns a [Reader] that reads ahead. It reads each block from the best
 // copy, sends a second request when the first is slow, and tries the next copy after any
@@ -29,8 +31,8 @@
 //     never repeats the change by itself.
 //   - Committed means stored. Put succeeds only after the metaservers have counted a
 //     quorum of durable copies of every block: the cluster's quorum, or the bucket's replication factor
-//     where that is lower.
-//   - Bounded. Puts and read-ahead stay within the memory budget, whatever the size of
+//     where that is lower. For a block in a stripe, they have counted all its pieces.
+//   - Bounded. Puts and read-ahead stay within the memory budget, and stripes within theirs, whatever the size of
 //     the objects and the number of calls. Each Reader holds at most two blocks beside
 //     it, and those that ReadAt keeps; each Writer holds one. Every retry has a named limit.
 package client

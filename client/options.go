@@ -122,7 +122,7 @@ type options struct {
 	ciphertext bool
 	trailer    []byte
 	// codeOf is the object that the put is a part of, if that decides how its blocks are stored.
-	codeOf struct{ bucket, name string }
+	codeOf           struct{ bucket, name string }
 	noDigest         bool
 	takeStripeMemory func(bytes int64) (giveBack func())
 }

@@ -19,13 +19,14 @@ import (
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var (
 	powerCuts      = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power")
-	cutIsEncrypted = flag.Bool("powercut.encrypted", false, "TestPowerCut uses encrypted folders")
+	cutIsEncrypted = flag.Bool("powercut.encrypted", false, "TestPowerCut and TestPowerCutWhileWritingStripes use encrypted folders")
 )
 
 // absent is the digest of an object that is not there.
@@ -82,6 +83,51 @@ func TestPowerCutWhileCoding(t *testing.T) {
 	})
 }
 
+// TestPowerCutWhileWritingStripes does the same in a bucket that codes its writes with 4+2. After each cut, the objects
+// are read again without two nodes, at once. After the last one, nothing remains when they are deleted.
+func TestPowerCutWhileWritingStripes(t *testing.T) {
+	tier.Need(t, tier.Full)
+	b := &codedBed{random: chance.New(t)}
+	test := powerCut{
+		cfg:   cluster.Config{Blockservers: fourTwo.Pieces() + 1, MetaFlags: []string{"--session-idle=5s"}},
+		least: fourTwo.Data() * codedSize, blockSize: codedSize, steps: 60,
+		prepare: func(ctx context.Context, c *cluster.Cluster) {
+			b.connect(t, ctx, c)
+			setCode(t, ctx, b.sdk, cutBucket, fourTwo)
+			b.runCommand("bucket", "set", cutBucket, "--code-writes", "on")
+			b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode}) // So every stripe is from a put.
+		},
+		awaitMoment: func() {
+			n := b.awaitCounters("stripes that wait for their survey", func(n *pb.Counters) bool { return n.GetBornStripes() > 0 })
+			t.Logf("a cut at %d stripes, of which %d are born", n.GetSealedStripes(), n.GetBornStripes())
+		},
+		check: func(ctx context.Context, c *cluster.Cluster, compareNames func(), isLast bool) {
+			if !*cutIsEncrypted { // The recount has no certificate.
+				checkNoDrift(t, ctx, c)
+			}
+			gone := b.shuffleNodes()[:fourTwo.Parity()]
+			killAll(gone)
+			if compareNames(); !isLast {
+				return
+			}
+			for _, m := range gone {
+				if err := m.Start(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b.connect(t, ctx, c)
+			b.setWork(&pb.WorkSetRequest{Resume: 1 << state.ClassCode})
+			if b.awaitAccepted("verify", "--read"); !*cutIsEncrypted {
+				b.checkNothingRemains(cutBucket)
+			}
+		},
+	}
+	if *cutIsEncrypted {
+		test.cfg.Secrets = t.TempDir()
+	}
+	cutPower(t, test)
+}
+
 const cutBucket = "cut"
 
 // powerCut describes a test of power cuts.
@@ -89,6 +135,8 @@ type powerCut struct {
 	cfg cluster.Config
 	// least is the size of the smallest object. steps is how many changes are acknowledged between two cuts.
 	least, steps int
+	// blockSize is 0 for the default.
+	blockSize int
 	// prepare is called before the clients begin, awaitMoment before each cut, and check after it. All may be nil.
 	prepare     func(context.Context, *cluster.Cluster)
 	awaitMoment func()
@@ -134,7 +182,7 @@ func cutPower(t *testing.T, test powerCut) {
 		before, after time.Time
 	}
 	var cuts []cut
-	names := churn(t, ctx, c, seed, test.least, func(work func(int)) {
+	names := churn(t, ctx, c, seed, test.least, test.blockSize, func(work func(int)) {
 		for i := range *powerCuts {
 			next := cut{image: filepath.Join(clones, fmt.Sprintf("cut%d", i))}
 			work(test.steps)
@@ -180,7 +228,7 @@ func TestKillAllBlockservers(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	c, ctx := startCluster(t, cluster.Config{})
-	names := churn(t, ctx, c, seed, smallestPut, func(work func(int)) {
+	names := churn(t, ctx, c, seed, smallestPut, 0, func(work func(int)) {
 		for range 5 {
 			work(300)
 			killAll(c.Block)
@@ -201,7 +249,7 @@ func TestKillAllBlockservers(t *testing.T) {
 
 // churn puts, replaces and deletes objects until meanwhile returns, whose argument waits for
 // this many more acknowledgements. It returns what was done to each name, in order.
-func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, least int, meanwhile func(work func(int))) map[string][]step {
+func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, least, blockSize int, meanwhile func(work func(int))) map[string][]step {
 	const writers = 12
 	sdk, err := c.Client(ctx)
 	if err != nil {
@@ -222,7 +270,7 @@ func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, l
 			random := rand.New(rand.NewPCG(seed, uint64(w)))
 			for working.Err() == nil {
 				name := fmt.Sprintf("%d/%d", w, random.IntN(200))
-				done := change(working, sdk, random, name, least)
+				done := change(working, sdk, random, name, least, blockSize)
 				all.Lock()
 				names[name] = append(names[name], done)
 				all.Unlock()
@@ -276,7 +324,7 @@ func checkNames(t *testing.T, ctx context.Context, c *cluster.Cluster, names map
 	}
 }
 
-func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name string, least int) step {
+func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name string, least, blockSize int) step {
 	s := step{begin: time.Now()}
 	var err error
 	if random.IntN(4) == 0 {
@@ -291,7 +339,7 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 		}
 		content := randomBytes(random, size)
 		s.digest = sha256.Sum256(content)
-		_, err = sdk.Put(ctx, cutBucket, name, bytes.NewReader(content))
+		_, err = sdk.Put(ctx, cutBucket, name, bytes.NewReader(content), client.WithBlockSize(blockSize))
 	}
 	if err == nil {
 		s.end = time.Now()

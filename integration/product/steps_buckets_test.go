@@ -60,6 +60,9 @@ func createBucket(w *world) bool {
 	return true
 }
 
+// codedWrites lets an object of stripedBytes bring a stripe.
+var codedWrites = []string{"--code-writes", "on", "--block-size", "128KiB"}
+
 // prepare is the operator's part of a new bucket.
 func (s *site) prepare(b *bucket) {
 	trash, code := "off", "off"
@@ -69,7 +72,11 @@ func (s *site) prepare(b *bucket) {
 	if len(s.disks) >= 3 && s.w.oneIn(2) {
 		code = "2+1"
 	}
-	s.run("bucket", "set", b.name, "--feed", "7d", "--trash", trash, "--code", code)
+	settings := []string{"--feed", "7d", "--trash", trash, "--code", code}
+	if code != "off" && s.w.oneIn(2) {
+		settings = append(settings, codedWrites...)
+	}
+	s.run(append([]string{"bucket", "set", b.name}, settings...)...)
 }
 
 func isDeletable(b *bucket) bool {

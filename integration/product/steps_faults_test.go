@@ -20,6 +20,7 @@ import (
 var faultSteps = []step{
 	{name: "kill", weight: 1, most: 1, run: killDuringPut},
 	{name: "finish-coding", weight: 1, most: 1, run: finishCoding},
+	{name: "write-stripes", weight: 2, most: 2, run: writeStripes},
 	{name: "lose-disk", weight: 1, most: 1, run: loseDisk},
 	{name: "lose-two-disks", weight: 1, most: 1, run: loseTwoDisks},
 	{name: "lose-blocks", weight: 1, most: 1, run: loseBlocks},
@@ -132,6 +133,21 @@ func finishCoding(w *world) bool {
 		return ""
 	})
 	s.checkAll()
+	return true
+}
+
+// writeStripes stores objects that bring their stripes.
+func writeStripes(w *world) bool {
+	s := w.active
+	b := w.pickBucket(anyBucket)
+	if b == nil || len(s.disks) < 3 {
+		return false
+	}
+	s.run(append([]string{"bucket", "set", b.name, "--code", "2+1"}, codedWrites...)...)
+	for range 2 {
+		s.put(b, pick(w, objectNames...), stripedBytes)
+		s.checkChanges()
+	}
 	return true
 }
 

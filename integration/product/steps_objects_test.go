@@ -24,7 +24,9 @@ var objectSteps = []step{
 const (
 	// blockBytes is large enough for an erasure code, and inlineBytes small enough to be kept in the metadata.
 	blockBytes, inlineBytes = 40_000, 100
-	minPartBytes            = 5 << 20
+	// stripedBytes is two blocks and a tail, in a bucket with codedWrites.
+	stripedBytes = 300_000
+	minPartBytes = 5 << 20
 )
 
 // newContent does not compress, so that a fault can find the file of its block.
@@ -91,7 +93,7 @@ func (s *site) put(b *bucket, name string, size int) {
 func putObject(w *world) bool {
 	b := w.pickBucket(anyBucket)
 	if b != nil {
-		w.active.put(b, pick(w, objectNames...), pick(w, 0, inlineBytes, blockBytes, blockBytes, blockBytes))
+		w.active.put(b, pick(w, objectNames...), pick(w, 0, inlineBytes, blockBytes, blockBytes, blockBytes, stripedBytes))
 	}
 	return b != nil
 }
@@ -102,7 +104,7 @@ func uploadObject(w *world) bool {
 	if b == nil {
 		return false
 	}
-	name, parts := pick(w, objectNames...), [][]byte{w.newContent(blockBytes)}
+	name, parts := pick(w, objectNames...), [][]byte{w.newContent(pick(w, blockBytes, stripedBytes))}
 	if w.oneIn(8) {
 		parts = [][]byte{bytes.Repeat(w.newContent(64), minPartBytes/64), w.newContent(inlineBytes)}
 	}

@@ -26,10 +26,11 @@ var fieldsOfProperties = map[any]string{
 	carry.Trash:            "record.Bucket.trash_keep_ms client.Bucket.TrashKeep client.BucketChange.TrashKeep",
 	carry.SnapshotSchedule: "record.Bucket.snapshot_schedule pb.BucketChange.snapshot_schedule client.Bucket.SnapshotSchedule client.BucketChange.SnapshotSchedule",
 	carry.Feed:             "record.Bucket.feed_keep_ms pb.BucketChange.feed_keep_ms client.Bucket.FeedKeep client.BucketChange.FeedKeep",
-	carry.BucketRedundancy: "record.Bucket.redundancy record.Bucket.code record.Bucket.code_writes client.Bucket.Redundancy client.Bucket.Code " +
+	carry.BucketRedundancy: "record.Bucket.redundancy record.Bucket.code client.Bucket.Redundancy client.Bucket.Code " +
 		"client.BucketChange.Redundancy client.BucketChange.Code client.BucketChange.AutoCode",
-	carry.BlockSize: "record.Bucket.block_size pb.BucketChange.block_size client.Bucket.BlockSize client.BucketChange.BlockSize",
-	carry.Published: "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
+	carry.CodeWrites: "record.Bucket.code_writes client.Bucket.CodeWrites client.BucketChange.CodeWrites",
+	carry.BlockSize:  "record.Bucket.block_size pb.BucketChange.block_size client.Bucket.BlockSize client.BucketChange.BlockSize",
+	carry.Published:  "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
 
 	carry.Content: "record.Object.size record.Object.digest record.Object.inline record.Object.blocks record.Object.upload record.Object.block_count " +
 		"record.Object.delete_marker client.Object.Size client.Object.Digest client.Object.Inline client.Object.Blocks",

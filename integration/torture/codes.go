@@ -57,12 +57,16 @@ func (t *run) startCoding(ctx context.Context) error {
 			}
 			t.archive[name] = protocol.HashOf(content)
 		}
+		if s := sdk.Stats(); s.BytesCoded == 0 {
+			return fmt.Errorf("no put has brought a stripe: %+v", s)
+		}
 		return waitUntil(ctx, func(ctx context.Context) error { return checkStripesSettled(ctx, sdk, codes[0]) })
 	})
 }
 
+// setCode lets the first code apply as blocks are written, and the others only later.
 func setCode(ctx context.Context, sdk *client.Client, code protocol.Code) error {
-	_, err := sdk.SetBucket(ctx, bucket, client.BucketChange{Code: &code})
+	_, err := sdk.SetBucket(ctx, bucket, client.BucketChange{Code: &code, CodeWrites: new(code == codes[0])})
 	return err
 }
 
@@ -198,7 +202,7 @@ func checkStripesSettled(ctx context.Context, sdk *client.Client, code protocol.
 		return err
 	}
 	n := status.GetCounters()
-	pending := n.GetWaitingBlocks() + n.GetSpentBlocks() + n.GetFormingStripes() + n.GetEndingStripes() + n.GetUnreferenceLeft() +
+	pending := n.GetWaitingBlocks() + n.GetSpentBlocks() + n.GetFormingStripes() + n.GetBornStripes() + n.GetEndingStripes() + n.GetUnreferenceLeft() +
 		n.GetUnderReplicatedBlocks() + n.GetMovingBlocks()
 	isOfCode := n.GetSealedStripes()*uint64(code.Data()) == n.GetCodedBlocks() && (n.GetSealedStripes() > 0) == (code != 0)
 	if pending > 0 || len(n.GetStripesByLack()) > 1 || !isOfCode {

@@ -28,7 +28,7 @@ var Import = &Path{
 		SnapshotSchedule:  notInS3,
 		Feed:              notInS3,
 		BucketRedundancy:  notInS3,
-		CodeWrites: notInS3,
+		CodeWrites:        notInS3,
 		BlockSize:         notInS3,
 		Published:         own("it arrives as an ordinary bucket"),
 	},

@@ -58,7 +58,7 @@ func newNearBed(t *testing.T) *nearBed {
 func (b *nearBed) put() error {
 	l, err := b.fleet.currentLayout(b.t.Context(), false)
 	if err == nil {
-		_, err = b.fleet.putBlock(b.t.Context(), l, 1, b.parcel, testVersion, false)
+		_, err = b.fleet.putBlock(b.t.Context(), l, 1, b.parcel, putRequest{version: testVersion})
 	}
 	return err
 }

@@ -115,7 +115,7 @@ func TestHangingNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		begun := time.Now()
-		_, err = w.fleet.putBlock(t.Context(), l, 1, p, testVersion, false)
+		_, err = w.fleet.putBlock(t.Context(), l, 1, p, putRequest{version: testVersion})
 		if took := time.Since(begun); protocol.KindOf(err) != protocol.Unavailable || errors.Is(err, context.Canceled) || took > 8*time.Second {
 			t.Errorf("after %v: %v", took, err)
 		}

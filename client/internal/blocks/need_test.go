@@ -65,19 +65,19 @@ func TestNeed(t *testing.T) {
 				t.Fatalf("%s needs %+v after %d requests, want %+v after %d", bucket, got, len(w.prepared), want, asked)
 			}
 		}
-		need("one", Need{1, 1}, 1)
-		need("one", Need{1, 1}, 1)
-		need("five", Need{5, 2}, 2)
+		need("one", Need{Redundancy: 1, Quorum: 1}, 1)
+		need("one", Need{Redundancy: 1, Quorum: 1}, 1)
+		need("five", Need{Redundancy: 5, Quorum: 2}, 2)
 		need("", Need{}, 2)
 		w.wants["one"] = prepareResponse(3, 2, 4)
 		w.fleet.IsLive(t.Context(), "one", protocol.HashOf(nil))
-		need("one", Need{1, 1}, 3)
+		need("one", Need{Redundancy: 1, Quorum: 1}, 3)
 		w.wants["one"] = prepareResponse(3, 2, 6)
 		w.fleet.IsLive(t.Context(), "one", protocol.HashOf(nil))
-		need("one", Need{3, 2}, 4)
+		need("one", Need{Redundancy: 3, Quorum: 2}, 4)
 		w.wants["one"] = prepareResponse(2, 2, 6)
 		w.fleet.ForgetNeed("one")
-		need("one", Need{2, 2}, 5)
+		need("one", Need{Redundancy: 2, Quorum: 2}, 5)
 		w.wants["one"] = &pb.PrepareAnswer{}
 		w.fleet.ForgetNeed("one")
 		need("one", Need{}, 6)
@@ -88,7 +88,7 @@ func TestNeed(t *testing.T) {
 		if isQuorum, err := w.fleet.QuorumTest(t.Context(), Need{}); err != nil || isQuorum(claims[:1]) || !isQuorum(claims) {
 			t.Errorf("the cluster's quorum is not two: %v", err)
 		}
-		if isQuorum, err := w.fleet.QuorumTest(t.Context(), Need{1, 1}); err != nil || !isQuorum(claims[:1]) {
+		if isQuorum, err := w.fleet.QuorumTest(t.Context(), Need{Redundancy: 1, Quorum: 1}); err != nil || !isQuorum(claims[:1]) {
 			t.Errorf("the bucket's quorum is not one: %v", err)
 		}
 	})
@@ -100,12 +100,12 @@ func TestNeedsAreBounded(t *testing.T) {
 	for i := range 2 * MaxNeeds {
 		bucket := fmt.Sprint("bucket-", i)
 		k.noteResponse(bucket, prepareResponse(1, 1, 1))
-		if n, ok := k.get(bucket); !ok || n != (Need{1, 1}) || len(k.known) != min(i+1, MaxNeeds) {
+		if n, ok := k.get(bucket); !ok || n != (Need{Redundancy: 1, Quorum: 1}) || len(k.known) != min(i+1, MaxNeeds) {
 			t.Fatalf("bucket %d: %+v, %v, %d buckets", i, n, ok, len(k.known))
 		}
 	}
 	k.noteResponse("bucket", prepareResponse(1<<31, 1<<31, 1))
-	if n, _ := k.get("bucket"); n != (Need{protocol.MaxRedundancy, protocol.MaxRedundancy}) {
+	if n, _ := k.get("bucket"); n != (Need{Redundancy: protocol.MaxRedundancy, Quorum: protocol.MaxRedundancy}) {
 		t.Errorf("what is far too much is taken as %+v", n)
 	}
 }

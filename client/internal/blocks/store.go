@@ -360,7 +360,7 @@ func withoutRequest(err error) string {
 
 // putRequest is what a PUT says besides its block.
 type putRequest struct {
-	version        protocol.Version
+	version       protocol.Version
 	warm, isPiece bool
 }
 

@@ -147,9 +147,16 @@ func (w wantedBucket) plan(ctx context.Context, c *client.Client) (creation, set
 	}
 	subject := Change{Kind: "bucket", Name: w.name}
 	if !created {
-		creation.add(func(ctx context.Context, _ *Result) error { return opened.Create(ctx) }, subject)
+		creation.add(func(ctx context.Context, _ *Result) error {
+			if err := opened.Create(ctx); err != nil {
+				return err
+			}
+			return w.undoDefaultCode(ctx, bucket{opened, c, w.name})
+		}, subject)
 	}
-	err = planSettings(ctx, &settings, subject, bucket{opened, c, w.name}, w.settings)
+	if err = planSettings(ctx, &settings, subject, bucket{opened, c, w.name}, w.settings); err == nil {
+		err = w.refuseWritesWithoutCode(ctx, c, &settings)
+	}
 	return creation, settings, err
 }
 

@@ -3,8 +3,11 @@ package apply
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -25,10 +28,96 @@ func (b wantedBucket) checkCode() error {
 	if code.text != "" && code.text != bucketsetting.CodeText(0) && copies.text != "" && copies.text != bucketsetting.CopiesText(0) {
 		return code.at.errorf("a bucket has either a replication factor (copies) or an erasure code (code); remove one of them")
 	}
-	if writes := findWanted(b.settings, "code-writes"); writes.text == "on" && (code.text == bucketsetting.CodeText(0) || code.text == "" && copies.text != "") {
+	if writes := findWanted(b.settings, "code-writes"); writes.text == "on" && (code.text == off || code.text == "" && copies.text != "") {
 		return writes.at.errorf("code-writes needs an erasure code; add one, as in code: 4+2, or remove this line")
 	}
 	return nil
+}
+
+// off is the text of no erasure code, and of code-writes without it.
+const off = "off"
+
+// refuseWritesWithoutCode refuses the step of p for code-writes if the bucket will have no code by then.
+func (b wantedBucket) refuseWritesWithoutCode(ctx context.Context, c *client.Client, p *Plan) error {
+	find := func(setting string) *Change {
+		for _, s := range p.steps {
+			if s.changes[0].Setting == setting {
+				return &s.changes[0]
+			}
+		}
+		return nil
+	}
+	code, writes := find("code"), find("code-writes")
+	if writes == nil || writes.New == off || code != nil && !isRefused(*code) {
+		return nil
+	}
+	current, err := c.Bucket(ctx, b.name)
+	if current.Code == 0 {
+		writes.Refused = "the bucket has no erasure code; name one that the nodes fit, as in code: 4+2"
+	}
+	return err
+}
+
+// undoDefaultCode turns off what the file has off, and a bucket has just got from the cluster's code for new buckets.
+func (b wantedBucket) undoDefaultCode(ctx context.Context, created bucket) error {
+	for _, name := range []string{"code", "code-writes"} {
+		w := findWanted(b.settings, name)
+		if w.text != off {
+			continue
+		}
+		old, _, err := w.compare(ctx, created)
+		if err == nil && old != off {
+			err = w.write(ctx, created)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ParseNewBuckets reads the erasure code for new buckets: K+M, auto or off.
+func ParseNewBuckets(word string) (*pb.NewBuckets, error) {
+	switch strings.ToLower(word) {
+	case off:
+		return &pb.NewBuckets{}, nil
+	case "auto":
+		return &pb.NewBuckets{AutoCode: true}, nil
+	}
+	code, err := protocol.ParseCode(word)
+	if err != nil {
+		return nil, fmt.Errorf("auto, off, or an erasure code such as 4+2, not %s", protocol.Quote(word))
+	}
+	return &pb.NewBuckets{Code: uint32(code)}, nil
+}
+
+// NewBucketsText returns the text that ParseNewBuckets reads as n.
+func NewBucketsText(n *pb.NewBuckets) string {
+	if n.GetAutoCode() {
+		return "auto"
+	}
+	return bucketsetting.CodeText(protocol.Code(n.GetCode()))
+}
+
+func newBucketsSetting() setting[*cluster, *pb.NewBuckets] {
+	return setting[*cluster, *pb.NewBuckets]{"code", expect(ParseNewBuckets), NewBucketsText, (*cluster).newBuckets, (*cluster).setNewBuckets, (*cluster).refuseEarlyCode}
+}
+
+func (c *cluster) newBuckets(context.Context) (*pb.NewBuckets, error) {
+	return c.status.GetNewBuckets(), nil
+}
+
+func (c *cluster) setNewBuckets(ctx context.Context, n *pb.NewBuckets) error {
+	_, err := admin.New(c.client).SetRedundancy(ctx, &pb.ClusterSetRequest{NewBuckets: n})
+	return err
+}
+
+// refuseEarlyCode lets a server start while other machines still have an earlier release.
+func (c *cluster) refuseEarlyCode(context.Context, *pb.NewBuckets, *pb.NewBuckets) (string, error) {
+	if level := c.status.GetFeatureLevel(); level < 4 {
+		return fmt.Sprintf("this needs feature level 4, and the cluster is at %d; upgrade all metaservers", level), nil
+	}
+	return "", nil
 }
 
 func (c *cluster) codeAfter(ctx context.Context) (time.Duration, error) {

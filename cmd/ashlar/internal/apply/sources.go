@@ -30,6 +30,8 @@ type Sources struct {
 	KeyFile              string
 	AccessKey, SecretKey string
 	Buckets              []string
+	// Code is the erasure code for new buckets, as for ParseNewBuckets.
+	Code string
 	// File is the path of a file as for Parse.
 	File string
 	// Env looks a variable up, as os.LookupEnv does.
@@ -43,6 +45,15 @@ func Load(from Sources) (s *Setup, err error) {
 	if from.File != "" {
 		if s, err = ReadFile(from.File, from.Env); err != nil {
 			return nil, invalid("--setup", err)
+		}
+	}
+	if from.Code != "" {
+		code, err := ParseNewBuckets(from.Code)
+		if err != nil {
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--code must be %w", err)
+		}
+		if findWanted(s.cluster, "code").name == "" {
+			s.cluster = append(s.cluster, newBucketsSetting().wantValue(node{}, code))
 		}
 	}
 	for _, name := range from.Buckets {

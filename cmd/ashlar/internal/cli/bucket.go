@@ -192,7 +192,7 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 		warnIfOverQuota(ctx, a, c, b.Name)
 	}
 	err := printBucket(ctx, a, c, b, nil)
-	if change.Code != nil || change.AutoCode || change.Redundancy != nil {
+	if change.Code != nil || change.AutoCode || change.CodeWrites != nil || change.Redundancy != nil {
 		noteChangedCode(ctx, a, c, b)
 	}
 	return err

@@ -240,7 +240,7 @@ func TestVerdictsBetweenClusters(t *testing.T) {
 	bucket, err := from.c.Bucket(t.Context(), "full", carry.AllSettings())
 	from.must(nil, err)
 	for _, p := range carry.BucketProperties {
-		if !p.Has(bucket) && p != carry.Published {
+		if !p.Has(bucket) && p != carry.Published && p != carry.CodeWrites { // That needs a code in place of copies; package replicate tests it.
 			t.Errorf("the test's bucket lacks the %s; give it one in makeFullBucket", p.Name)
 		}
 	}

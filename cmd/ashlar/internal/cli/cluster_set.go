@@ -16,7 +16,7 @@ import (
 
 // clusterSetCommand makes `ashlar cluster set`.
 func clusterSetCommand(a *app.App) *cobra.Command {
-	var copies, quorum, encryption string
+	var copies, quorum, code, encryption string
 	cmd := &cobra.Command{
 		Use: "set", Short: "Show or change the replication factor and the write quorum, or require encryption", Args: cobra.NoArgs,
 		Long: "The replication factor is the number of copies of each block. The write quorum is how many of them\n" +
@@ -27,6 +27,8 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			"nodes that you drain or remove. A node that does not respond never lowers it.\n\n" +
 			"An automatic quorum is 2. With fewer than three zones (machines), it is 1 if the first zone has\n" +
 			"only one node. From three zones on, the copies of a quorum are in two different zones.\n\n" +
+			"--code is the erasure code that buckets get when they are created, with --code-writes on. auto chooses\n" +
+			"one for the nodes of that moment. A bucket gets copies if the nodes do not fit. Existing ones stay.\n\n" +
 			"--encryption required makes the cluster refuse servers with plain folders, and offer SSE-S3. It is\n" +
 			"refused while a member has a plain folder, and cannot be undone. See `ashlar cluster encrypt`.",
 		Example: "  ashlar cluster set --copies 2\n  ashlar cluster set --copies auto --quorum auto",
@@ -37,6 +39,11 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			}
 			if q.Quorum, q.AutoQuorum, err = parseNumberOrAuto(cmd, "quorum", quorum); err != nil {
 				return err
+			}
+			if config.IsGiven(cmd, "code") {
+				if q.NewBuckets, err = apply.ParseNewBuckets(code); err != nil {
+					return protocol.Errorf(protocol.InvalidArgument, "--code must be %w", err)
+				}
 			}
 			if q.RequireEncryption = config.IsGiven(cmd, "encryption"); q.RequireEncryption && encryption != "required" {
 				return protocol.Errorf(protocol.InvalidArgument, "--encryption must be required, not %s; the requirement cannot be undone", protocol.Quote(encryption))
@@ -51,12 +58,16 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 				if q.RequireEncryption && !resp.GetEncryptionRequired() { // an older leader ignores the field
 					return protocol.Errorf(protocol.Unsupported, "the leading metaserver is too old to require encryption; upgrade all metaservers")
 				}
+				if q.NewBuckets != nil && apply.NewBucketsText(q.NewBuckets) != apply.NewBucketsText(resp.GetNewBuckets()) {
+					return protocol.Errorf(protocol.Unsupported, "the leading metaserver is too old to give new buckets an erasure code; upgrade all metaservers")
+				}
 				return printRedundancy(a, resp)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&copies, "copies", "", fmt.Sprintf("the replication factor: a `number` from 1 to %d, or auto", protocol.MaxRedundancy))
 	cmd.Flags().StringVar(&quorum, "quorum", "", "the write quorum: a `number` up to the replication factor, or auto")
+	cmd.Flags().StringVar(&code, "code", "", "the erasure `code` of new buckets: auto, K+M such as 4+2, or off")
 	cmd.Flags().StringVar(&encryption, "encryption", "", "`required`: admit no server with a plain folder, for ever")
 	return cmd
 }
@@ -78,7 +89,7 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 		return a.Screen.PrintJSON(map[string]any{
 			"redundancy": after.GetRedundancy(), "auto_redundancy": after.GetAutoRedundancy(),
 			"quorum": after.GetQuorum(), "auto_quorum": after.GetAutoQuorum(), "quorum_zones": after.GetQuorumZones(), "sweep": resp.GetSweep(),
-			"encryption_required": resp.GetEncryptionRequired(),
+			"encryption_required": resp.GetEncryptionRequired(), "code": apply.NewBucketsText(resp.GetNewBuckets()),
 		})
 	}
 	quorum := numberOrAutoText(after.GetQuorum(), after.GetAutoQuorum())
@@ -86,6 +97,9 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 		quorum += fmt.Sprintf(", in at least %d zones", zones)
 	}
 	rows := [][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}}
+	if n := resp.GetNewBuckets(); n.SizeVT() > 0 {
+		rows = append(rows, []string{"code of new buckets", apply.NewBucketsText(n)})
+	}
 	if resp.GetEncryptionRequired() {
 		rows = append(rows, []string{"encryption", "required"})
 	}

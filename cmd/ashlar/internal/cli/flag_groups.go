@@ -18,7 +18,7 @@ type flagGroup struct {
 var flagGroups = map[string][]flagGroup{
 	"ashlar server": {
 		{"Network", []string{"listen", "advertise", "base-port"}},
-		{"First key and buckets", []string{"key-file", "buckets", "setup"}},
+		{"First key and buckets", []string{"key-file", "buckets", "code", "setup"}},
 		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone"}},
 		{"S3", []string{"s3-listen", "domain", "region", "allow-public", "no-signature-v2", "keep-uploads"}},
 		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "allow-http", "trusted-proxies"}},

@@ -42,6 +42,7 @@ func serverCommand(a *app.App) *cobra.Command {
 			"the objects that would be damaged, by bucket, and changes nothing.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --listen host1\n" +
+			"  ashlar server /srv/disk1 /srv/disk2 /srv/disk3 /srv/disk4 --code auto\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --root-key-file /etc/ashlar/root.key\n" +
 			"  ashlar server /srv/disk1 --listen host2 --join host1 --token ashlar-join.…\n" +
 			"  ashlar server /srv/disk1 --listen host2 --peers host1,host2,host3 --cluster-secret-file secret",
@@ -83,6 +84,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
 	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first access key, which is then not printed; or set "+apply.AccessKeyVariable+" and "+apply.SecretKeyVariable)
 	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to create, unless they exist")
+	flags.StringVar(&f.setup.Code, "code", "", "erasure `code` of new buckets, which applies as large objects are written: auto, K+M such as 4+2, or off")
 	flags.StringVar(&f.setup.File, "setup", "", "`file` with buckets, settings and keys, as for ashlar apply; it is applied at every start")
 	flags.DurationVar(&f.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back up the metadata into the cluster's own blocks this often; 0: never")
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")

@@ -27,6 +27,7 @@ func TestReplicate(t *testing.T) {
 	plain, versioned := client.BucketChange{}, client.BucketChange{Versioning: client.VersioningEnabled}
 	s.with("keeps everything", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}, testKeepsEverything)
 	s.with("sends only new blocks", plain, testSendsOnlyNewBlocks)
+	s.with("coded writes", plain, testCodedWrites)
 	s.with("dry run", plain, testDryRun)
 	s.with("filters", plain, testFilters)
 	s.with("conflicts", plain, testConflicts)
@@ -86,6 +87,31 @@ func testKeepsEverything(s *sites) {
 	}
 	if got := s.status(s.target); got.Current.IsZero() || got.Complete.IsZero() || got.Phase != protocol.PhaseDone || s.findings() != nil {
 		s.Errorf("%+v, %q", got, s.findings())
+	}
+}
+
+func testCodedWrites(s *sites) {
+	code := client.Code(2<<8 | 1)
+	setCode := func(c *client.Client, change client.BucketChange) {
+		wait.Until(s, "the code is accepted", func() bool {
+			_, err := c.SetBucket(s.Context(), s.bucket, change)
+			return err == nil
+		})
+	}
+	setCode(s.source, client.BucketChange{Code: &code, CodeWrites: new(true)})
+	if s.replicate(Config{}); s.settings(s.target).CodeWrites {
+		s.Error("the setting has come to a bucket without a code")
+	}
+	setCode(s.target, client.BucketChange{Code: &code})
+	s.put(s.source, "a", s.random(4*protocol.MinCodedSize), client.WithBlockSize(protocol.MinCodedSize))
+	s.replicate(Config{})
+	if got := s.target.Stats(); !s.settings(s.target).CodeWrites || got.BytesCoded == 0 {
+		s.Errorf("the first copy has brought no stripes: %+v", got)
+	}
+	s.requireEqual()
+	s.set(s.source, client.BucketChange{CodeWrites: new(false)})
+	if s.replicate(Config{}); s.settings(s.target).CodeWrites {
+		s.Error("the end of the setting has not followed")
 	}
 }
 

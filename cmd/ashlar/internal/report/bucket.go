@@ -18,8 +18,8 @@ type Bucket struct {
 	// the cluster's default.
 	Redundancy int `json:"redundancy"`
 	// Code is the erasure code that they get instead, such as 6+3.
-	Code client.Code `json:"code,omitempty"`
-	CodeWrites bool `json:"code_writes,omitempty"`
+	Code       client.Code `json:"code,omitempty"`
+	CodeWrites bool        `json:"code_writes,omitempty"`
 	// Version is the version at which the settings were made; 0.0 for the default
 	// settings.
 	Version string `json:"version"`

@@ -143,6 +143,7 @@ func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 	}
 	if err == nil && cfg.Metrics != nil {
 		cfg.Metrics.watchCache(cfg.S3.Client)
+		cfg.Metrics.watchCoding(cfg.S3.Client)
 		cfg.Metrics.watchMemory(handler.gateway, cfg.Limits.Memory)
 		if cfg.Certificate != nil {
 			cfg.Metrics.watchCertificate(cfg.Certificate)
