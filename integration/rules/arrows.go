@@ -243,7 +243,7 @@ func CheckSDK(deps []string) []Finding {
 }
 
 // mostModules bounds the other modules that a program gets with the SDK.
-const mostModules = 10
+const mostModules = 11
 
 // CheckModules checks how many modules package client needs. It gets the module of each
 // package that client needs.

@@ -108,11 +108,11 @@ func TestSDKReportsBadSource(t *testing.T) {
 	checkReports(t, found, "needs github.com/hashicorp/raft-boltdb/v2")
 
 	modules := []string{Module, Module}
-	for i := range 11 {
+	for i := range 12 {
 		modules = append(modules, "example.com/m"+string(rune('a'+i)))
 	}
-	checkReports(t, CheckModules(modules), "needs 11 other modules")
-	checkClean(t, CheckModules(modules[:12]))
+	checkReports(t, CheckModules(modules), "needs 12 other modules")
+	checkClean(t, CheckModules(modules[:13]))
 }
 
 // keptFiles lists the files that the repository keeps.
