@@ -102,5 +102,6 @@ var lastSeeds = map[string]uint64{
 	"without BornIsPrivate":                 5,
 	"without UncheckedIsPrivate":            12,
 	"without BornParityTwice":               2,
+	"without DropNeedsSealed":               86,
 	"without Spread":                        40,
 }
