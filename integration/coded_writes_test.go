@@ -44,9 +44,8 @@ func newWritesBed(t *testing.T, code protocol.Code, cfg cluster.Config) *writesB
 	c, ctx := startCluster(t, cfg)
 	b := &writesBed{codedBed: &codedBed{random: chance.New(t), contents: map[string][]byte{}}}
 	b.connect(t, ctx, c)
-	if _, err := b.sdk.CreateBucket(ctx, codedBucket, client.BucketChange{}); err != nil {
-		t.Fatal(err)
-	}
+	// The bucket exists only through this inline object. The released gateway serves no created bucket.
+	b.put(codedBucket, "0", []byte("inline"))
 	setCode(t, ctx, b.sdk, codedBucket, code)
 	b.runCommand("bucket", "set", codedBucket, "--code-writes", "on")
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})
@@ -138,8 +137,8 @@ func TestCodedWritesSurviveAtOnce(t *testing.T) {
 			b := newWritesBed(t, code, cluster.Config{Blockservers: code.Pieces() + 1})
 			b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassSeal})
 			b.startGateway()
-			b.contents["0"] = randomBytes(b.random, smallestPut)
-			b.send(http.MethodPut, "0", nil, b.contents["0"])
+			b.contents["small"] = randomBytes(b.random, smallestPut)
+			b.send(http.MethodPut, "small", nil, b.contents["small"])
 			releasedGateway := b.startReleasedGateway(released)
 
 			const tail = 1<<20 + 1000
@@ -191,6 +190,7 @@ func TestKilledGatewayLeavesNoPieces(t *testing.T) {
 	}()
 	wait.Within(t, b.ctx, "two stripes", func() bool { return b.countFiles() == 2*uint64(fourTwo.Pieces()) })
 	b.gateway.Kill()
+	b.runCommand("rm", codedBucket+"/0")
 	wait.Within(t, b.ctx, "the pieces to go", func() bool {
 		_ = b.c.Command(b.ctx, "gc", "run").Run()
 		return isEmpty(t, b.ctx, b.c, b.sdk)
