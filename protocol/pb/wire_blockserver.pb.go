@@ -670,8 +670,10 @@ type DiskStatus struct {
 	// folder's part of it.
 	Shared bool `protobuf:"varint,16,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Equal for all folders on one disk, whichever server has them; 0: not known.
-	Device        uint64            `protobuf:"varint,17,opt,name=device,proto3" json:"device,omitempty"`
-	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Device     uint64            `protobuf:"varint,17,opt,name=device,proto3" json:"device,omitempty"`
+	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// Absent if the disk has failed, and from earlier releases.
+	Room          *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -832,6 +834,84 @@ func (x *DiskStatus) GetEncryption() *FolderEncryption {
 	return nil
 }
 
+func (x *DiskStatus) GetRoom() *DiskRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+// DiskRoom says how many more bytes of clients' blocks a data folder takes before it is full.
+type DiskRoom struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Bytes uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Equal for all folders that use up the same free space, whichever server has them; 0: not known.
+	FileSystem uint64 `protobuf:"varint,2,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
+	// The free bytes of the whole file system, and how many of them this folder leaves free.
+	FileSystemFreeBytes uint64 `protobuf:"varint,3,opt,name=file_system_free_bytes,json=fileSystemFreeBytes,proto3" json:"file_system_free_bytes,omitempty"`
+	ReserveBytes        uint64 `protobuf:"varint,4,opt,name=reserve_bytes,json=reserveBytes,proto3" json:"reserve_bytes,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *DiskRoom) Reset() {
+	*x = DiskRoom{}
+	mi := &file_wire_blockserver_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskRoom) ProtoMessage() {}
+
+func (x *DiskRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_blockserver_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskRoom.ProtoReflect.Descriptor instead.
+func (*DiskRoom) Descriptor() ([]byte, []int) {
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DiskRoom) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *DiskRoom) GetFileSystem() uint64 {
+	if x != nil {
+		return x.FileSystem
+	}
+	return 0
+}
+
+func (x *DiskRoom) GetFileSystemFreeBytes() uint64 {
+	if x != nil {
+		return x.FileSystemFreeBytes
+	}
+	return 0
+}
+
+func (x *DiskRoom) GetReserveBytes() uint64 {
+	if x != nil {
+		return x.ReserveBytes
+	}
+	return 0
+}
+
 // ForgetDiskRequest tells a blockserver that one of its disks will not return.
 type ForgetDiskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -846,7 +926,7 @@ type ForgetDiskRequest struct {
 
 func (x *ForgetDiskRequest) Reset() {
 	*x = ForgetDiskRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[8]
+	mi := &file_wire_blockserver_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +938,7 @@ func (x *ForgetDiskRequest) String() string {
 func (*ForgetDiskRequest) ProtoMessage() {}
 
 func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[8]
+	mi := &file_wire_blockserver_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +951,7 @@ func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskRequest.ProtoReflect.Descriptor instead.
 func (*ForgetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{8}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ForgetDiskRequest) GetDisk() []byte {
@@ -896,7 +976,7 @@ type ForgetDiskAnswer struct {
 
 func (x *ForgetDiskAnswer) Reset() {
 	*x = ForgetDiskAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[9]
+	mi := &file_wire_blockserver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +988,7 @@ func (x *ForgetDiskAnswer) String() string {
 func (*ForgetDiskAnswer) ProtoMessage() {}
 
 func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[9]
+	mi := &file_wire_blockserver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1001,7 @@ func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskAnswer.ProtoReflect.Descriptor instead.
 func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{9}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{10}
 }
 
 type BlockserverStatus struct {
@@ -946,7 +1026,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_blockserver_proto_msgTypes[10]
+	mi := &file_wire_blockserver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1038,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[10]
+	mi := &file_wire_blockserver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1051,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{10}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -1082,7 +1162,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_blockserver_proto_msgTypes[11]
+	mi := &file_wire_blockserver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1174,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[11]
+	mi := &file_wire_blockserver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1187,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{11}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Order) GetId() uint64 {
@@ -1204,7 +1284,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_blockserver_proto_msgTypes[12]
+	mi := &file_wire_blockserver_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1296,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[12]
+	mi := &file_wire_blockserver_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1309,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{12}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -1299,7 +1379,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1391,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[13]
+	mi := &file_wire_blockserver_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1404,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{13}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -1390,7 +1470,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1482,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_blockserver_proto_msgTypes[14]
+	mi := &file_wire_blockserver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1495,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_blockserver_proto_rawDescGZIP(), []int{14}
+	return file_wire_blockserver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -1500,7 +1580,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x05items\x18\x01 \x03(\v2\x18.ashlar.v1.InventoryItemR\x05items\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\x96\x04\n" +
+	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\xc0\x04\n" +
 	"\n" +
 	"DiskStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -1526,7 +1606,14 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x06device\x18\x11 \x01(\x04R\x06device\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"H\n" +
+	"encryption\x12(\n" +
+	"\x04room\x18\xcc\x03 \x01(\v2\x13.ashlar.v1.DiskRoomR\x04room\"\x9b\x01\n" +
+	"\bDiskRoom\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1f\n" +
+	"\vfile_system\x18\x02 \x01(\x04R\n" +
+	"fileSystem\x123\n" +
+	"\x16file_system_free_bytes\x18\x03 \x01(\x04R\x13fileSystemFreeBytes\x12#\n" +
+	"\rreserve_bytes\x18\x04 \x01(\x04R\freserveBytes\"H\n" +
 	"\x11ForgetDiskRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
@@ -1606,7 +1693,7 @@ func file_wire_blockserver_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_blockserver_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_wire_blockserver_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_wire_blockserver_proto_goTypes = []any{
 	(OrderKind)(0),            // 0: ashlar.v1.OrderKind
 	(ScrubRequest_Action)(0),  // 1: ashlar.v1.ScrubRequest.Action
@@ -1618,44 +1705,46 @@ var file_wire_blockserver_proto_goTypes = []any{
 	(*InventoryItem)(nil),     // 7: ashlar.v1.InventoryItem
 	(*InventoryPage)(nil),     // 8: ashlar.v1.InventoryPage
 	(*DiskStatus)(nil),        // 9: ashlar.v1.DiskStatus
-	(*ForgetDiskRequest)(nil), // 10: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),  // 11: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil), // 12: ashlar.v1.BlockserverStatus
-	(*Order)(nil),             // 13: ashlar.v1.Order
-	(*OrdersRequest)(nil),     // 14: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),       // 15: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),      // 16: ashlar.v1.OrdersAnswer
-	(*Version)(nil),           // 17: ashlar.v1.Version
-	(*Scrub)(nil),             // 18: ashlar.v1.Scrub
-	(*FolderEncryption)(nil),  // 19: ashlar.v1.FolderEncryption
-	(*Recipe)(nil),            // 20: ashlar.v1.Recipe
-	(Outcome)(0),              // 21: ashlar.v1.Outcome
+	(*DiskRoom)(nil),          // 10: ashlar.v1.DiskRoom
+	(*ForgetDiskRequest)(nil), // 11: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),  // 12: ashlar.v1.ForgetDiskAnswer
+	(*BlockserverStatus)(nil), // 13: ashlar.v1.BlockserverStatus
+	(*Order)(nil),             // 14: ashlar.v1.Order
+	(*OrdersRequest)(nil),     // 15: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),       // 16: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),      // 17: ashlar.v1.OrdersAnswer
+	(*Version)(nil),           // 18: ashlar.v1.Version
+	(*Scrub)(nil),             // 19: ashlar.v1.Scrub
+	(*FolderEncryption)(nil),  // 20: ashlar.v1.FolderEncryption
+	(*Recipe)(nil),            // 21: ashlar.v1.Recipe
+	(Outcome)(0),              // 22: ashlar.v1.Outcome
 }
 var file_wire_blockserver_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
-	17, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	17, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	18, // 1: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	18, // 2: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
 	4,  // 3: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	17, // 4: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	18, // 4: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
 	7,  // 5: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	18, // 6: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	19, // 7: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
-	9,  // 8: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	17, // 9: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	17, // 10: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	0,  // 11: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	17, // 12: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	20, // 13: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	13, // 14: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	21, // 15: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	4,  // 16: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	20, // 17: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	15, // 18: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	19, // 6: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	20, // 7: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
+	10, // 8: ashlar.v1.DiskStatus.room:type_name -> ashlar.v1.DiskRoom
+	9,  // 9: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	18, // 10: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	18, // 11: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	0,  // 12: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	18, // 13: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	21, // 14: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	14, // 15: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	22, // 16: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	4,  // 17: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	21, // 18: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	16, // 19: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_blockserver_proto_init() }
@@ -1672,7 +1761,7 @@ func file_wire_blockserver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_blockserver_proto_rawDesc), len(file_wire_blockserver_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -71,7 +71,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type Finding_Severity int32
@@ -125,7 +125,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -1750,8 +1750,10 @@ type FindingsAnswer struct {
 	Version    *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	// What the cluster survives when all its servers run, and what it survives now.
 	// Only the leader knows.
-	Survives      *Survival `protobuf:"bytes,4,opt,name=survives,proto3" json:"survives,omitempty"`
-	SurvivesNow   *Survival `protobuf:"bytes,5,opt,name=survives_now,json=survivesNow,proto3" json:"survives_now,omitempty"`
+	Survives    *Survival `protobuf:"bytes,4,opt,name=survives,proto3" json:"survives,omitempty"`
+	SurvivesNow *Survival `protobuf:"bytes,5,opt,name=survives_now,json=survivesNow,proto3" json:"survives_now,omitempty"`
+	// Only the leader knows.
+	FreeSpace     *FreeSpace `protobuf:"bytes,460,opt,name=free_space,json=freeSpace,proto3" json:"free_space,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1821,6 +1823,131 @@ func (x *FindingsAnswer) GetSurvivesNow() *Survival {
 	return nil
 }
 
+func (x *FindingsAnswer) GetFreeSpace() *FreeSpace {
+	if x != nil {
+		return x.FreeSpace
+	}
+	return nil
+}
+
+// FreeSpace says how much more the blockservers can store.
+type FreeSpace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// On the disks of the nodes that respond. Each file system counts once.
+	FreeBytes uint64 `protobuf:"varint,1,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	// One for each replication factor and code in use. That of new buckets is first.
+	Fits          []*Fit `protobuf:"bytes,2,rep,name=fits,proto3" json:"fits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreeSpace) Reset() {
+	*x = FreeSpace{}
+	mi := &file_wire_cluster_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreeSpace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreeSpace) ProtoMessage() {}
+
+func (x *FreeSpace) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
+func (*FreeSpace) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FreeSpace) GetFreeBytes() uint64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *FreeSpace) GetFits() []*Fit {
+	if x != nil {
+		return x.Fits
+	}
+	return nil
+}
+
+// Fit says how much more data fits until a node is full, if none of it is compressed or deduplicated.
+type Fit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A replication factor, or a protocol.Code.
+	Redundancy uint32 `protobuf:"varint,1,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	Bytes      uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The node that is full first; 0: the metaservers are full.
+	Node          uint32 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fit) Reset() {
+	*x = Fit{}
+	mi := &file_wire_cluster_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fit) ProtoMessage() {}
+
+func (x *Fit) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fit.ProtoReflect.Descriptor instead.
+func (*Fit) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Fit) GetRedundancy() uint32 {
+	if x != nil {
+		return x.Redundancy
+	}
+	return 0
+}
+
+func (x *Fit) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Fit) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
 // Survival says what follows from the loss of one part of a cluster.
 type Survival struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1839,7 +1966,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1978,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +1991,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Survival) GetText() string {
@@ -1915,7 +2042,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2054,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2067,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -1979,7 +2106,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2118,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2131,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2217,14 +2344,26 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\"9\n" +
 	"\x0fFindingsRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf8\x01\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xae\x02\n" +
 	"\x0eFindingsAnswer\x12.\n" +
 	"\bfindings\x18\x01 \x03(\v2\x12.ashlar.v1.FindingR\bfindings\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
 	"answeredBy\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12/\n" +
 	"\bsurvives\x18\x04 \x01(\v2\x13.ashlar.v1.SurvivalR\bsurvives\x126\n" +
-	"\fsurvives_now\x18\x05 \x01(\v2\x13.ashlar.v1.SurvivalR\vsurvivesNow\"\xdc\x01\n" +
+	"\fsurvives_now\x18\x05 \x01(\v2\x13.ashlar.v1.SurvivalR\vsurvivesNow\x124\n" +
+	"\n" +
+	"free_space\x18\xcc\x03 \x01(\v2\x14.ashlar.v1.FreeSpaceR\tfreeSpace\"N\n" +
+	"\tFreeSpace\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x01 \x01(\x04R\tfreeBytes\x12\"\n" +
+	"\x04fits\x18\x02 \x03(\v2\x0e.ashlar.v1.FitR\x04fits\"O\n" +
+	"\x03Fit\x12\x1e\n" +
+	"\n" +
+	"redundancy\x18\x01 \x01(\rR\n" +
+	"redundancy\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\rR\x04node\"\xdc\x01\n" +
 	"\bSurvival\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12*\n" +
 	"\x04disk\x18\x02 \x01(\v2\x16.ashlar.v1.LossOutcomeR\x04disk\x120\n" +
@@ -2263,7 +2402,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wire_cluster_proto_goTypes = []any{
 	(LossOutcome_Data)(0),         // 0: ashlar.v1.LossOutcome.Data
 	(Finding_Severity)(0),         // 1: ashlar.v1.Finding.Severity
@@ -2282,57 +2421,61 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*MemberTransferAnswer)(nil),  // 14: ashlar.v1.MemberTransferAnswer
 	(*FindingsRequest)(nil),       // 15: ashlar.v1.FindingsRequest
 	(*FindingsAnswer)(nil),        // 16: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),              // 17: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 18: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 19: ashlar.v1.Finding
-	(Level)(0),                    // 20: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 21: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 22: ashlar.v1.Version
-	(*BlockNode)(nil),             // 23: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 24: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 25: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 26: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 27: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 28: ashlar.v1.WrongParity
+	(*FreeSpace)(nil),             // 17: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 18: ashlar.v1.Fit
+	(*Survival)(nil),              // 19: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 20: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 21: ashlar.v1.Finding
+	(Level)(0),                    // 22: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 23: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 24: ashlar.v1.Version
+	(*BlockNode)(nil),             // 25: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 26: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 27: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 28: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 29: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 30: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	20, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	21, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	22, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	22, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	22, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	22, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	23, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	24, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	24, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	24, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	3,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	4,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	23, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	22, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	24, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	25, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	26, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	27, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	28, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	27, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	25, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	24, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	26, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	27, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	28, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	29, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	30, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	29, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	8,  // 15: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	8,  // 16: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	22, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	27, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	20, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	24, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	29, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	22, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	4,  // 20: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	20, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	19, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	22, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	17, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	17, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	18, // 26: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	18, // 27: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	18, // 28: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	18, // 29: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	0,  // 30: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	1,  // 31: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	22, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	21, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	19, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	19, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	17, // 26: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	18, // 27: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	20, // 28: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	20, // 29: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	20, // 30: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	20, // 31: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	0,  // 32: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	1,  // 33: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -2352,7 +2495,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
