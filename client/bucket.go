@@ -48,6 +48,8 @@ type Bucket struct {
 	Lifecycle Version
 	// BlockSize is the size of the blocks that puts are cut into, in bytes; 0 means the default.
 	BlockSize int
+	// CutByContent means that the content decides where blocks end, so that similar objects share most of theirs.
+	CutByContent bool
 	// FeedKeep is how long the change feed keeps events; 0 means there is no feed.
 	FeedKeep time.Duration
 	// Shows is set if the bucket is a published snapshot.
@@ -93,6 +95,8 @@ type BucketChange struct {
 	// 0 means the default. Config.BlockSize and WithBlockSize go first. A client that is already open learns the size
 	// with its next put into the bucket. Only operators can change it.
 	BlockSize *int
+	// CutByContent is as in Bucket, and spreads like BlockSize. It needs feature level 4. Only operators can change it.
+	CutByContent *bool
 	// Owner is who owns the bucket. Its ACLs stay as they are.
 	Owner *string
 	// Versioning enables or suspends versioning. With VersioningOff, it stays as it is.
@@ -115,7 +119,7 @@ type BucketChange struct {
 
 // toChange returns the part of ch that needs a created bucket, or nil if there is none.
 func (ch BucketChange) toChange() (*pb.BucketChange, error) {
-	change := &pb.BucketChange{Owner: ch.Owner, Settings: ch.Settings.toWire()}
+	change := &pb.BucketChange{Owner: ch.Owner, Settings: ch.Settings.toWire(), CutByContent: ch.CutByContent}
 	change.Versioning = pb.Versioning(ch.Versioning)
 	change.FeedKeepMs = feedKeepToWire(ch.FeedKeep)
 	change.QuotaBytes, change.QuotaObjects = quotaToWire(ch.QuotaBytes), quotaToWire(ch.QuotaObjects)
@@ -199,7 +203,7 @@ func (c *Client) SetBucket(ctx context.Context, bucket string, change BucketChan
 	case q == nil && fields == nil:
 		return b, protocol.Errorf(protocol.InvalidArgument, "no setting of bucket %s was given; set TrashKeep, Redundancy or another field", bucket)
 	case fields != nil:
-		b, err = c.changeBucket(ctx, protocol.PathBucketUpdate, func(call *pb.Call) rpc.Message {
+		b, err = c.changeBucket(ctx, protocol.PathBucketUpdate, fields, func(call *pb.Call) rpc.Message {
 			return &pb.BucketUpdateRequest{Call: call, Bucket: bucket, Change: fields, IfVersion: o.ifVersion}
 		})
 		if err != nil || q == nil {
@@ -260,6 +264,6 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: pbversion.From(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
-		BlockSize: int(b.GetBlockSize()), Code: Code(b.GetCode()), CodeWrites: b.GetCodeWrites(),
+		BlockSize: int(b.GetBlockSize()), CutByContent: b.GetCutByContent(), Code: Code(b.GetCode()), CodeWrites: b.GetCodeWrites(),
 	}
 }

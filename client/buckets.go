@@ -44,7 +44,7 @@ func (c *Client) CreateBucket(ctx context.Context, bucket string, settings Bucke
 	if err != nil {
 		return Bucket{}, err
 	}
-	b, err := c.changeBucket(ctx, protocol.PathBucketCreate, func(call *pb.Call) rpc.Message {
+	b, err := c.changeBucket(ctx, protocol.PathBucketCreate, fields, func(call *pb.Call) rpc.Message {
 		return &pb.BucketCreateRequest{Call: call, Bucket: bucket, Change: fields}
 	})
 	if err != nil || q == nil {
@@ -70,12 +70,17 @@ func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option
 	if err != nil {
 		return Bucket{}, err
 	}
-	return c.changeBucket(ctx, protocol.PathBucketDelete, func(call *pb.Call) rpc.Message {
+	return c.changeBucket(ctx, protocol.PathBucketDelete, nil, func(call *pb.Call) rpc.Message {
 		return &pb.BucketDeleteRequest{Call: call, Bucket: bucket, Created: o.ifVersion}
 	})
 }
 
-func (c *Client) changeBucket(ctx context.Context, path string, build func(*pb.Call) rpc.Message) (Bucket, error) {
+func (c *Client) changeBucket(ctx context.Context, path string, fields *pb.BucketChange, build func(*pb.Call) rpc.Message) (Bucket, error) {
+	if fields.GetCutByContent() { // Older metaservers would ignore the field.
+		if err := c.requireLevel(ctx, 4, "buckets that cut by content"); err != nil {
+			return Bucket{}, err
+		}
+	}
 	var ans pb.BucketChangeAnswer
 	err := c.mutateAtLevel3(ctx, "buckets in the log", path, build, &ans)
 	if b := ans.GetBucket(); int(b.GetBlockSize()) != c.fleet.BlockSize(b.GetBucket()) {

@@ -30,6 +30,7 @@ var fieldsOfProperties = map[any]string{
 		"client.BucketChange.Redundancy client.BucketChange.Code client.BucketChange.AutoCode",
 	carry.CodeWrites: "record.Bucket.code_writes client.Bucket.CodeWrites client.BucketChange.CodeWrites",
 	carry.BlockSize:  "record.Bucket.block_size pb.BucketChange.block_size client.Bucket.BlockSize client.BucketChange.BlockSize",
+	carry.Cut:        "record.Bucket.cut_by_content pb.BucketChange.cut_by_content client.Bucket.CutByContent client.BucketChange.CutByContent",
 	carry.Published:  "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
 
 	carry.Content: "record.Object.size record.Object.digest record.Object.inline record.Object.blocks record.Object.upload record.Object.block_count " +

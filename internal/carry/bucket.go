@@ -21,7 +21,7 @@ type (
 // BucketProperties describes a bucket. Settings that limit access come before those that give it.
 var BucketProperties = []*BucketProperty{
 	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, BucketTags,
-	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, CodeWrites, BlockSize, Published,
+	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, CodeWrites, BlockSize, Cut, Published,
 }
 
 // The properties of a bucket.
@@ -53,6 +53,8 @@ var (
 		func(c *client.BucketChange, on bool) { c.CodeWrites = &on })
 	BlockSize = plainField("block size", func(b client.Bucket) int { return b.BlockSize },
 		func(c *client.BucketChange, size int) { c.BlockSize = &size })
+	Cut = plainField("cutting by content", func(b client.Bucket) bool { return b.CutByContent },
+		func(c *client.BucketChange, on bool) { c.CutByContent = &on })
 	Published = plainField("published snapshot", func(b client.Bucket) client.SnapshotRef { return b.Shows },
 		func(c *client.BucketChange, ref client.SnapshotRef) { c.Shows = ref })
 

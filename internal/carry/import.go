@@ -30,6 +30,7 @@ var Import = &Path{
 		BucketRedundancy:  notInS3,
 		CodeWrites:        notInS3,
 		BlockSize:         notInS3,
+		Cut:               notInS3,
 		Published:         own("it arrives as an ordinary bucket"),
 	},
 	Version: VersionVerdicts{

@@ -28,6 +28,7 @@ var Replicate = &Path{
 		BucketRedundancy:  own("it depends on the nodes of each site"),
 		CodeWrites:        carriedOnly("if the bucket there has an erasure code", "give it one, with `--code-writes on`"),
 		BlockSize:         atPromotion,
+		Cut:               atPromotion,
 		Published:         leftOut("snapshots stay in their cluster", "take and publish one at the second site"),
 	},
 	Version: VersionVerdicts{

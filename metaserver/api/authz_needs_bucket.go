@@ -32,7 +32,7 @@ func actionsOfChange(c *pb.BucketChange) (actions []access.Action) {
 	if c == nil {
 		return nil
 	}
-	if c.Owner != nil || c.QuotaBytes != nil || c.QuotaObjects != nil || c.BlockSize != nil {
+	if c.Owner != nil || c.QuotaBytes != nil || c.QuotaObjects != nil || c.BlockSize != nil || c.CutByContent != nil {
 		actions = append(actions, access.Operate)
 	}
 	if c.GetVersioning() != pb.Versioning_VERSIONING_OFF {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -32,7 +33,8 @@ func (a *API) bucketAdopt(ctx context.Context, q *pb.BucketAdoptRequest) (*pb.Bu
 }
 
 func (a *API) changeBucket(ctx context.Context, cmd *record.Command) (*pb.BucketChangeAnswer, error) {
-	if err := cmp.Or(a.checkEventNames(ctx, cmd.GetCreateBucket().GetChange()), a.checkEventNames(ctx, cmd.GetUpdateBucket().GetChange())); err != nil {
+	change := cmp.Or(cmd.GetCreateBucket().GetChange(), cmd.GetUpdateBucket().GetChange())
+	if err := cmp.Or(a.checkEventNames(ctx, change), a.checkCutLevel(ctx, change)); err != nil {
 		return nil, err
 	}
 	if a.cfg.Webhooks != nil {
@@ -46,6 +48,18 @@ func (a *API) changeBucket(ctx context.Context, cmd *record.Command) (*pb.Bucket
 		return nil, noBody(state.CommandName(cmd))
 	}
 	return res.GetBucket(), nil
+}
+
+// checkCutLevel refuses cutting by content at a feature level where apply would not see the field.
+func (a *API) checkCutLevel(ctx context.Context, c *pb.BucketChange) error {
+	if !c.GetCutByContent() {
+		return nil
+	}
+	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)
+	if level := cluster.GetSettings().GetFeatureLevel(); err == nil && level < state.CutLevel {
+		return protocol.Errorf(protocol.Unsupported, "buckets that cut by content need feature level %d, and the cluster is at %d; upgrade all metaservers", state.CutLevel, level)
+	}
+	return err
 }
 
 // bucketList returns one page of buckets, without the cluster's own and those that are not for the client.

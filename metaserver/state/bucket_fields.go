@@ -25,6 +25,7 @@ var bucketFields = []bucketField{
 	},
 	quotaField,
 	blockSizeField,
+	cutField,
 	versioningField,
 	lockField,
 	lifecycleField,

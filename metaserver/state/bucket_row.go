@@ -67,7 +67,7 @@ func (a *applier) storeBucket(bucket string, row *record.Bucket) {
 		return
 	}
 	a.cluster.VersioningUsed = a.cluster.VersioningUsed || HasVersioning(row)
-	a.cluster.BlockSizesUsed = a.cluster.BlockSizesUsed || row.BlockSize > 0
+	a.cluster.BlockSizesUsed = a.cluster.BlockSizesUsed || row.BlockSize > 0 || row.CutByContent
 	a.cluster.QuotasUsed = a.cluster.QuotasUsed || hasQuota(row)
 	a.store(keyBucket(bucket), row)
 }

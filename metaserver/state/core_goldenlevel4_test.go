@@ -13,6 +13,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, sampleEvents()...)
 	all = append(all, sampleStandby()...)
 	all = append(all, createEncryptionCommand("AES256"))
+	all = append(all, sampleCut())
 	all = append(all, sampleDeletedBuckets()...)
 	all = append(all, sampleZoneLoss())
 	all = append(all, sampleEncryption()...)
@@ -27,6 +28,7 @@ func sampleRowsLevel4() []sample {
 	var all []sample
 	all = append(all, sampleRowsOfEvents()...)
 	all = append(all, sampleStandbyRows()...)
+	all = append(all, sampleRowOfCut())
 	all = append(all, sampleRowsOfDeletedBuckets()...)
 	all = append(all, sampleRefusedZone())
 	all = append(all, sampleRowsOfEncryption()...)

@@ -91,7 +91,8 @@ type PrepareAnswer struct {
 	// The bucket has a quota, so a long put may ask early whether it fits.
 	HasQuota bool `protobuf:"varint,35,opt,name=has_quota,json=hasQuota,proto3" json:"has_quota,omitempty"`
 	// As in BucketInfo.
-	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	BlockSize    uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	CutByContent bool   `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
 	// The bucket's protocol.Code, if it has code_writes. redundancy is then at least its parity blocks plus one.
 	WriteCode uint32 `protobuf:"varint,340,opt,name=write_code,json=writeCode,proto3" json:"write_code,omitempty"`
 	// Unless there is an obstacle, the sender may bring stripes of write_code.
@@ -179,6 +180,13 @@ func (x *PrepareAnswer) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *PrepareAnswer) GetCutByContent() bool {
+	if x != nil {
+		return x.CutByContent
+	}
+	return false
 }
 
 func (x *PrepareAnswer) GetWriteCode() uint32 {
@@ -1398,7 +1406,7 @@ const file_wire_block_proto_rawDesc = "" +
 	"wire.proto\x1a\x11wire_stripe.proto\x1a\x0fwire_work.proto\"@\n" +
 	"\x0ePrepareRequest\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xe9\x02\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\x90\x03\n" +
 	"\rPrepareAnswer\x12\x12\n" +
 	"\x04live\x18\x01 \x03(\bR\x04live\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12%\n" +
@@ -1409,7 +1417,8 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x06quorum\x18\x05 \x01(\rR\x06quorum\x12\x1b\n" +
 	"\thas_quota\x18# \x01(\bR\bhasQuota\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12\x1e\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
+	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12\x1e\n" +
 	"\n" +
 	"write_code\x18\xd4\x02 \x01(\rR\twriteCode\x12C\n" +
 	"\x0fstripe_obstacle\x18\xd5\x02 \x01(\x0e2\x19.ashlar.v1.StripeObstacleR\x0estripeObstacle\x12\x15\n" +

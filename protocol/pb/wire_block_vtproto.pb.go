@@ -96,6 +96,18 @@ func (m *PrepareAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CutByContent {
+		i--
+		if m.CutByContent {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1c
+		i--
+		dAtA[i] = 0x90
+	}
 	if len(m.Known) > 0 {
 		for iNdEx := len(m.Known) - 1; iNdEx >= 0; iNdEx-- {
 			i--
@@ -1438,6 +1450,9 @@ func (m *PrepareAnswer) SizeVT() (n int) {
 	if len(m.Known) > 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.Known))) + len(m.Known)*1
 	}
+	if m.CutByContent {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2355,6 +2370,26 @@ func (m *PrepareAnswer) UnmarshalVT(dAtA []byte) error {
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field Known", wireType)
 			}
+		case 450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CutByContent", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CutByContent = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

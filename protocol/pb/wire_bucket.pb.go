@@ -327,6 +327,8 @@ type BucketInfo struct {
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// The size of the blocks that clients should cut new objects into; 0: their default.
 	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	// Clients should let the content decide where blocks end. block_size is then the size of the largest.
+	CutByContent bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
 	// Gateways write large objects as stripes of code, without copies.
 	CodeWrites    bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -501,6 +503,13 @@ func (x *BucketInfo) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *BucketInfo) GetCutByContent() bool {
+	if x != nil {
+		return x.CutByContent
+	}
+	return false
 }
 
 func (x *BucketInfo) GetCodeWrites() bool {
@@ -734,7 +743,9 @@ type BucketChange struct {
 	// An empty one ends the schedule.
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
 	// 128 KiB to 8 MiB, or 0 for the default.
-	BlockSize     *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
+	BlockSize *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
+	// As in BucketInfo. It needs feature level 4.
+	CutByContent  *bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3,oneof" json:"cut_by_content,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -844,6 +855,13 @@ func (x *BucketChange) GetBlockSize() uint32 {
 		return *x.BlockSize
 	}
 	return 0
+}
+
+func (x *BucketChange) GetCutByContent() bool {
+	if x != nil && x.CutByContent != nil {
+		return *x.CutByContent
+	}
+	return false
 }
 
 // BucketCreateRequest makes a bucket that exists even without objects. It needs feature level
@@ -1731,7 +1749,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xfc\x06\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xa3\a\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -1761,7 +1779,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12 \n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
+	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
 	"codeWrites\"\xd5\x01\n" +
 	"\x11PublicAccessBlock\x12*\n" +
@@ -1777,7 +1796,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x16\n" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x12;\n" +
-	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xe1\x04\n" +
+	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xa0\x05\n" +
 	"\fBucketChange\x12\x19\n" +
 	"\x05owner\x18\x01 \x01(\tH\x00R\x05owner\x88\x01\x01\x124\n" +
 	"\bsettings\x18\x02 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\x125\n" +
@@ -1795,12 +1814,14 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12#\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rH\x04R\tblockSize\x88\x01\x01B\b\n" +
+	"block_size\x18\x8c\x01 \x01(\rH\x04R\tblockSize\x88\x01\x01\x12*\n" +
+	"\x0ecut_by_content\x18\xc2\x03 \x01(\bH\x05R\fcutByContent\x88\x01\x01B\b\n" +
 	"\x06_ownerB\x0e\n" +
 	"\f_quota_bytesB\x10\n" +
 	"\x0e_quota_objectsB\x0f\n" +
 	"\r_feed_keep_msB\r\n" +
-	"\v_block_size\"\x83\x01\n" +
+	"\v_block_sizeB\x11\n" +
+	"\x0f_cut_by_content\"\x83\x01\n" +
 	"\x13BucketCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +

@@ -48,6 +48,18 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CutByContent {
+		i--
+		if m.CutByContent {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1c
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.CodeWrites {
 		i--
 		if m.CodeWrites {
@@ -463,6 +475,18 @@ func (m *BucketChange) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.CutByContent != nil {
+		i--
+		if *m.CutByContent {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1c
+		i--
+		dAtA[i] = 0x90
 	}
 	if m.BlockSize != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.BlockSize))
@@ -1530,6 +1554,9 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if m.CodeWrites {
 		n += 3
 	}
+	if m.CutByContent {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1646,6 +1673,9 @@ func (m *BucketChange) SizeVT() (n int) {
 	}
 	if m.BlockSize != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.BlockSize))
+	}
+	if m.CutByContent != nil {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2573,6 +2603,26 @@ func (m *BucketInfo) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CodeWrites = bool(v != 0)
+		case 450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CutByContent", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CutByContent = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3348,6 +3398,27 @@ func (m *BucketChange) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.BlockSize = &v
+		case 450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CutByContent", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.CutByContent = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

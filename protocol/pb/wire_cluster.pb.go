@@ -817,7 +817,7 @@ type ClusterStatus struct {
 	Locks *LockStatus `protobuf:"bytes,50,opt,name=locks,proto3" json:"locks,omitempty"`
 	// The codes that buckets have asked for, ascending.
 	Codes []*CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
-	// Some bucket has had a block size, so a client should ask for that of its bucket.
+	// Some bucket has had a block size or cut_by_content, so a client should ask for those of its bucket.
 	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
 	// No member has a plain folder, and none is admitted. It never becomes false again.
 	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`

@@ -2376,7 +2376,7 @@ type Cluster struct {
 	ScheduledBuckets uint32 `protobuf:"varint,261,opt,name=scheduled_buckets,json=scheduledBuckets,proto3" json:"scheduled_buckets,omitempty"`
 	// From feature level 3 on: the codes that buckets have asked for, ascending.
 	Codes []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
-	// Some bucket has had a block size.
+	// Some bucket has had a block size or cut_by_content.
 	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
 	// The last version at which a piece of any stripe got a node.
 	PiecePlaced *pb.Version `protobuf:"bytes,101,opt,name=piece_placed,json=piecePlaced,proto3" json:"piece_placed,omitempty"`

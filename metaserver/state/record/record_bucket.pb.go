@@ -184,6 +184,8 @@ type Bucket struct {
 	// 0: the default of clients.
 	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	// From feature level 4 on, as in BucketInfo.
+	CutByContent bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
+	// From feature level 4 on, as in BucketInfo.
 	CodeWrites bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
 	// The code comes from Cluster.new_buckets, so it does not stay with the name.
 	CodeByDefault bool `protobuf:"varint,341,opt,name=code_by_default,json=codeByDefault,proto3" json:"code_by_default,omitempty"`
@@ -391,6 +393,13 @@ func (x *Bucket) GetBlockSize() uint32 {
 		return x.BlockSize
 	}
 	return 0
+}
+
+func (x *Bucket) GetCutByContent() bool {
+	if x != nil {
+		return x.CutByContent
+	}
+	return false
 }
 
 func (x *Bucket) GetCodeWrites() bool {
@@ -690,7 +699,7 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xa8\t\n" +
+	"codeWrites\"\xcf\t\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -724,7 +733,8 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12 \n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
+	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
 	"codeWrites\x12'\n" +
 	"\x0fcode_by_default\x18\xd5\x02 \x01(\bR\rcodeByDefault\x12&\n" +

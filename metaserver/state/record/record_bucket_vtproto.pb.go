@@ -187,6 +187,18 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CutByContent {
+		i--
+		if m.CutByContent {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1c
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.CodeByDefault {
 		i--
 		if m.CodeByDefault {
@@ -1009,6 +1021,9 @@ func (m *Bucket) SizeVT() (n int) {
 		n += 3
 	}
 	if m.CodeByDefault {
+		n += 3
+	}
+	if m.CutByContent {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -2228,6 +2243,26 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CodeByDefault = bool(v != 0)
+		case 450:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CutByContent", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CutByContent = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
