@@ -4,23 +4,34 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// blockSize returns the size into which the put cuts: that of the put, else that of the client, else
-// that of the bucket.
+// chooseCut returns how the put cuts: as the put says, else as the client says, else as the bucket says.
 //
-// The bucket's size comes with every response to a prepare request. So only the first put into a bucket has to
-// ask, and it does so only in a cluster in which some bucket has had a size.
-func (p *put) blockSize(ctx context.Context) int {
-	c, bucket := p.client, p.request.GetBucket()
-	if p.options.blockSize != 0 || c.hasOwnBlockSize {
-		return cmp.Or(p.options.blockSize, c.cfg.BlockSize)
+// The bucket's way comes with every response to a prepare request. So only the first put into a bucket has to
+// ask, and it does so only in a cluster in which some bucket has had a way of its own.
+func (p *put) chooseCut(ctx context.Context) cut.Config {
+	c, o, bucket := p.client, &p.options, p.request.GetBucket()
+	size, resync := o.blockSize, o.resync
+	if size == 0 && !c.hasOwnBlockSize {
+		if c.blockSizesUsed.Load() {
+			c.fleet.Need(ctx, bucket)
+		}
+		var byContent bool
+		size, byContent = c.fleet.Cut(bucket)
+		resync = resync || byContent
 	}
-	if c.blockSizesUsed.Load() {
-		c.fleet.Need(ctx, bucket)
+	return cut.Config{Size: cmp.Or(size, c.cfg.BlockSize), ByContent: o.cutByContent, Resync: resync && !o.cutByContent}
+}
+
+// noteCut makes the next put into b ask again, if b is not cut as the client believes.
+func (c *Client) noteCut(b Bucket) {
+	if size, byContent := c.fleet.Cut(b.Name); size != b.BlockSize || byContent != b.CutByContent {
+		c.blockSizesUsed.Store(true)
+		c.fleet.ForgetNeed(b.Name)
 	}
-	return cmp.Or(c.fleet.BlockSize(bucket), c.cfg.BlockSize)
 }
 
 func blockSizeToWire(size *int) (*uint32, error) {

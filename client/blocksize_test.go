@@ -51,3 +51,37 @@ func TestBlockSizeOfBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestCutOfBucket(t *testing.T) {
+	w := newWorld(t)
+	content := randomBytes(w.rng, 4<<20)
+	blocks := func(c *client.Client, opts ...client.Option) int {
+		t.Helper()
+		var s client.Stats
+		if _, err := c.Put(t.Context(), w.bucket, "dump", bytes.NewReader(content), append(opts, client.WithStats(&s))...); err != nil {
+			t.Fatal(err)
+		}
+		return int(s.BlocksSent + s.BlocksDeduplicated)
+	}
+	earlier := w.Open(client.Config{})
+	w.createWith(client.BucketChange{})
+	const fixed = 4
+	ofPut, ofBucket := blocks(earlier, client.CutByContent()), blocks(earlier, client.CutLikeBucket())
+	if got := blocks(earlier); got != fixed || ofBucket <= fixed {
+		t.Fatalf("%d blocks of a fixed size, and %d by content", got, ofBucket)
+	}
+	if b := w.setBucket(w.c, client.BucketChange{CutByContent: new(true)}); !b.CutByContent {
+		t.Error("the bucket does not cut by content")
+	}
+	// Any metaserver may tell the way, and one may lag.
+	wait.Until(t, "a client that has written before learns the way", func() bool { return blocks(earlier) == ofBucket })
+	wait.Until(t, "the first put of a new client cuts by content", func() bool { return blocks(w.Open(client.Config{})) == ofBucket })
+	if got := blocks(earlier, client.CutByContent()); got != ofPut {
+		t.Errorf("CutByContent has made %d blocks, and now makes %d", ofPut, got)
+	}
+	if got := blocks(earlier, client.WithBlockSize(protocol.DefaultBlockSize)); got != fixed {
+		t.Errorf("a put with a size of its own has %d blocks", got)
+	}
+	w.setBucket(w.c, client.BucketChange{CutByContent: new(false)})
+	wait.Until(t, "the client learns the way back", func() bool { return blocks(earlier) == fixed })
+}

@@ -49,6 +49,7 @@ type Bucket struct {
 	// BlockSize is the size of the blocks that puts are cut into, in bytes; 0 means the default.
 	BlockSize int
 	// CutByContent means that the content decides where blocks end, so that similar objects share most of theirs.
+	// Blocks then have between a quarter of the block size and the whole. A put with a size of its own ignores it.
 	CutByContent bool
 	// FeedKeep is how long the change feed keeps events; 0 means there is no feed.
 	FeedKeep time.Duration
@@ -180,6 +181,7 @@ func (c *Client) Bucket(ctx context.Context, bucket string, opts ...Option) (Buc
 	err = c.Ask(ctx, protocol.PathBucketGet, q, &ans)
 	b := bucketFromWire(ans.GetBucket())
 	b.EncryptionRequired = ans.GetEncryptionRequired()
+	c.noteCut(b)
 	return b, err
 }
 

@@ -83,11 +83,9 @@ func (c *Client) changeBucket(ctx context.Context, path string, fields *pb.Bucke
 	}
 	var ans pb.BucketChangeAnswer
 	err := c.mutateAtLevel3(ctx, "buckets in the log", path, build, &ans)
-	if b := ans.GetBucket(); int(b.GetBlockSize()) != c.fleet.BlockSize(b.GetBucket()) {
-		c.blockSizesUsed.Store(true)
-		c.fleet.ForgetNeed(b.GetBucket())
-	}
-	return bucketFromWire(ans.GetBucket()), err
+	b := bucketFromWire(ans.GetBucket())
+	c.noteCut(b)
+	return b, err
 }
 
 // mutateAtLevel3 sends a change that needs feature level 3. what names the feature, in the plural.

@@ -93,6 +93,7 @@ type options struct {
 	slowSource   bool
 	blockSize    int
 	cutByContent bool
+	resync       bool
 	offset       int64
 	length       int64
 	ranged       bool
@@ -238,7 +239,7 @@ func WithoutDigest() Option {
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to
-// protocol.MaxBlockSize, instead of Config.BlockSize or the bucket's size.
+// protocol.MaxBlockSize, instead of Config.BlockSize or the bucket's size and cut.
 func WithBlockSize(n int) Option {
 	return Option{"WithBlockSize", verbPut, func(o *options) { o.blockSize = n }}
 }
@@ -248,6 +249,12 @@ func WithBlockSize(n int) Option {
 // is between a quarter of the block size and the whole.
 func CutByContent() Option {
 	return Option{"CutByContent", verbPut, func(o *options) { o.cutByContent = true }}
+}
+
+// CutLikeBucket cuts this put as Bucket.CutByContent does, at other places than CutByContent, which goes first. It is for
+// the S3 gateway, which keeps the parts of multipart uploads in a bucket of its own.
+func CutLikeBucket() Option {
+	return Option{"CutLikeBucket", verbPut, func(o *options) { o.resync = true }}
 }
 
 // WithRange reads length bytes from offset on. A length of 0 or less, or one that reaches

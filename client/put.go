@@ -130,8 +130,9 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 	case err != nil && err != io.EOF:
 		return Object{}, fmt.Errorf("reading the source at byte %d: %w", n, err)
 	}
+	way := p.chooseCut(ctx)
 	k, err := cut.New(cut.Config{
-		Source: io.MultiReader(bytes.NewReader(head), src), Size: p.blockSize(ctx), ByContent: p.options.cutByContent,
+		Source: io.MultiReader(bytes.NewReader(head), src), Size: way.Size, ByContent: way.ByContent, Resync: way.Resync,
 		MayStall: p.options.slowSource, Budget: p.client.putBudget, Pool: p.client.buffers,
 	})
 	if err != nil {

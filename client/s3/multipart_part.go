@@ -71,7 +71,7 @@ func (q *request) putPart() error {
 		added = needed.start()
 		from = io.TeeReader(src, added)
 	}
-	opts, err := q.reserveBlocks(q.http.ContentLength)
+	opts, err := q.reserveBlocks(src.body.Size)
 	if err != nil {
 		return err
 	}
@@ -144,9 +144,15 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 		return err
 	}
 	defer source.close()
+	length = cmp.Or(length, source.Object.Size)
+	opts, err := q.reserveBlocks(length)
+	if err != nil {
+		return err
+	}
+	opts = append(opts, q.partOptions()...)
 	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
-	stop := q.keepAlive(cmp.Or(length, source.Object.Size))
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(q.partOptions(), final)...)
+	stop := q.keepAlive(length)
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, final)...)
 	stop()
 	if err == nil {
 		q.writeCopy("CopyPartResult", o, partChecksum(q.reveal(o), needed))

@@ -1,26 +1,37 @@
 package s3
 
 import (
+	"cmp"
+
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // reserveBlocks returns the options that cut content of at most this length into the blocks of the
 // request's bucket, also if it is a part and goes to StateBucket. A negative length is unknown.
-//
-// Admission has counted two blocks of the default size, before the bucket was known. The rest is taken here.
 func (q *request) reserveBlocks(length int64) ([]client.Option, error) {
-	size := int64(q.row.BlockSize)
-	if size == 0 {
+	if q.row.BlockSize == 0 && !q.row.CutByContent {
 		return nil, nil
 	}
-	if length >= 0 {
-		size = min(size, max(length, protocol.DefaultBlockSize))
-	}
-	if more := 2 * (size - protocol.DefaultBlockSize) >> 10; more > 0 {
-		if err := q.takeMemory(charge{q.gateway.admission.transfers, uploadCost + more, q.charges[memoryCharge].sender}); err != nil {
-			return nil, err
+	size := cmp.Or(q.row.BlockSize, protocol.DefaultBlockSize)
+	if q.row.CutByContent && q.encryption.key == nil { // Ciphertext never repeats, and equal blocks fill stripes.
+		if q.query.Has("partNumber") {
+			size = cut.SizeForPart(size, length)
 		}
+		return []client.Option{client.WithBlockSize(size), client.CutLikeBucket()}, q.takeBlockMemory(size)
 	}
-	return []client.Option{client.WithBlockSize(int(size))}, nil
+	if length >= 0 {
+		size = int(min(int64(size), max(length, protocol.DefaultBlockSize)))
+	}
+	return []client.Option{client.WithBlockSize(size)}, q.takeBlockMemory(size)
+}
+
+// takeBlockMemory takes the memory for two blocks. Admission has counted the default size, before the bucket was known.
+func (q *request) takeBlockMemory(size int) error {
+	more := int64(2*(size-protocol.DefaultBlockSize)) >> 10
+	if more <= 0 {
+		return nil
+	}
+	return q.takeMemory(charge{q.gateway.admission.transfers, uploadCost + more, q.charges[memoryCharge].sender})
 }

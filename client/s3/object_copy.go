@@ -203,6 +203,11 @@ func (q *request) copyBytes() (o client.Object, err error) {
 		// The old content must not come back over a newer one.
 		plan.options = append(plan.options, client.IfVersion(from.Version))
 	}
+	cutting, err := q.reserveBlocks(from.Size)
+	if err != nil {
+		return o, err
+	}
+	plan.options = append(plan.options, cutting...)
 	defer q.keepAlive(from.Size)()
 	content, final := io.Reader(r), withContentKeys(plan.metadata)
 	if q.encryption.hasKey() {

@@ -29,3 +29,17 @@ func TestBucketPoliciesAboutRolesOrClaimsNeedLevel4(t *testing.T) {
 		}
 	}
 }
+
+// At feature level 3, apply would ignore the field.
+func TestCutByContentNeedsLevel4(t *testing.T) {
+	c := rpc.NewClient(rpc.ClientConfig{})
+	defer c.Close()
+	l, _ := startDocs(t, state.Open)
+	addr := serveLog(t, l)
+	for byContent, want := range map[bool]protocol.Kind{true: protocol.Unsupported, false: 0} {
+		q := &pb.BucketUpdateRequest{Bucket: "docs", Change: &pb.BucketChange{CutByContent: &byContent}}
+		if err := c.Call(t.Context(), addr, protocol.PathBucketUpdate, q, &pb.BucketChangeAnswer{}); protocol.KindOf(err) != want {
+			t.Errorf("by content %v: %v, want %s", byContent, err, want)
+		}
+	}
+}

@@ -50,6 +50,7 @@ type knownNeed struct {
 	need      Need
 	hasQuota  bool
 	blockSize int
+	byContent bool
 	version   protocol.Version
 }
 
@@ -78,7 +79,7 @@ func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
 	case k.known == nil:
 		k.known = map[string]knownNeed{}
 	}
-	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), v}
+	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), a.GetCutByContent(), v}
 }
 
 func takesStripes(a *pb.PrepareAnswer) bool {
@@ -122,11 +123,12 @@ func (f *Fleet) HasQuota(bucket string) bool {
 	return f.needs.known[bucket].hasQuota
 }
 
-// BlockSize returns the size that the last prepare response named for the bucket's blocks, or 0. It sends no request.
-func (f *Fleet) BlockSize(bucket string) int {
+// Cut returns how the last prepare response said that the bucket's objects are cut. size may be 0. It sends no request.
+func (f *Fleet) Cut(bucket string) (size int, byContent bool) {
 	f.needs.mu.Lock()
 	defer f.needs.mu.Unlock()
-	return f.needs.known[bucket].blockSize
+	known := f.needs.known[bucket]
+	return known.blockSize, known.byContent
 }
 
 // ForgetNeed makes the next call of Need for bucket send a request again.

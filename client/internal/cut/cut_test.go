@@ -23,11 +23,17 @@ func (h *countingPool) Get(n int) []byte { h.out++; return make([]byte, n) }
 func (h *countingPool) Put([]byte)       { h.out-- }
 
 // cutAll cuts r and returns all pieces.
-func cutAll(t testing.TB, r io.Reader, size int, byContent bool) (out [][]byte, err error) {
+func cutAll(t testing.TB, r io.Reader, size int, byContent bool) ([][]byte, error) {
+	t.Helper()
+	return cutWith(t, Config{Source: r, Size: size, ByContent: byContent})
+}
+
+func cutWith(t testing.TB, cfg Config) (out [][]byte, err error) {
 	t.Helper()
 	b := NewBudget(1<<20, 4)
 	h := &countingPool{}
-	k, err := New(Config{Source: r, Size: size, ByContent: byContent, Budget: b, Pool: h})
+	cfg.Budget, cfg.Pool = b, h
+	k, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +56,7 @@ func cutAll(t testing.TB, r io.Reader, size int, byContent bool) (out [][]byte, 
 		if err != nil {
 			return out, err
 		}
-		if p.Offset != offset || len(p.Plain) == 0 || len(p.Plain) > size {
+		if p.Offset != offset || len(p.Plain) == 0 || len(p.Plain) > cfg.Size {
 			t.Fatalf("a piece of %d bytes at %d, expected at %d", len(p.Plain), p.Offset, offset)
 		}
 		out = append(out, bytes.Clone(p.Plain))

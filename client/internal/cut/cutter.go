@@ -28,12 +28,15 @@ type Pool interface {
 	Put(p []byte)
 }
 
-// Config describes a Cutter. ByContent and MayStall are optional.
+// Config describes a Cutter. ByContent, Resync and MayStall are optional.
 type Config struct {
 	Source io.Reader
 	// Size is the length of every piece but the last; with ByContent it is the maximum.
 	Size      int
 	ByContent bool
+	// Resync, in place of ByContent, cuts by content as buckets do (resync.go). Only a stream of millions of
+	// pieces gets some that are longer than Size.
+	Resync bool
 	// MayStall means that Source can take long to deliver a piece. Then a piece counts for
 	// Budget only when it is complete, and each Cutter needs memory for one more.
 	MayStall bool
@@ -56,6 +59,9 @@ type Cutter struct {
 func New(cfg Config) (*Cutter, error) {
 	cfg.Source = NewSource(cfg.Source)
 	k := &Cutter{cfg: cfg}
+	if cfg.Resync {
+		return k, k.cutResyncing()
+	}
 	if cfg.ByContent {
 		return k, k.cutByContent()
 	}
@@ -95,8 +101,8 @@ func (k *Cutter) cutFixed() {
 // cutByContent cuts with FastCDC and copies each chunk out of the library's buffer.
 func (k *Cutter) cutByContent() error {
 	size := k.cfg.Size
-	if size < MinByContent {
-		return protocol.Errorf(protocol.InvalidArgument, "cutting by content needs blocks of at least %d bytes, not %d", MinByContent, size)
+	if err := checkSizeByContent(size); err != nil {
+		return err
 	}
 	normal := 1 << (bits.Len(uint(size)) - 2)
 	opts := &chunkers.ChunkerOpts{MinSize: normal / 2, NormalSize: normal, MaxSize: size}
@@ -125,6 +131,13 @@ func (k *Cutter) cutByContent() error {
 		copy(buf, chunk)
 		chunk = nil
 		return buf, end
+	}
+	return nil
+}
+
+func checkSizeByContent(size int) error {
+	if size < MinByContent {
+		return protocol.Errorf(protocol.InvalidArgument, "cutting by content needs blocks of at least %d bytes, not %d", MinByContent, size)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 // Package cut cuts a stream into the plain bytes of blocks, within a memory budget.
 //
-// A [Cutter] cuts at a fixed size or where the content says so (FastCDC). Buffers come
+// A [Cutter] cuts at a fixed size or where the content says so: with FastCDC for a single put, or by a
+// simpler rule for a bucket, which loses less at the borders of parts. Buffers come
 // from a pool and belong to whoever received the [Piece].
 //
 // Invariants, by name:

@@ -72,6 +72,13 @@ var All = []Setting{
 			func(c *client.BucketChange, v int) { c.BlockSize = &v }),
 	},
 	{
+		Name: "cut", Label: "the way of cutting", IsListed: true,
+		Help: "the `way` to cut new objects into blocks: by-content, so that similar objects share blocks, or fixed",
+		value: valueOf(parseCut, cutText,
+			func(b client.Bucket) bool { return b.CutByContent },
+			func(c *client.BucketChange, v bool) { c.CutByContent = &v }),
+	},
+	{
 		Name: "owner",
 		Help: "`name` of the owner of the bucket",
 		value: valueOf(ParseOwner, text.QuoteIfNeeded,

@@ -25,7 +25,7 @@ func applyCommand(a *app.App) *cobra.Command {
 			"another secret. Then it prints the command that makes this change on purpose.\n\n" +
 			"  buckets:\n    photos:\n      trash: 7d\n    logs:\n" +
 			"  keys:\n    app:\n      allow: [\"all:photos\", \"write:logs\"]\n      id: app\n      secret-env: APP_SECRET\n\n" +
-			"A bucket has trash, copies, code, code-writes, versioning, quota, quota-objects, block-size, lock, retention,\n" +
+			"A bucket has trash, copies, code, code-writes, versioning, quota, quota-objects, block-size, cut, lock, retention,\n" +
 			"feed, lifecycle, tags, cors, block-public-access, ownership and acl. The section cluster has gc-grace,\n" +
 			"code, code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
 			"has allow and expires, and either key-file, or id or id-env with secret-file or secret-env. For a key\n" +

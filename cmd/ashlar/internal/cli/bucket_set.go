@@ -81,6 +81,9 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--block-size 8MiB needs an eighth of the metadata for large objects that are stored from now on. But\n" +
 			"a read of a small range then fetches up to that much, and transfers need more memory. 128KiB makes\n" +
 			"small ranges faster, as Parquet readers ask for them, and needs eight times the metadata.\n\n" +
+			"--cut by-content lets the content decide where the blocks of new objects end, also for S3 clients. An\n" +
+			"archive or a dump then shares most blocks with that of yesterday, although its bytes have shifted. It\n" +
+			"needs almost three times the metadata. Content that the client compresses or encrypts gains nothing.\n\n" +
 			"--lock lets object versions be locked; see `ashlar lock`. --retention locks every new version for\n" +
 			"that time. In compliance mode nobody can delete it earlier, so try governance first.\n\n" +
 			"--snapshots takes a snapshot now, and then at an interval. It keeps the newest ones (last), and the\n" +
@@ -89,7 +92,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
 			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
-			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on",
+			"  ashlar bucket set photos --code 6+3\n  ashlar bucket set backups --code auto --code-writes on\n  ashlar bucket set dumps --cut by-content",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change, err := parseBucketFlags(a, cmd, bucketArgument(args))

@@ -33,3 +33,14 @@ func TestSetAndResetBlockSize(t *testing.T) {
 		}
 	}
 }
+
+func TestSetAndResetCut(t *testing.T) {
+	t.Parallel()
+	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	for _, step := range [][2]string{{"create", "by-content"}, {"set", "fixed"}, {"set", "by-content"}} {
+		code, stdout, stderr := runCommand(t, nil, "bucket", step[0], "dumps", "--cut", step[1], "--endpoints", cluster.Endpoints()[0])
+		if code != 0 || strings.Contains(stdout, "by-content") != (step[1] == "by-content") {
+			t.Errorf("%s: exit %d\n%s%s", step, code, stdout, stderr)
+		}
+	}
+}

@@ -30,6 +30,7 @@ type Bucket struct {
 	CreatedUnixMs int64  `json:"created_unix_ms,omitempty"`
 	FeedKeepMs    int64  `json:"feed_keep_ms,omitempty"`
 	BlockSize     int    `json:"block_size,omitempty"`
+	CutByContent  bool   `json:"cut_by_content,omitempty"`
 	QuotaBytes    int64  `json:"quota_bytes,omitempty"`
 	QuotaObjects  int64  `json:"quota_objects,omitempty"`
 	// Snapshots is the schedule, and Shows the snapshot that a read-only bucket shows.
@@ -53,6 +54,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out.QuotaBytes, out.QuotaObjects = b.Quota.Bytes, b.Quota.Objects
 	_, out.HasPolicy = b.Setting(pb.SettingKind_SETTING_KIND_POLICY)
 	out.BlockSize, out.Code, out.CodeWrites = b.BlockSize, b.Code, b.CodeWrites
+	out.CutByContent = b.CutByContent
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows

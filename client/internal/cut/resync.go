@@ -1,0 +1,120 @@
+package cut
+
+import (
+	"encoding/binary"
+	"io"
+	"math"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// The rule of Config.Resync. Stored blocks match new ones only while all of it stays as it is.
+const (
+	// A piece has at least Size/leastShare bytes. From there, it ends after Size/gapShare more on average.
+	leastShare, gapShare = 4, 8
+	// window is how many bytes decide whether a piece ends after them.
+	window = 64
+)
+
+// An object has a limit of blocks. These sizes let one of 5 TiB fit, whatever its content and its parts.
+const (
+	// largeSize gives pieces of at least 1 MiB.
+	largeSize = leastShare << 20
+	// smallPerPart bounds the pieces below largeSize in a part, and smallPerStream those in any stream.
+	smallPerPart   = 350
+	smallPerStream = 10_000 * smallPerPart
+)
+
+// readShare sets the size of reads. What was read beyond the end of a piece has to be copied.
+const readShare = 16
+
+// gear has the number that each byte adds to the rolling hash.
+var gear = func() (table [256]uint64) {
+	for b := range table {
+		h := protocol.HashOf([]byte{byte(b)})
+		table[b] = binary.LittleEndian.Uint64(h[:])
+	}
+	return table
+}()
+
+// SizeForPart returns the Size for a part of a multipart upload that is cut with Resync. That is size, unless the part is
+// so long that it needs larger pieces. A negative length is unknown.
+func SizeForPart(size int, length int64) int {
+	for size < largeSize && (length < 0 || length > int64(size/leastShare)*smallPerPart) {
+		size = min(2*size, largeSize)
+	}
+	return size
+}
+
+// resyncer cuts where a rolling hash of the last bytes is small. The test is the same at every length of a piece. So
+// streams that begin at different places of the same content soon cut at the same place, and agree from there on.
+type resyncer struct {
+	source io.Reader
+	pool   Pool
+	size   int
+	// smallLeft counts the pieces until size rises to largeSize.
+	smallLeft int
+	// ahead is read already, and begins the next piece.
+	ahead []byte
+}
+
+func (k *Cutter) cutResyncing() error {
+	r := &resyncer{source: k.cfg.Source, pool: k.cfg.Pool, size: k.cfg.Size, smallLeft: smallPerStream}
+	k.more, k.fill = r.hasMore, r.fill
+	return checkSizeByContent(r.size)
+}
+
+func (r *resyncer) hasMore() (bool, error) {
+	if len(r.ahead) > 0 {
+		return true, nil
+	}
+	r.ahead = append(r.ahead, 0)
+	n, err := ReadFull(r.source, r.ahead)
+	if r.ahead = r.ahead[:n]; err == io.EOF {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// fill reads into the buffer of the piece itself.
+func (r *resyncer) fill() (buf []byte, err error) {
+	if r.smallLeft--; r.smallLeft < 0 {
+		r.size = max(r.size, largeSize)
+	}
+	buf = r.pool.Get(r.size)
+	filled := copy(buf, r.ahead)
+	least, limit := r.size/leastShare, math.MaxUint64/uint64(r.size/gapShare)
+	end, found := least-1, false
+	for !found && err == nil && filled < len(buf) {
+		var n int
+		n, err = ReadFull(r.source, buf[filled:min(end+r.size/readShare, len(buf))])
+		filled += n
+		end, found = findEnd(buf[:filled], end, limit)
+	}
+	if r.ahead = append(r.ahead[:0], buf[end:filled]...); err == io.EOF && len(r.ahead) > 0 {
+		err = nil
+	}
+	if end <= r.size/readShare { // A short object must not hold a large buffer.
+		defer r.pool.Put(buf)
+		return append(r.pool.Get(end)[:0], buf[:end]...), err
+	}
+	return buf[:end], err
+}
+
+// findEnd returns the first length above from at which the hash of data's last bytes is at most limit, or else len(data).
+func findEnd(data []byte, from int, limit uint64) (end int, found bool) {
+	if len(data) <= from {
+		return len(data), false
+	}
+	table := &gear
+	var h uint64
+	for _, b := range data[from-window : from] {
+		h = h<<1 + table[b]
+	}
+	for i, b := range data[from:] {
+		if h = h<<1 + table[b]; h <= limit {
+			return from + i + 1, true
+		}
+	}
+	return len(data), false
+}
