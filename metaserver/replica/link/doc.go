@@ -11,7 +11,7 @@
 //   - [RoleTerm]: a request for the member's current term, again and again on one
 //     connection.
 //   - [RoleMark]: one response with the digest at the member's last digest mark.
-//   - [RoleRoom]: one response about the free space on the member's disk.
+//   - [RoleRoom]: a response about the free space on the member's disk, and another for each request.
 //   - [RoleProcess]: one response that identifies the process.
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who

@@ -63,6 +63,8 @@ type Layer struct {
 	room   atomic.Pointer[Room]
 	// process identifies this run of the process.
 	process Process
+	// idleRoomConns has an *idleRoomConn for each roomPeer that was asked. It may be closed.
+	idleRoomConns sync.Map
 
 	mu     sync.Mutex
 	conns  map[net.Conn]bool // true if the connection was accepted
@@ -125,6 +127,10 @@ func (l *Layer) isMuted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.muted > 0
+}
+
+func (l *Layer) isMutedFor(role Role) bool {
+	return l.isMuted() && (role != RoleRoom || l.room.Load().Level != None)
 }
 
 func (l *Layer) openConns() []net.Conn { return slices.Collect(maps.Keys(l.conns)) }
@@ -278,7 +284,7 @@ func (l *Layer) checkHello(h Hello, parse error) Status {
 		return StatusNotReady
 	case h.Cluster != own:
 		return StatusWrongCluster
-	case l.isMuted() && (h.Role != RoleRoom || l.room.Load().Level != None):
+	case l.isMutedFor(h.Role):
 		return StatusBusy
 	case l.cfg.Removed(h.ID):
 		return StatusRemoved

@@ -38,8 +38,14 @@ const (
 	Refusing Readiness = 2
 )
 
-// maxRoomText bounds the text about a member's disk, in bytes.
-const maxRoomText = 1024
+const (
+	// maxRoomText bounds the text about a member's disk, in bytes.
+	maxRoomText = 1024
+	// askAgain is the request for another Room on the same connection.
+	askAgain = 1
+	// roomIdle is how long both ends keep that connection without a request.
+	roomIdle = time.Minute
+)
 
 // Room is what a member reports about the disk that has its metadata, and about how well it
 // could lead. It is sent in this form:
@@ -47,7 +53,7 @@ const maxRoomText = 1024
 //	level uint8 │ length uint16 │ text │ microseconds uint32 │ length uint16 │ note │ readiness uint8
 //
 // Numbers are big endian. Older builds send only the part up to the text or the note, and
-// read no further.
+// read no further. Rooms follow each other without a length, so a longer form needs a request of its own.
 type Room struct {
 	Level Plenty
 	// Text tells people how much space is left, and where. It is empty if the level is
@@ -120,25 +126,71 @@ func readRoom(from io.Reader) (r Room, err error) {
 // SetRoom sets what this member reports about its disk from now on.
 func (l *Layer) SetRoom(r Room) { l.room.Store(&r) }
 
-// serveRoom sends this member's Room once.
+// serveRoom sends this member's Room, and again for each askAgain that it receives.
 func (l *Layer) serveRoom(c *conn) {
-	if err := c.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)); err == nil {
-		_, _ = c.Write(l.room.Load().append(nil))
+	for request := [1]byte{askAgain}; request[0] == askAgain && !l.isMutedFor(RoleRoom); {
+		if c.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)) != nil {
+			return
+		}
+		if _, err := c.Write(l.room.Load().append(nil)); err != nil {
+			return
+		}
+		until := time.Now().Add(roomIdle)
+		if !c.until.IsZero() && c.until.Before(until) {
+			until = c.until
+		}
+		if c.SetDeadline(until) != nil {
+			return
+		}
+		if _, err := io.ReadFull(c, request[:]); err != nil {
+			return
+		}
 	}
+}
+
+// roomPeer names the other end of an idleRoomConn.
+type roomPeer struct{ id, addr string }
+
+// idleRoomConn is a connection that waits for the next AskRoom. A TLS handshake costs far more than a response.
+type idleRoomConn struct {
+	*conn
+	expiry *time.Timer
 }
 
 // AskRoom asks member id for its Room, at addr as in DialTerm, until ctx ends or
 // HandshakeTimeout has passed. If the member's build does not support this request, the
 // error is Unsupported.
 func (l *Layer) AskRoom(ctx context.Context, id, addr string) (Room, error) {
+	peer := roomPeer{id, addr}
+	if found, ok := l.idleRoomConns.LoadAndDelete(peer); ok {
+		idle := found.(*idleRoomConn)
+		idle.expiry.Stop()
+		// A failure says little: older builds close the connection after one response.
+		if room, err := l.exchangeRoom(ctx, peer, idle.conn, true); err == nil {
+			return room, nil
+		}
+	}
 	c, err := l.dialMember(ctx, addr, id, RoleRoom)
 	if err != nil {
 		return Room{}, err
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	if err := c.SetDeadline(l.exchangeDeadline(ctx)); err != nil {
+	return l.exchangeRoom(ctx, peer, c, false)
+}
+
+// exchangeRoom reads one Room. Then it keeps c for the next call, or closes it.
+func (l *Layer) exchangeRoom(ctx context.Context, peer roomPeer, c *conn, again bool) (room Room, err error) {
+	hangUp := func() { _ = c.Close() }
+	defer context.AfterFunc(ctx, hangUp)()
+	if err = c.SetDeadline(l.exchangeDeadline(ctx)); err == nil && again {
+		_, err = c.Write([]byte{askAgain})
+	}
+	if err == nil {
+		room, err = readRoom(c)
+	}
+	if err != nil {
+		hangUp()
 		return Room{}, err
 	}
-	return readRoom(c)
+	l.idleRoomConns.Store(peer, &idleRoomConn{c, time.AfterFunc(roomIdle, hangUp)})
+	return room, nil
 }
