@@ -28,6 +28,9 @@ type Result struct {
 	// CPU microseconds per operation.
 	ClientCPUPerOp float64 `json:"client_cpu_us_per_operation"`
 	ServerCPUPerOp float64 `json:"server_cpu_us_per_operation"`
+	// SettledMBps is MBps with the time of Work.Settle. WrittenPerByte is known with Options.CountWritten.
+	SettledMBps    float64 `json:"-"`
+	WrittenPerByte float64 `json:"-"`
 }
 
 // Work describes the operation that Drive repeats.
@@ -42,6 +45,8 @@ type Work struct {
 	Weight int
 	// Do runs operation n of one worker.
 	Do func(ctx context.Context, worker, n int) error
+	// Settle waits for what the operations have left to do. Its CPU time counts, but not its duration. It may be nil.
+	Settle func(context.Context) error
 }
 
 // Drive runs w.Do in all workers for the time w.For and returns the figures. Each worker
@@ -75,11 +80,19 @@ func Drive(ctx context.Context, w Work, cpu *Processors) (Result, error) {
 	if err := context.Cause(ctx); err != nil {
 		return Result{}, err
 	}
+	if w.Settle != nil {
+		if err := w.Settle(ctx); err != nil {
+			return Result{}, err
+		}
+	}
+	settled := time.Since(start)
 	var all Histogram
 	for i := range parts {
 		all.Merge(&parts[i])
 	}
-	return newResult(w, &all, took, before, cpu.ReadUsage()), nil
+	r := newResult(w, &all, took, before, cpu.ReadUsage())
+	r.SettledMBps = r.MBps * took.Seconds() / settled.Seconds()
+	return r, nil
 }
 
 func newResult(w Work, all *Histogram, took time.Duration, before, after Usage) Result {

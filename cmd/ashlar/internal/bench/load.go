@@ -89,19 +89,33 @@ func (l *load) measure(ctx context.Context, op string, c *Content, workers int) 
 		}
 	}()
 	w, err := l.prepare(ctx, op, c, workers)
+	if err == nil && w.Settle != nil {
+		err = w.Settle(ctx) // The objects that were just stored are not part of the measurement.
+	}
 	if err != nil {
 		return Result{}, err
 	}
+	before := l.countWritten(op)
 	result, err := Drive(ctx, w, l.cpu)
+	if after := l.countWritten(op); err == nil && 0 < before && before < after {
+		result.WrittenPerByte = float64(after-before) / float64(result.Operations) / float64(w.Size)
+	}
 	if err == nil && op == OpDelete {
 		err = l.expectListed(ctx, l.many, 0)
 	}
 	return result, err
 }
 
+func (l *load) countWritten(op string) uint64 {
+	if l.options.CountWritten == nil || op != OpPut && op != OpMultipart {
+		return 0
+	}
+	return l.options.CountWritten()
+}
+
 // prepare stores the objects that an operation needs.
 func (l *load) prepare(ctx context.Context, op string, c *Content, workers int) (w Work, err error) {
-	w = Work{Name: l.label + op, Concurrency: workers, For: l.options.Duration}
+	w = Work{Name: l.label + op, Concurrency: workers, For: l.options.Duration, Settle: l.options.Settle}
 	if hasSize(op) {
 		w.Size = c.Size
 	}

@@ -51,6 +51,10 @@ type Options struct {
 	// ServerPIDs are the process ids of servers on this machine. Their CPU time and
 	// their memory are counted too.
 	ServerPIDs []int
+	// Settle waits for work that the store does after it has acknowledged puts. It may be nil.
+	Settle func(context.Context) error
+	// CountWritten returns the bytes that the store's disk has got so far, or 0. It may be nil.
+	CountWritten func() uint64
 	// Dir holds the files of the run; empty is the system's temporary folder.
 	Dir string
 	// Keep leaves the objects in the store.
@@ -163,7 +167,7 @@ func (r *runner) runOnSpawned(ctx context.Context) error {
 			return err
 		}
 		defer p.Stop()
-		s, err := Spawn(ctx, p, program, secured)
+		s, err := Spawn(ctx, p, program, servers, secured)
 		if err != nil {
 			r.keepLogs = true
 			return err

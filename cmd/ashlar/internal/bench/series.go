@@ -34,6 +34,7 @@ func (l *load) newSeries(label string, c *Content, workers int) *series {
 	}
 	for i := range s.buffers {
 		s.buffers[i] = make([]byte, c.Size)
+		c.Fill(s.buffers[i], i, 0) // Otherwise a measurement with many workers would include their page faults.
 	}
 	l.series = append(l.series, s)
 	s.content.Salt = uint64(len(l.series))

@@ -22,7 +22,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// servers is how many servers of each role are started.
+// servers is how many metaservers are started, and how many blockservers `ashlar bench` starts.
 const servers = 3
 
 // Spawned is a cluster of processes on loopback.
@@ -35,14 +35,14 @@ type Spawned struct {
 	dir string
 }
 
-// Spawn adds 3 metaservers and 3 blockservers to p, with their data in p.Dir. program is the path of the command ashlar.
+// Spawn adds 3 metaservers and the blockservers to p, with their data in p.Dir. program is the path of the command ashlar.
 // Spawn returns when all of them are ready. If secured is true, all connections have TLS, and clients need passes.
-func Spawn(ctx context.Context, p *Processes, program string, secured bool) (*Spawned, error) {
+func Spawn(ctx context.Context, p *Processes, program string, blockservers int, secured bool) (*Spawned, error) {
 	if err := durablefile.CheckServerSystem(); err != nil {
 		return nil, err
 	}
 	dir := p.Dir
-	ports, err := FreeAddresses(servers * 4)
+	ports, err := FreeAddresses(servers*3 + blockservers)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func Spawn(ctx context.Context, p *Processes, program string, secured bool) (*Sp
 			return nil, err
 		}
 	}
-	for i := range servers {
+	for i := range blockservers {
 		if err := p.Start(fmt.Sprintf("block%d", i), program, append([]string{
 			"ashlar", "blockserver", "--data", filepath.Join(dir, fmt.Sprintf("block%d", i)), "--listen", at(blocks, i),
 			"--metaservers", strings.Join(s.Endpoints, ","), "--zone", fmt.Sprintf("zone%d", i),
@@ -80,7 +80,7 @@ func Spawn(ctx context.Context, p *Processes, program string, secured bool) (*Sp
 			return nil, err
 		}
 	}
-	return s, p.Await(ctx, func(ctx context.Context) error { return s.CheckComplete(ctx, servers, 1) })
+	return s, p.Await(ctx, func(ctx context.Context) error { return s.CheckComplete(ctx, blockservers, 1) })
 }
 
 // secure makes certificates for a cluster on this machine. It returns the flags for metaservers and

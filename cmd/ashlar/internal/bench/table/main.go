@@ -1,5 +1,5 @@
 // Command table starts Ashlar, MinIO and SeaweedFS on loopback, one after the other. It measures each with the
-// operations of `ashlar bench --s3`, and prints the table of docs/reference/performance.md.
+// operations of `ashlar bench --s3`, and prints the tables of docs/reference/performance.md.
 //
 // Each round gives every store new folders, and only one store runs at a time. A figure is the median of the rounds.
 // A store that fails does not end the run: its further figures are left out, and the command fails at its end.
@@ -79,7 +79,7 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 	flags.IntVar(&p.rounds, "rounds", 3, "`number` of rounds")
 	flags.DurationVar(&p.Duration, "duration", 3*time.Second, "`time` of each measurement")
 	flags.DurationVar(&p.timeout, "timeout", 24*time.Hour, "`time` after which a round of one store fails")
-	flags.IPVar(&p.minioIP, "minio-ip", net.IPv4(127, 0, 0, 1), "`address` of the loopback interface, for minio4")
+	flags.IPVar(&p.minioIP, "minio-ip", net.IPv4(127, 0, 0, 1), "`address` of the loopback interface, for minio4 and minio6")
 	flags.StringVar(&p.Dir, "dir", os.TempDir(), "`folder` on the disk to measure")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (p *plan) findStores(names []string) error {
 		if err != nil {
 			return fmt.Errorf("%w; name the program with --%s, or leave %s out of --stores", err, s.program, s.name)
 		}
-		if s.name == "minio4" {
+		if s.name == "minio4" || s.name == "minio6" {
 			if err := checkMinIOIP(p.minioIP); err != nil {
 				return err
 			}
@@ -150,6 +150,9 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		return err
 	}
 	t := &table{plan: p, reports: map[string][]bench.Report{}}
+	if lacksJournal(p.Dir) {
+		fmt.Fprintf(log, "%q is on ext4 without a journal, so its syncs cost less than those of a usual server; see --dir in docs/internals/measure.md\n", p.Dir)
+	}
 	begun := time.Now()
 	progress := func(format string, args ...any) {
 		fmt.Fprintf(log, "%4.0f s  %s\n", time.Since(begun).Seconds(), fmt.Sprintf(format, args...))
@@ -181,6 +184,12 @@ func (t *table) measureRound(ctx context.Context, o bench.Options, progress func
 		progress("the disk takes three copies at %.0f MB/s", disk.MBps)
 	}
 	for _, s := range t.stores {
+		o := o
+		if s.onlyLarge {
+			if o = keepLarge(o); len(o.Ops) == 0 {
+				continue
+			}
+		}
 		progress("%s: starting", s.name)
 		limited, cancel := context.WithTimeoutCause(ctx, t.timeout, fmt.Errorf("the round has taken more than %v; raise --timeout", t.timeout))
 		report, err := t.measureStore(limited, s, o, func(r bench.Result) { progress("%s: %s", s.name, describeResult(r)) })
@@ -194,6 +203,13 @@ func (t *table) measureRound(ctx context.Context, o bench.Options, progress func
 		}
 	}
 	return failed
+}
+
+// keepLarge leaves of o what the tables of codes show.
+func keepLarge(o bench.Options) bench.Options {
+	o.Sizes = []int{slices.Max(o.Sizes)}
+	o.Ops = slices.DeleteFunc(slices.Clone(o.Ops), func(op string) bool { return op != bench.OpPut && op != bench.OpGet && op != bench.OpMultipart })
+	return o
 }
 
 func describeResult(r bench.Result) string {
@@ -223,10 +239,19 @@ func (t *table) measureStore(ctx context.Context, s store, o bench.Options, each
 			err = errors.Join(fmt.Errorf("%w (logs: %s)", err, dir), removeFolders(dir))
 		}
 	}()
-	if o.S3, err = s.open(ctx, p, *t.programs[s.program], t.minioIP.String()); err != nil {
+	l := &launch{Processes: p, program: *t.programs[s.program], drives: s.drives, minioIP: t.minioIP.String()}
+	if o.S3, err = s.open(ctx, l); err != nil {
 		return report, err
 	}
-	o.ServerPIDs, o.Keep = p.PIDs(), true
+	if s.codesWrites() {
+		c, err := l.codeWrites(ctx)
+		if err != nil {
+			return report, err
+		}
+		defer c.Close()
+		o.Settle = func(ctx context.Context) error { return awaitSurveys(ctx, c) }
+	}
+	o.ServerPIDs, o.Keep, o.CountWritten = p.PIDs(), true, func() uint64 { return countWritten(dir) }
 	return bench.Run(ctx, o, each)
 }
 

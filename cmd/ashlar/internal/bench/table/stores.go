@@ -23,42 +23,65 @@ import (
 
 const (
 	bucket = "table"
-	// drives is how many folders `ashlar server` and MinIO get.
-	drives = 4
+	// parityShards is M of every code K+M, so all stores survive the loss of two drives.
+	parityShards = 2
 )
 
-// store is a column of the table.
+// store is a column of the tables.
 type store struct {
 	name, title, program string
 	// rivals are the stores that one of Ashlar is compared with.
 	rivals []string
 	start  func(context.Context, *launch) error
+	// drives is how many folders for data it gets.
+	drives int
+	// onlyLarge stores are only in the tables of codes, and measured only with large objects. Those of Ashlar code their writes.
+	onlyLarge bool
 }
 
 var stores = []store{
-	{"ashlar", "Ashlar, 7 processes", "ashlar", []string{"minio4", "seaweedfs"}, startCluster},
-	{"minio4", "MinIO, 4 processes", "minio", nil, func(ctx context.Context, l *launch) error { return startMinIO(ctx, l, drives) }},
-	{"seaweedfs", "SeaweedFS", "weed", nil, startSeaweedFS},
-	{"server", "`ashlar server`", "ashlar", []string{"minio1"}, startServer},
-	{"minio1", "MinIO, 1 process", "minio", nil, func(ctx context.Context, l *launch) error { return startMinIO(ctx, l, 1) }},
+	{"ashlar", "Ashlar, 7 processes", "ashlar", []string{"minio4", "seaweedfs"}, startCluster, 3, false},
+	{"ashlar2+2", "Ashlar, 8 processes", "ashlar", []string{"minio4"}, startCluster, 4, true},
+	{"minio4", "MinIO, 4 processes", "minio", nil, startMinIOCluster, 4, false},
+	{"seaweedfs", "SeaweedFS", "weed", nil, startSeaweedFS, 3, false},
+	{"server", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, false},
+	{"server2+2", "`ashlar server`", "ashlar", []string{"minio1"}, startServer, 4, true},
+	{"minio1", "MinIO, 1 process", "minio", nil, startMinIOAlone, 4, false},
+	{"ashlar4+2", "Ashlar, 10 processes", "ashlar", []string{"minio6"}, startCluster, 6, true},
+	{"minio6", "MinIO, 6 processes", "minio", nil, startMinIOCluster, 6, true},
+	{"server4+2", "`ashlar server`", "ashlar", []string{"minio1x6"}, startServer, 6, true},
+	{"minio1x6", "MinIO, 1 process", "minio", nil, startMinIOAlone, 6, true},
 }
 
 func (s store) isAshlar() bool { return s.program == "ashlar" }
+
+func (s store) codesWrites() bool { return s.isAshlar() && s.onlyLarge }
+
+// code returns the erasure code with which the store writes large objects, or "".
+func (s store) code() string {
+	if !s.codesWrites() && s.program != "minio" {
+		return ""
+	}
+	return fmt.Sprintf("%d+%d", s.drives-parityShards, parityShards)
+}
 
 // launch is a store that starts.
 type launch struct {
 	*bench.Processes
 	program string
+	drives  int
 	key     s3.OneKey
-	// minioIP is where MinIO's four processes listen.
+	// minioIP is where the processes of a MinIO cluster listen.
 	minioIP string
 	// address is where the store must serve S3. Its start function sets it.
 	address string
+	// cluster is set by the start functions of Ashlar.
+	cluster *bench.Spawned
 }
 
 // open starts the store, and returns when it takes objects.
-func (s store) open(ctx context.Context, p *bench.Processes, program, minioIP string) (bench.Endpoint, error) {
-	l := &launch{Processes: p, program: program, minioIP: minioIP, key: s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}}
+func (s store) open(ctx context.Context, l *launch) (bench.Endpoint, error) {
+	l.key = s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}
 	if err := errors.Join(os.Mkdir(l.path("home"), 0o700), os.WriteFile(l.path("key"), []byte(keyfile.Key(l.key).Format()), 0o600)); err != nil {
 		return bench.Endpoint{}, err
 	}
@@ -66,7 +89,7 @@ func (s store) open(ctx context.Context, p *bench.Processes, program, minioIP st
 		return bench.Endpoint{}, err
 	}
 	c := s3test.Client{Endpoint: "http://" + l.address, Key: l.key}
-	err := p.Await(ctx, func(ctx context.Context) error {
+	err := l.Await(ctx, func(ctx context.Context) error {
 		// An earlier try may have created the bucket. Only the put shows whether the store is ready.
 		_, _ = c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket})
 		resp, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: draw.Bytes(bench.MixSize)})
@@ -103,21 +126,21 @@ func (l *launch) chooseAddresses(n int) ([]string, error) {
 	return addresses, err
 }
 
-// startCluster starts three metaservers, three blockservers and a gateway without a cache.
-func startCluster(ctx context.Context, l *launch) error {
-	cluster, err := bench.Spawn(ctx, l.Processes, l.program, false)
+// startCluster starts three metaservers, a blockserver for each drive, and a gateway without a cache.
+func startCluster(ctx context.Context, l *launch) (err error) {
+	l.cluster, err = bench.Spawn(ctx, l.Processes, l.program, l.drives, false)
 	if err == nil {
 		_, err = l.chooseAddresses(1)
 	}
 	if err != nil {
 		return err
 	}
-	return l.run("gateway", "s3", "--listen", l.address, "--endpoints", strings.Join(cluster.Endpoints, ","), "--key-file", l.path("key"), "--cache", "0")
+	return l.run("gateway", "s3", "--listen", l.address, "--endpoints", strings.Join(l.cluster.Endpoints, ","), "--key-file", l.path("key"), "--cache", "0")
 }
 
 // startServer starts `ashlar server` without a cache. Its replication factor follows its disks, so it waits for that.
 func startServer(ctx context.Context, l *launch) error {
-	disks, err := l.makeFolders("disk", drives)
+	disks, err := l.makeFolders("disk", l.drives)
 	if err != nil {
 		return err
 	}
@@ -133,8 +156,10 @@ func startServer(ctx context.Context, l *launch) error {
 		return err
 	}
 	login := filepath.Join(disks[0], "login.pem")
-	cluster := bench.Spawned{Endpoints: []string{loopback(base)}, Client: trust.Files{Cert: login, Key: login, CA: login}}
-	return l.Await(ctx, func(ctx context.Context) error { return cluster.CheckComplete(ctx, drives, protocol.DefaultRedundancy) })
+	l.cluster = &bench.Spawned{Endpoints: []string{loopback(base)}, Client: trust.Files{Cert: login, Key: login, CA: login}}
+	return l.Await(ctx, func(ctx context.Context) error {
+		return l.cluster.CheckComplete(ctx, l.drives, protocol.DefaultRedundancy)
+	})
 }
 
 func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
@@ -159,9 +184,13 @@ func findBasePort() (int, error) {
 	return 0, fmt.Errorf("no %d ports in a row are free from %d to %d", needed, first, last)
 }
 
-// startMinIO starts one process for all drives, or one for each. Two of the four shards are parity.
+func startMinIOAlone(ctx context.Context, l *launch) error { return startMinIO(ctx, l, 1) }
+
+func startMinIOCluster(ctx context.Context, l *launch) error { return startMinIO(ctx, l, l.drives) }
+
+// startMinIO starts one process for all drives, or one for each.
 func startMinIO(ctx context.Context, l *launch, processes int) error {
-	folders, err := l.makeFolders("drive", drives)
+	folders, err := l.makeFolders("drive", l.drives)
 	if err != nil {
 		return err
 	}
@@ -177,7 +206,7 @@ func startMinIO(ctx context.Context, l *launch, processes int) error {
 		l.address = addresses[0]
 	}
 	l.Env = append(l.Env, "MINIO_ROOT_USER="+l.key.ID, "MINIO_ROOT_PASSWORD="+l.key.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
-		"MINIO_STORAGE_CLASS_STANDARD=EC:2",
+		"MINIO_STORAGE_CLASS_STANDARD=EC:"+strconv.Itoa(parityShards),
 		"MINIO_CI_CD=1") // Without it, MinIO refuses folders on the disk of the system.
 	for i, address := range addresses {
 		if err := l.run("minio"+strconv.Itoa(i), append([]string{"server", "--quiet", "--address", address}, folders...)...); err != nil {
@@ -203,7 +232,7 @@ func isContainer() bool {
 // checkMinIOIP fails unless MinIO's processes would start at ip, and it is an address of the loopback interface.
 func checkMinIOIP(ip net.IP) error {
 	if ip.IsLoopback() && isContainer() {
-		return errors.New("in a container, MinIO's four processes do not start on 127.0.0.1; leave minio4 out of --stores, or see --minio-ip in docs/internals/measure.md")
+		return errors.New("in a container, a MinIO cluster does not start on 127.0.0.1; leave minio4 and minio6 out of --stores, or see --minio-ip in docs/internals/measure.md")
 	}
 	interfaces, err := net.Interfaces()
 	if err != nil {

@@ -30,7 +30,12 @@ type row struct {
 	figures []figure
 	// isRate rows have ratios. ofAshlar rows are empty for other stores.
 	isRate, ofAshlar bool
+	// isPeak rows have the highest figure of the rounds, and not the median.
+	isPeak bool
 }
+
+// peakRow has no median, because only the first round has the many objects.
+var peakRow = row{title: "servers' peak memory, MB", figures: []figure{func(r bench.Report) float64 { return float64(r.ServerPeak) / 1e6 }}, isPeak: true}
 
 // figuresOf returns a field of the results of an operation, for each number of workers.
 func figuresOf(op string, size int, workers []int, field func(bench.Result) float64) (out []figure) {
@@ -47,9 +52,10 @@ func figuresOf(op string, size int, workers []int, field func(bench.Result) floa
 	return out
 }
 
-func (t *table) listRows() (rows []row) {
+// listRows returns the rows for the measurements of o.
+func listRows(o bench.Options, disk float64) (rows []row) {
 	add := func(op string, r row) {
-		if slices.Contains(t.Ops, op) {
+		if slices.Contains(o.Ops, op) {
 			rows = append(rows, r)
 		}
 	}
@@ -62,59 +68,66 @@ func (t *table) listRows() (rows []row) {
 	}
 	one, transfers := []int{1}, []string{bench.OpPut, bench.OpGet}
 	for _, op := range transfers {
-		for _, size := range t.Sizes {
-			addRate(strings.ToUpper(op)+" "+formatSize(size), op, size, t.Concurrency)
+		for _, size := range o.Sizes {
+			addRate(strings.ToUpper(op)+" "+formatSize(size), op, size, o.Concurrency)
 		}
 	}
-	addRate("multipart upload of "+formatSize(t.LargeSize), bench.OpMultipart, t.LargeSize, one)
-	addRate("ranges of 4 to 64 KiB", bench.OpRange, 0, t.Concurrency)
-	addRate("mix of "+formatSize(bench.MixSize), bench.OpMix, 0, t.Concurrency)
+	addRate("multipart upload of "+formatSize(o.LargeSize), bench.OpMultipart, o.LargeSize, one)
+	addRate("ranges of 4 to 64 KiB", bench.OpRange, 0, o.Concurrency)
+	addRate("mix of "+formatSize(bench.MixSize), bench.OpMix, 0, o.Concurrency)
 	for _, op := range []string{bench.OpList, bench.OpDelete} {
-		addRate(op+" "+humanize.Comma(int64(t.Objects))+" objects", op, 0, one)
+		addRate(op+" "+humanize.Comma(int64(o.Objects))+" objects", op, 0, one)
 	}
-	largest := slices.Max(t.Sizes)
-	for _, op := range transfers {
-		add(op, row{
-			title:   fmt.Sprintf("%s %s, servers' CPU s per GB", strings.ToUpper(op), formatSize(largest)),
-			figures: figuresOf(op, largest, t.Concurrency, func(r bench.Result) float64 { return r.ServerCPUPerGB }),
-		})
+	addCost := func(unit, op string, size int, field func(bench.Result) float64) {
+		name, workers := strings.ToUpper(op)+" "+formatSize(size), o.Concurrency
+		if op == bench.OpMultipart {
+			name, workers = "multipart upload", one
+		}
+		add(op, row{title: name + ", " + unit, figures: figuresOf(op, size, workers, field)})
 	}
-	if disk := median(t.disk); disk > 0 {
+	const cpu, written = "servers' CPU s per GB", "bytes to disk per byte"
+	largest, cpuOf := slices.Max(o.Sizes), func(r bench.Result) float64 { return r.ServerCPUPerGB }
+	addCost(cpu, bench.OpPut, largest, cpuOf)
+	addCost(cpu, bench.OpMultipart, o.LargeSize, cpuOf)
+	addCost(cpu, bench.OpGet, largest, cpuOf)
+	for _, size := range o.Sizes {
+		if size == bench.MixSize || size == largest {
+			addCost(written, bench.OpPut, size, func(r bench.Result) float64 { return r.WrittenPerByte })
+		}
+	}
+	addCost(written, bench.OpMultipart, o.LargeSize, func(r bench.Result) float64 { return r.WrittenPerByte })
+	if disk > 0 {
 		add(bench.OpPut, row{
 			title:    fmt.Sprintf("PUT %s, %% of the disk's %s MB/s for three copies", formatSize(largest), formatFigure(disk)),
-			figures:  figuresOf(bench.OpPut, largest, t.Concurrency, func(r bench.Result) float64 { return 100 * r.MBps / disk }),
+			figures:  figuresOf(bench.OpPut, largest, o.Concurrency, func(r bench.Result) float64 { return 100 * r.MBps / disk }),
 			ofAshlar: true,
 		})
 	}
 	return rows
 }
 
-// listMedians returns the figures of a row for one store.
-func (t *table) listMedians(r row, name string) (out []float64) {
+// listFigures returns the figures of a row for one store.
+func (t *table) listFigures(r row, name string) (out []float64) {
 	for _, take := range r.figures {
 		var rounds []float64
 		for _, report := range t.reports[name] {
 			rounds = append(rounds, take(report))
 		}
-		out = append(out, median(rounds))
+		if r.isPeak {
+			out = append(out, slices.Max(append(rounds, 0)))
+		} else {
+			out = append(out, median(rounds))
+		}
 	}
 	return out
 }
 
-// findPeak returns the most memory of a store in any round, in MB. Only the first round has the many objects.
-func (t *table) findPeak(name string) (most float64) {
-	for _, report := range t.reports[name] {
-		most = max(most, float64(report.ServerPeak)/1e6)
-	}
-	return most
-}
-
 // listRatios divides the figures of a store by the best ones of its rivals. If one of these has none, the best is not known.
 func (t *table) listRatios(r row, s store, rivals []string) []float64 {
-	own := t.listMedians(r, s.name)
+	own := t.listFigures(r, s.name)
 	ratios := slices.Repeat([]float64{math.Inf(1)}, len(own))
 	for _, rival := range rivals {
-		for i, theirs := range t.listMedians(r, rival) {
+		for i, theirs := range t.listFigures(r, rival) {
 			if theirs == 0 {
 				ratios[i] = 0
 			} else {
@@ -125,20 +138,52 @@ func (t *table) listRatios(r row, s store, rivals []string) []float64 {
 	return ratios
 }
 
-// format returns the table in Markdown.
+// format returns the tables in Markdown: the stores as they come, and then one table for each code that Ashlar has written.
 func (t *table) format() string {
-	rows := t.listRows()
+	var tables, codes []string
+	if usual := t.selectStores(func(s store) bool { return !s.onlyLarge }); len(usual) > 0 {
+		tables = append(tables, t.formatTable("S3", usual, append(listRows(t.Options, median(t.disk)), peakRow)))
+	}
+	for _, s := range t.selectStores(func(s store) bool { return s.onlyLarge && t.reports[s.name] != nil }) {
+		if code := s.code(); !slices.Contains(codes, code) {
+			codes = append(codes, code)
+			tables = append(tables, t.formatTable(code, t.selectStores(func(s store) bool { return s.code() == code }), t.listCodedRows()))
+		}
+	}
+	return strings.Join(tables, "\n")
+}
+
+func (t *table) selectStores(wanted func(store) bool) []store {
+	return slices.DeleteFunc(slices.Clone(t.stores), func(s store) bool { return !wanted(s) })
+}
+
+// listCodedRows adds the throughput with the surveys. They yield to puts, so a short measurement leaves them for later.
+func (t *table) listCodedRows() []row {
+	o := keepLarge(t.Options)
+	rows := listRows(o, 0)
+	if slices.Contains(o.Ops, bench.OpPut) {
+		rows = slices.Insert(rows, 1, row{
+			title:   "the same until its parity is checked",
+			figures: figuresOf(bench.OpPut, o.Sizes[0], o.Concurrency, func(r bench.Result) float64 { return r.SettledMBps }),
+			isRate:  true,
+		})
+	}
+	return rows
+}
+
+// formatTable returns one table, whose first cell begins with corner.
+func (t *table) formatTable(corner string, stores []store, rows []row) string {
 	var workers []string
 	for _, n := range t.Concurrency {
 		workers = append(workers, strconv.Itoa(n))
 	}
-	// A column is its title, a cell for each row, and the peak of memory.
-	names := []string{"S3, " + strings.Join(workers, " / ") + " at once"}
+	// A column is its title, and a cell for each row.
+	names := []string{corner + ", " + strings.Join(workers, " / ") + " at once"}
 	for _, r := range rows {
 		names = append(names, r.title)
 	}
-	columns := [][]string{append(names, "servers' peak memory, MB")}
-	for _, s := range t.stores {
+	columns := [][]string{names}
+	for _, s := range stores {
 		rivals := slices.DeleteFunc(slices.Clone(s.rivals), func(name string) bool { return t.reports[name] == nil })
 		figures, ratios := []string{s.title}, []string{"ratio"}
 		if len(rivals) > 1 {
@@ -147,15 +192,15 @@ func (t *table) format() string {
 		for _, r := range rows {
 			cell, ratio := "", ""
 			if !r.ofAshlar || s.isAshlar() {
-				cell = formatCell(t.listMedians(r, s.name), formatFigure)
+				cell = formatCell(t.listFigures(r, s.name), formatFigure)
 			}
 			if r.isRate && len(rivals) > 0 {
 				ratio = formatCell(t.listRatios(r, s, rivals), func(x float64) string { return fmt.Sprintf("%.2f", x) })
 			}
 			figures, ratios = append(figures, cell), append(ratios, ratio)
 		}
-		if columns = append(columns, append(figures, formatCell([]float64{t.findPeak(s.name)}, formatFigure))); len(rivals) > 0 {
-			columns = append(columns, append(ratios, ""))
+		if columns = append(columns, figures); len(rivals) > 0 {
+			columns = append(columns, ratios)
 		}
 	}
 	var text strings.Builder

@@ -18,15 +18,16 @@ import (
 func TestTableHasMediansAndRatios(t *testing.T) {
 	// round has puts with one worker, and a listing unless listed is 0.
 	round := func(mbps, listed float64, peak uint64) bench.Report {
-		r := bench.Report{ServerPeak: peak, Results: []bench.Result{{Name: bench.OpPut, Size: 32 << 20, Concurrency: 1, MBps: mbps, ServerCPUPerGB: 7}}}
+		r := bench.Report{ServerPeak: peak, Results: []bench.Result{{Name: bench.OpPut, Size: 32 << 20, Concurrency: 1, MBps: mbps, SettledMBps: mbps - 5, ServerCPUPerGB: 7, WrittenPerByte: 2}}}
 		if listed > 0 {
 			r.Results = append(r.Results, bench.Result{Name: bench.OpList, Concurrency: 1, PerSecond: listed})
 		}
 		return r
 	}
 	o := bench.Options{Ops: []string{bench.OpPut, bench.OpList}, Sizes: []int{32 << 20}, Concurrency: []int{1, 16}, Objects: 2000}
-	got := (&table{plan: &plan{Options: o, stores: stores[:3]}, disk: []float64{150, 250}, reports: map[string][]bench.Report{
+	got := (&table{plan: &plan{Options: o, stores: stores[:4]}, disk: []float64{150, 250}, reports: map[string][]bench.Report{
 		"ashlar":    {round(900, 3000, 5e7), round(10, 0, 4e7), round(100, 0, 4e7)},
+		"ashlar2+2": {round(65, 0, 0)},
 		"minio4":    {round(50, 1000, 9e7)},
 		"seaweedfs": {round(125, 0, 0)},
 	}}).format()
@@ -35,8 +36,16 @@ func TestTableHasMediansAndRatios(t *testing.T) {
 | PUT 32 MiB, MB/s | 100 / - | 0.80 / - | 50 / - | 125 / - |
 | list 2,000 objects, per s | 3,000 | - | 1,000 | - |
 | PUT 32 MiB, servers' CPU s per GB | 7.0 / - |  | 7.0 / - | 7.0 / - |
+| PUT 32 MiB, bytes to disk per byte | 2.0 / - |  | 2.0 / - | 2.0 / - |
 | PUT 32 MiB, % of the disk's 200 MB/s for three copies | 50 / - |  |  |  |
 | servers' peak memory, MB | 50 |  | 90 | - |
+
+| 2+2, 1 / 16 at once | Ashlar, 8 processes | ratio | MinIO, 4 processes |
+| --- | ---: | ---: | ---: |
+| PUT 32 MiB, MB/s | 65 / - | 1.30 / - | 50 / - |
+| the same until its parity is checked | 60 / - | 1.33 / - | 45 / - |
+| PUT 32 MiB, servers' CPU s per GB | 7.0 / - |  | 7.0 / - |
+| PUT 32 MiB, bytes to disk per byte | 2.0 / - |  | 2.0 / - |
 `
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
@@ -90,7 +99,7 @@ func TestRealStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	args := append(strings.Fields("--short --duration 1ms --size 64KiB --large-size 9MiB --working-set 1MiB --objects 20 --concurrency 2 --stores ashlar,server"), "--ashlar", ashlar, "--dir", dir)
+	args := append(strings.Fields("--short --duration 1ms --size 64KiB --large-size 9MiB --working-set 1MiB --objects 20 --concurrency 2 --stores ashlar,server,ashlar2+2,server4+2"), "--ashlar", ashlar, "--dir", dir)
 	for _, tools := range filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")) {
 		if minio, err := exec.LookPath(filepath.Join(tools, "minio")); err == nil {
 			if args = append(args, "--stores", "minio1", "--minio", minio); !isContainer() {
@@ -105,7 +114,8 @@ func TestRealStores(t *testing.T) {
 	rates := slices.DeleteFunc(strings.Split(out.String(), "\n"), func(line string) bool {
 		return !strings.Contains(line, ", per s |") && !strings.Contains(line, ", MB/s |")
 	})
-	if len(rates) != len(operations) || strings.Contains(strings.Join(rates, ""), "| - |") {
+	const ofCodes = 2 * 3 // put, get and multipart
+	if len(rates) != len(operations)+ofCodes || strings.Contains(strings.Join(rates, ""), "| - |") {
 		t.Errorf("a rate is missing:\n%s", &out)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// findDevice returns the folder in sysfs of the block device that has dir.
+func findDevice(dir string) (string, error) {
+	var st unix.Stat_t
+	if err := unix.Stat(dir, &st); err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev))))
+}
+
+// countWritten syncs the file system of dir, and returns the bytes that all programs have written to its device so far.
+// It returns 0 if that is not known.
+func countWritten(dir string) uint64 {
+	// See Documentation/block/stat.rst of Linux.
+	const writeSectors, sectorSize = 6, 512
+	device, err := findDevice(dir)
+	if err != nil {
+		return 0
+	}
+	folder, err := os.Open(dir)
+	if err != nil {
+		return 0
+	}
+	defer folder.Close()
+	if unix.Syncfs(int(folder.Fd())) != nil {
+		return 0
+	}
+	stat, _ := os.ReadFile(filepath.Join(device, "stat"))
+	fields := strings.Fields(string(stat))
+	if len(fields) <= writeSectors {
+		return 0
+	}
+	sectors, _ := strconv.ParseUint(fields[writeSectors], 10, 54)
+	return sectors * sectorSize
+}
+
+// lacksJournal reports whether dir is on ext4 without a journal.
+func lacksJournal(dir string) bool {
+	device, err := findDevice(dir)
+	if err != nil {
+		return false
+	}
+	task, _ := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "journal_task"))
+	return strings.TrimSpace(string(task)) == "<none>"
+}

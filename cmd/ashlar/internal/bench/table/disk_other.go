@@ -1,0 +1,7 @@
+//go:build !linux
+
+package main
+
+func countWritten(string) uint64 { return 0 }
+
+func lacksJournal(string) bool { return false }
