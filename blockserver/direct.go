@@ -2,6 +2,7 @@ package blockserver
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -20,8 +21,17 @@ const (
 
 // directNode serves the clients in the server's own process.
 type directNode struct {
-	s       *Server
-	meeting trust.Meeting
+	s *Server
+	// meetings has a *trust.Meeting for the *trust.Source of each caller, because one remembers only its last client.
+	meetings sync.Map
+}
+
+func (n *directNode) meetingWith(caller *trust.Source) *trust.Meeting {
+	found, ok := n.meetings.Load(caller)
+	if !ok {
+		found, _ = n.meetings.LoadOrStore(caller, &trust.Meeting{Server: n.s.cfg.trust, Address: n.s.cfg.Advertise})
+	}
+	return found.(*trust.Meeting)
 }
 
 // Put implements direct.Node.
@@ -78,10 +88,12 @@ func (n *directNode) serve(name string, from direct.Caller, h protocol.Hash, siz
 	if !s.leftOut.enforces(directNeedsNoPass) {
 		roles = trust.Anybody
 	}
-	if err := n.meeting.Check(from.Trust, roles); err != nil {
+	if err := n.meetingWith(from.Trust).Check(from.Trust, roles); err != nil {
 		return err
 	}
-	s.users.NoteRequest()
+	if !from.IsNode {
+		s.users.NoteRequest()
+	}
 	r := rpc.DirectRequest{Route: protocol.PathBlocks + "/", Rest: h, ID: from.Request, Cluster: from.Cluster}
 	return s.rpc.ServeDirect(r, func(ctx context.Context) error {
 		if !s.work.TryRLock() {

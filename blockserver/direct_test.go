@@ -136,3 +136,31 @@ func TestDirectPutIsNotHashed(t *testing.T) {
 	}
 	n.wantKind(n.do(http.MethodGet, pathOf(other), nil), protocol.Quarantined)
 }
+
+// TestSurveyReadsDirectly: the sources have addresses at which no request succeeds. The order is that for a born stripe.
+func TestSurveyReadsDirectly(t *testing.T) {
+	t.Parallel()
+	b := newStripeBed(t)
+	cfg := configFor(t, b.meta.addr)
+	cfg.Direct = &direct.Table{}
+	surveyor, order := startNode(t, cfg), b.surveyOrder()
+	surveyor.waitReady()
+	for i, piece := range order.Recipe.Pieces {
+		piece.Form, piece.Sources = b.recipe.Pieces[i].Form, []string{listenAndHangUp(t)}
+		cfg.Direct.Add(piece.Sources[0], b.nodes[i].local)
+	}
+	got := surveyor.wantOutcome(order, pb.Outcome_OUTCOME_SURVEYED, 0).GetSurveyed().GetPieces()
+	for i, want := range b.recipe.Pieces {
+		if !bytes.Equal(got[i].Hash, want.Hash) || !bytes.Equal(got[i].Form, want.Form) || got[i].Size != want.Size || i >= stripeData && got[i].StoredSize == 0 {
+			t.Errorf("piece %d is surveyed as %v, not as %v", i, got[i], want)
+		}
+	}
+
+	// Only the response over HTTP proves that a piece is missing.
+	b.remove(1)
+	order.Recipe.Pieces[1].Sources = []string{b.nodes[1].Addr()}
+	cfg.Direct.Add(b.nodes[1].Addr(), b.nodes[1].local)
+	if a := surveyor.wantOutcome(order, failed, protocol.NotFound); !bytes.Equal(a.Unreadable, b.recipe.Pieces[1].Hash) {
+		t.Errorf("the response blames %x", a.Unreadable)
+	}
+}

@@ -151,7 +151,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
-	s.local = &directNode{s: s, meeting: trust.Meeting{Server: cfg.trust, Address: cfg.Advertise}}
+	s.local = &directNode{s: s}
 	cfg.Direct.Add(cfg.Advertise, s.local)
 	s.background.Go(s.serve)
 	s.background.Go(s.keepRegistered)

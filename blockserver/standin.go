@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -38,6 +39,10 @@ const (
 func (s *Server) newFetcher(memory int64, patience time.Duration) *pieces.Fetcher {
 	return pieces.New(pieces.Config{
 		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: patience, Memory: memory, Charge: s.charge,
+		Direct: s.cfg.Direct,
+		Caller: func() direct.Caller {
+			return direct.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}
+		},
 		Report: func(ctx context.Context, h protocol.Hash, node protocol.NodeID) {
 			s.reportCopy(ctx, h, node, protocol.HashMismatch)
 		},

@@ -1,5 +1,6 @@
 // Package direct lets a client reach the blockservers of its own process without a socket. `ashlar server` gives the
-// same [Table] to its blockservers and to the client of its gateway.
+// same [Table] to its blockservers and to the client of its gateway. The blockservers read the pieces of stripes
+// from each other in the same way.
 //
 // A direct call is a short cut for requests that succeed. After any error the client sends the same request over HTTP.
 // So refusals, stand-ins and the repair of bad copies have one implementation.
@@ -11,6 +12,7 @@
 package direct
 
 import (
+	"context"
 	"sync"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -25,6 +27,8 @@ type Caller struct {
 	Trust *trust.Source
 	// Request is the id of the client's operation, for the log; it may be empty.
 	Request string
+	// IsNode marks the calls of another blockserver, to which background work does not yield.
+	IsNode bool
 }
 
 // Block is a block to store.
@@ -51,6 +55,24 @@ type Node interface {
 	Put(from Caller, b Block) (*pb.Ack, error)
 	// Get appends the stored zstd frames of a block to dst. They are not verified.
 	Get(from Caller, h protocol.Hash, dst []byte) ([]byte, error)
+}
+
+// Await returns what call returns; done is false if that has failed. The only error is UnknownOutcome, if ctx is done
+// first. Then call still runs, and its buffer must never return to a pool.
+func Await(ctx context.Context, call func() ([]byte, error)) (body []byte, done bool, err error) {
+	var got []byte
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		got, err = call()
+		ended <- err
+	}()
+	select {
+	case failed := <-ended:
+		return got, failed == nil, nil
+	case <-ctx.Done():
+		return nil, false, protocol.Errorf(protocol.UnknownOutcome, "the disk has not responded: %w", ctx.Err())
+	}
 }
 
 // Table has the nodes of a process by their advertised addresses. The zero Table is empty, and a nil one stays so. It is

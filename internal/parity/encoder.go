@@ -1,15 +1,32 @@
 package parity
 
 import (
+	"slices"
+	"sync"
+
+	"github.com/klauspost/reedsolomon"
+
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Encoder computes the parity of a new stripe, and decodes it again as a test. It needs memory for 2m pieces,
-// and Finish for m+2 more. It is not safe for concurrent use.
+// buffers has the memory of released Encoders. Fresh memory costs more CPU time than the parity itself.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Encoder computes the parity of a new stripe, and decodes it again as a test. It needs memory for 2m pieces. It is not
+// safe for concurrent use.
 type Encoder struct {
 	stripe Stripe
-	// all has every data block. rest lacks the first ones, which the test computes.
-	all, rest *sums
+	// blocks are the plain bytes of the parity blocks. The rows of all are their parts after the header.
+	blocks []*[]byte
+	all    *sums
+	// trials compute the first data blocks from the other data and the parity, as a Shortcut would.
+	trials []trial
+}
+
+// trial is the weighted sum of some pieces.
+type trial struct {
+	factors map[int]byte
+	sum     *[]byte
 }
 
 // NewEncoder begins a stripe. The error is InvalidArgument.
@@ -18,11 +35,24 @@ func NewEncoder(id uint64, code protocol.Code) (*Encoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Encoder{stripe: Stripe{ID: id, Code: code, Data: make([]Block, code.Data())}, all: all, rest: all.clone()}, nil
+	e := &Encoder{stripe: Stripe{ID: id, Code: code, Data: make([]Block, code.Data())}, all: all}
+	tested := min(code.Data(), code.Parity())
+	from := make([]int, code.Data())
+	for i := range from {
+		from[i] = tested + i
+	}
+	for position := range tested {
+		factors, err := findFactors(code, position, from)
+		if err != nil {
+			return nil, err
+		}
+		e.trials = append(e.trials, trial{factors, buffers.Get().(*[]byte)})
+	}
+	for range code.Parity() {
+		e.blocks = append(e.blocks, buffers.Get().(*[]byte))
+	}
+	return e, nil
 }
-
-// tested returns how many data blocks the test leaves out.
-func (e *Encoder) tested() int { return min(e.stripe.Code.Data(), e.stripe.Code.Parity()) }
 
 // Add adds the frames of block h, which the caller has verified. The error is InvalidArgument.
 func (e *Encoder) Add(position int, h protocol.Hash, frames []byte) error {
@@ -33,12 +63,28 @@ func (e *Encoder) Add(position int, h protocol.Hash, frames []byte) error {
 		return err
 	}
 	e.stripe.Data[position] = Block{Hash: h, Form: protocol.FormOf(frames), Size: len(frames)}
-	if position >= e.tested() {
-		if err := e.rest.add(position, frames); err != nil {
-			return err
+	for i, block := range e.blocks {
+		e.all.rows[i] = pad(block, e.stripe.ParitySize())[e.stripe.headerSize():]
+	}
+	e.addToTrials(position, frames)
+	return e.all.add(position, frames)
+}
+
+func (e *Encoder) addToTrials(position int, content []byte) {
+	for _, t := range e.trials {
+		if factor, isTerm := t.factors[position]; isTerm {
+			reedsolomon.LowLevel{}.GalMulSliceXor(factor, content, pad(t.sum, len(content))[:len(content)])
 		}
 	}
-	return e.all.add(position, frames)
+}
+
+// pad appends zeros until the buffer has at least size bytes, and returns it.
+func pad(buffer *[]byte, size int) []byte {
+	if had := len(*buffer); had < size {
+		*buffer = slices.Grow(*buffer, size-had)[:size]
+		clear((*buffer)[had:])
+	}
+	return *buffer
 }
 
 // Finish returns the stripe and the plain bytes of its parity blocks. Call it once, after all data was added.
@@ -48,8 +94,9 @@ func (e *Encoder) Finish() (s Stripe, parity [][]byte, err error) {
 	if err := s.Check(); err != nil {
 		return Stripe{}, nil, err
 	}
-	for i, row := range e.all.rows {
-		parity = append(parity, s.parityBlock(s.Code.Data()+i, row))
+	for i, block := range e.blocks {
+		s.appendHeader((*block)[:0], s.Code.Data()+i)
+		parity = append(parity, slices.Clip(*block))
 	}
 	if err := e.test(parity); err != nil {
 		return Stripe{}, nil, protocol.Errorf(protocol.Internal, "new parity does not decode; check this machine's memory: %v", err)
@@ -58,18 +105,32 @@ func (e *Encoder) Finish() (s Stripe, parity [][]byte, err error) {
 }
 
 func (e *Encoder) test(parity [][]byte) error {
-	d := &Decoder{stripe: e.stripe, sums: e.rest}
 	for i, plain := range parity {
-		if err := d.Add(e.stripe.Code.Data()+i, plain); err != nil {
+		position := e.stripe.Code.Data() + i
+		content, err := e.stripe.unwrap(position, plain)
+		if err != nil {
 			return err
 		}
+		e.addToTrials(position, content)
 	}
-	for position := range e.tested() {
-		if _, err := d.Piece(position); err != nil {
+	for position, t := range e.trials {
+		if _, err := e.stripe.wrap(position, *t.sum); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Release lets other Encoders use the memory, which includes the parity from Finish. It is optional, and must be the last call.
+func (e *Encoder) Release() {
+	for _, t := range e.trials {
+		e.blocks = append(e.blocks, t.sum)
+	}
+	for _, buffer := range e.blocks {
+		*buffer = (*buffer)[:0]
+		buffers.Put(buffer)
+	}
+	*e = Encoder{}
 }
 
 // Encode does the work of an Encoder for blocks that are all in memory.

@@ -231,6 +231,27 @@ func TestEncoderTestsItsParity(t *testing.T) {
 	wantKind(t, "no data", err, protocol.InvalidArgument)
 }
 
+// Each stripe is shorter than the last, and its blocks come by rising size, so that old bytes would show in the padding.
+func TestReleasedMemoryLeavesNoTrace(t *testing.T) {
+	for _, size := range []int{900, 500, 100} {
+		s, pieces := encodeRandom(t, 4, 2, size)
+		e := must(NewEncoder(s.ID, s.Code))
+		for _, i := range slices.SortedFunc(slices.Values([]int{0, 1, 2, 3}), func(a, b int) int { return s.Data[a].Size - s.Data[b].Size }) {
+			if err := e.Add(i, s.Data[i].Hash, pieces[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want := [][]byte{make([]byte, s.ParitySize()), make([]byte, s.ParitySize())}
+		if err := s.WriteParity(want, pieces[:4]); err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := e.Finish(); err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
+			t.Fatalf("the parity of blocks of %d bytes differs: %v", size, err)
+		}
+		e.Release()
+	}
+}
+
 func TestRecipe(t *testing.T) {
 	s, pieces := encodeRandom(t, 4, 2, 100)
 	r := s.Recipe(pieces[4:])

@@ -2,7 +2,6 @@ package parity
 
 import (
 	"crypto/subtle"
-	"slices"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -28,16 +27,6 @@ func newSums(code protocol.Code) (*sums, error) {
 		return nil, wrapLibraryError(err)
 	}
 	return &sums{code: code, coder: coder, rows: make([][]byte, code.Parity()), added: make([]bool, code.Pieces())}, nil
-}
-
-// clone returns sums that share no rows with s.
-func (s *sums) clone() *sums {
-	c := *s
-	c.added, c.rows = slices.Clone(s.added), make([][]byte, len(s.rows))
-	for i, row := range s.rows {
-		c.rows[i] = slices.Clone(row)
-	}
-	return &c
 }
 
 // checkOpen returns InvalidArgument unless the position is below end and was not added.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -33,6 +34,9 @@ const (
 type Config struct {
 	Store  *store.Store
 	Client *rpc.Client
+	// Direct has the nodes in this process, and may be nil. Caller returns who this node is to them.
+	Direct *direct.Table
+	Caller func() direct.Caller
 	// Self is this node's address. Its own pieces are read from Store.
 	Self string
 	// Patience is how long the first round waits for a node's next bytes.
@@ -201,14 +205,22 @@ func (f *Fetcher) fetch(ctx context.Context, w *wanted, r round) {
 // read gives take what one source has, and the number of that node.
 func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, take func([]byte, protocol.NodeID) error) error {
 	if source == f.cfg.Self {
-		content, err := f.readOwn(ctx, w)
+		buffer := buffers.Get().(*[]byte)
+		defer buffers.Put(buffer)
+		content, err := f.readOwn(ctx, w, (*buffer)[:0])
 		if err != nil {
 			return err
 		}
+		*buffer = content
 		return take(content, 0)
 	}
-	if r == hasty && !f.beginAsking(source) {
-		return protocol.Errorf(protocol.Unavailable, "the node has not responded recently")
+	if r == hasty {
+		if !f.beginAsking(source) {
+			return protocol.Errorf(protocol.Unavailable, "the node has not responded recently")
+		}
+		if done, err := f.readDirectly(ctx, source, w); done || err != nil {
+			return err
+		}
 	}
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
@@ -231,16 +243,16 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 	return take(resp.Body(), protocol.NodeID(node))
 }
 
-func (f *Fetcher) readOwn(ctx context.Context, w *wanted) ([]byte, error) {
+func (f *Fetcher) readOwn(ctx context.Context, w *wanted, dst []byte) ([]byte, error) {
 	block, err := f.cfg.Store.Get(ctx, w.hash)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = block.Close() }()
 	if w.plain {
-		return block.AppendPlain(nil)
+		return block.AppendPlain(dst)
 	}
-	return block.AppendStored(nil)
+	return block.AppendStored(dst)
 }
 
 func (f *Fetcher) send(ctx context.Context, source, path string, req *fasthttp.Request, resp *fasthttp.Response, r round) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -50,6 +51,34 @@ func TestOneRequestProbesASilentNode(t *testing.T) {
 		f.noteResponse("node", protocol.Errorf(protocol.NotFound, "an answer"))
 		if !f.beginAsking("node") || !f.mayAsk("node") {
 			t.Error("the node is avoided although it has answered")
+		}
+	})
+}
+
+// hangingNode is a node in this process whose disk responds when the channel is closed.
+type hangingNode struct {
+	direct.Node
+	responds chan struct{}
+}
+
+func (n hangingNode) Get(direct.Caller, protocol.Hash, []byte) ([]byte, error) {
+	<-n.responds
+	return stone, nil
+}
+
+func TestAHangingDiskOfThisProcessIsAvoided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := New(Config{Patience: time.Second, Direct: &direct.Table{}, Caller: func() direct.Caller { return direct.Caller{} }})
+		node := hangingNode{responds: make(chan struct{})}
+		f.cfg.Direct.Add("node", node)
+		w, begun := &wanted{sources: []string{"node"}, take: protocol.HashOf(stone).Verify}, time.Now()
+		if f.fetch(t.Context(), w, hasty); !w.isOpen() || f.mayAsk("node") || time.Since(begun) != time.Second {
+			t.Errorf("after %v: %v", time.Since(begun), w.err)
+		}
+		close(node.responds)
+		time.Sleep(avoidFor + time.Second)
+		if f.fetch(t.Context(), w, hasty); !w.taken || !f.mayAsk("node") {
+			t.Errorf("when the disk responds again: %v", w.err)
 		}
 	})
 }

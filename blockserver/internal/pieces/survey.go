@@ -18,6 +18,7 @@ func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Re
 	if err != nil {
 		return nil, nil, err
 	}
+	defer encoder.Release()
 	if len(order.GetPieces()) != code.Data() {
 		return nil, nil, protocol.Errorf(protocol.InvalidArgument, "a survey for the erasure code %s names %d blocks, not %d", code, code.Data(), len(order.GetPieces()))
 	}
@@ -43,7 +44,7 @@ func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Re
 		size = protocol.DefaultBlockSize
 	}
 	inFlight := countInFlight(code, size)
-	release, err := f.reserve(ctx, 2*code.Parity()+max(inFlight, code.Parity()+2), size)
+	release, err := f.reserve(ctx, 2*code.Parity()+inFlight, size)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,20 +55,24 @@ func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Re
 			return nil, w.hash[:], w.err
 		}
 	}
-	surveyed, err = f.describe(ctx, encoder)
+	surveyed, err = f.describe(ctx, encoder, len(order.GetPieces()[0].GetForm()) > 0)
 	return surveyed, nil, err
 }
 
-func (f *Fetcher) describe(ctx context.Context, encoder *parity.Encoder) (*pb.Recipe, error) {
+// describe returns the recipe. Only the order for a born stripe names forms. Its parity is stored already, and only compared
+// by hash, so nothing is compressed to learn a stored size.
+func (f *Fetcher) describe(ctx context.Context, encoder *parity.Encoder, isBorn bool) (*pb.Recipe, error) {
 	stripe, blocks, err := encoder.Finish()
 	if err != nil {
 		return nil, err
 	}
 	recipe := stripe.Recipe(blocks)
 	for i, plain := range blocks {
-		size, err := f.cfg.Store.StoredSizeOf(ctx, plain)
-		if err != nil {
-			return nil, err
+		size := len(plain)
+		if !isBorn {
+			if size, err = f.cfg.Store.StoredSizeOf(ctx, plain); err != nil {
+				return nil, err
+			}
 		}
 		recipe.Pieces[stripe.Code.Data()+i].StoredSize = uint32(size)
 	}

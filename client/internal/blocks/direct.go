@@ -42,7 +42,7 @@ func (f *Fleet) putDirectly(l *layout, p *Parcel, q putRequest, resp *fasthttp.R
 			b.Form = p.Form
 		}
 		from := f.directCaller(ctx)
-		ack, done, err := awaitDirect(ctx, func() ([]byte, error) {
+		ack, done, err := direct.Await(ctx, func() ([]byte, error) {
 			ack, err := node.Put(from, b)
 			if err != nil {
 				return nil, err
@@ -62,7 +62,7 @@ func (f *Fleet) putDirectly(l *layout, p *Parcel, q putRequest, resp *fasthttp.R
 func (f *Fleet) getDirectly(h protocol.Hash, resp *fasthttp.Response) shortcut {
 	return func(ctx context.Context, node direct.Node) (bool, error) {
 		from, buf := f.directCaller(ctx), resp.SwapBody(nil)
-		frames, done, err := awaitDirect(ctx, func() ([]byte, error) { return node.Get(from, h, buf[:0]) })
+		frames, done, err := direct.Await(ctx, func() ([]byte, error) { return node.Get(from, h, buf[:0]) })
 		if done {
 			resp.SwapBody(frames)
 			resp.Header.SetContentEncoding("zstd")
@@ -70,24 +70,6 @@ func (f *Fleet) getDirectly(h protocol.Hash, resp *fasthttp.Response) shortcut {
 			resp.SwapBody(buf)
 		}
 		return done, err
-	}
-}
-
-// awaitDirect returns what call returns; done is false if that has failed. The only error is UnknownOutcome, if ctx is done
-// first. Then call still runs, and its buffer must never return to the pool.
-func awaitDirect(ctx context.Context, call func() ([]byte, error)) (body []byte, done bool, err error) {
-	var got []byte
-	ended := make(chan error, 1)
-	go func() {
-		var err error
-		got, err = call()
-		ended <- err
-	}()
-	select {
-	case failed := <-ended:
-		return got, failed == nil, nil
-	case <-ctx.Done():
-		return nil, false, protocol.Errorf(protocol.UnknownOutcome, "the disk has not responded: %w", ctx.Err())
 	}
 }
 

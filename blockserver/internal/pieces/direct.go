@@ -1,0 +1,37 @@
+package pieces
+
+import (
+	"context"
+	"sync"
+
+	"github.com/ashlar/ashlar/internal/direct"
+)
+
+// buffers are for pieces that come without a socket.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// readDirectly gives w the frames from a node in this process. If it returns neither true nor an error, the request
+// has to go over HTTP. Only the first round uses it, because a call shows no progress.
+func (f *Fetcher) readDirectly(ctx context.Context, source string, w *wanted) (done bool, err error) {
+	node := f.cfg.Direct.Find(source)
+	if node == nil || w.plain {
+		return false, nil
+	}
+	from, buffer := f.cfg.Caller(), buffers.Get().(*[]byte)
+	call, cancel := context.WithTimeout(ctx, f.cfg.Patience)
+	defer cancel()
+	frames, done, err := direct.Await(call, func() ([]byte, error) { return node.Get(from, w.hash, (*buffer)[:0]) })
+	if ctx.Err() == nil && (done || err != nil) {
+		f.noteResponse(source, err)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer buffers.Put(buffer)
+	if !done {
+		return false, nil
+	}
+	*buffer = frames
+	// Wrong frames are fetched again, because the report needs the number of the node.
+	return w.take(frames) == nil, nil
+}
