@@ -163,7 +163,7 @@ func (t *table) listCodedRows() []row {
 	rows := listRows(o, 0)
 	if slices.Contains(o.Ops, bench.OpPut) {
 		rows = slices.Insert(rows, 1, row{
-			title:   "the same until its parity is checked",
+			title:   "PUT " + formatSize(o.Sizes[0]) + " until its parity is checked, MB/s",
 			figures: figuresOf(bench.OpPut, o.Sizes[0], o.Concurrency, func(r bench.Result) float64 { return r.SettledMBps }),
 			isRate:  true,
 		})

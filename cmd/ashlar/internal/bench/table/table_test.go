@@ -43,7 +43,7 @@ func TestTableHasMediansAndRatios(t *testing.T) {
 | 2+2, 1 / 16 at once | Ashlar, 8 processes | ratio | MinIO, 4 processes |
 | --- | ---: | ---: | ---: |
 | PUT 32 MiB, MB/s | 65 / - | 1.30 / - | 50 / - |
-| the same until its parity is checked | 60 / - | 1.33 / - | 45 / - |
+| PUT 32 MiB until its parity is checked, MB/s | 60 / - | 1.33 / - | 45 / - |
 | PUT 32 MiB, servers' CPU s per GB | 7.0 / - |  | 7.0 / - |
 | PUT 32 MiB, bytes to disk per byte | 2.0 / - |  | 2.0 / - |
 `
@@ -114,7 +114,7 @@ func TestRealStores(t *testing.T) {
 	rates := slices.DeleteFunc(strings.Split(out.String(), "\n"), func(line string) bool {
 		return !strings.Contains(line, ", per s |") && !strings.Contains(line, ", MB/s |")
 	})
-	const ofCodes = 2 * 3 // put, get and multipart
+	const ofCodes = 2 * 4 // put, put with its surveys, get and multipart
 	if len(rates) != len(operations)+ofCodes || strings.Contains(strings.Join(rates, ""), "| - |") {
 		t.Errorf("a rate is missing:\n%s", &out)
 	}
