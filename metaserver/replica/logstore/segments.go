@@ -28,8 +28,12 @@ func (cfg Config) chooseLog(database guarded) (disk, error) {
 	newest, err := database.Get([]byte(keySegments))
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		isNew, err := isNew(database)
-		if err != nil || !isNew || !cfg.UseSegments {
+		if err != nil || !cfg.UseSegments {
 			return database, err
+		}
+		if !isNew {
+			cfg.Logger.Warn("this metaserver keeps its Raft log in a database, because --raft-log segments applies only to new ones; it works as before, and the one that replaces it will get segments", "log", cfg.Path)
+			return database, nil
 		}
 		newest = make([]byte, 8)
 		if err := database.Set([]byte(keySegments), newest); err != nil {
@@ -37,6 +41,8 @@ func (cfg Config) chooseLog(database guarded) (disk, error) {
 		}
 	} else if err != nil {
 		return nil, err
+	} else if !cfg.UseSegments {
+		cfg.Logger.Info("this metaserver keeps its Raft log in segments, because --raft-log applies only to new ones", "log", cfg.Segments)
 	}
 	if len(newest) != 8 {
 		return nil, protocol.Errorf(protocol.Corrupt, "the newest segment is noted with %d bytes, not 8", len(newest))

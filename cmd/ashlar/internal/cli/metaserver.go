@@ -82,7 +82,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.BoolVar(&m.cfg.AcceptLoss, "accept-loss", false, "recover even if that loses changes which only the lost metaservers had")
 	f.Uint32Var(&m.cfg.Redundancy, "redundancy", protocol.DefaultRedundancy, "replication factor of a new cluster: copies of each block")
 	f.Uint32Var(&m.cfg.Quorum, "quorum", protocol.DefaultQuorum, "write quorum of a new cluster: copies that a write waits for")
-	f.StringVar(&m.raftLog, "raft-log", "database", "`kind` of the Raft log of a new metaserver: database, or segments, which is faster")
+	bindRaftLog(f, &m.raftLog)
 	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back up the metadata into the cluster's own blocks this often, while this server leads; 0: never")
 	bindMetadataCache(f, &m.cache)
 	bindEncryption(f, &m.rootKey, &m.cfg.DisksAreEncrypted)
@@ -109,8 +109,8 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if err := listenAt(cmd, m.host, ports); err != nil {
 		return err
 	}
-	if m.cfg.Replica.LogInSegments = m.raftLog == "segments"; m.raftLog != "segments" && m.raftLog != "database" {
-		return protocol.Errorf(protocol.InvalidArgument, "--raft-log must be database or segments, not %s", protocol.Quote(m.raftLog))
+	if m.cfg.Replica.LogInSegments, err = parseRaftLog(m.raftLog); err != nil {
+		return err
 	}
 	if m.cfg.Replica.CacheBytes, err = parseMetadataCache(m.cache); err != nil {
 		return err

@@ -62,6 +62,7 @@ type serverFlags struct {
 	rootKey       atrest.Settings
 	s3Listen      string
 	metadataCache string
+	raftLog       string
 
 	clusterSecretFile, recoveryKeyFile string
 }
@@ -90,6 +91,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
 	_ = flags.MarkHidden("certificate-lifetime")
 	bindMetadataCache(flags, &f.metadataCache)
+	bindRaftLog(flags, &f.raftLog)
 	bindEncryption(flags, &f.rootKey, &f.cfg.DisksAreEncrypted)
 	f.gateway.bind(flags)
 	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
@@ -106,6 +108,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return protocol.Errorf(protocol.InvalidArgument, "--base-port must be a port number, not %d", f.cfg.BasePort)
 	}
 	if f.cfg.MetadataCache, err = parseMetadataCache(f.metadataCache); err != nil {
+		return err
+	}
+	if f.cfg.LogInSegments, err = parseRaftLog(f.raftLog); err != nil {
 		return err
 	}
 	if err := checkConsoleURL(f.console.URL); err != nil {

@@ -74,6 +74,8 @@ type Config struct {
 	BackupEvery time.Duration
 	// MetadataCache is the size of each metaserver's cache, in bytes; 0 means the default.
 	MetadataCache int64
+	// LogInSegments chooses the kind of Raft log for new metaservers, as in replica.Config.
+	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.
 	CertificateLifetime time.Duration
 

@@ -99,7 +99,7 @@ func newMachine(cfg Config) *Machine {
 		metas: map[*disk]*metaserver.Server{}, blocks: map[*disk]*blockserver.Server{}, troubles: map[part]error{},
 		connected: make(chan struct{}), ready: make(chan struct{}),
 	}
-	m.replica.CommitTimeout, m.replica.CacheBytes = idleCommitEvery, cfg.MetadataCache
+	m.replica.CommitTimeout, m.replica.CacheBytes, m.replica.LogInSegments = idleCommitEvery, cfg.MetadataCache, cfg.LogInSegments
 	m.metaservers.life, m.metaservers.end = context.WithCancel(context.Background())
 	m.blockservers.life, m.blockservers.end = context.WithCancel(context.Background())
 	return m
