@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"context"
 	"io"
 	"strconv"
 
@@ -43,7 +44,7 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	}
 	if wanted.zstd {
 		if sending = s.sendFile(ctx, block); sending {
-			return nil
+			return errSending
 		}
 		if sent, err := s.sendStored(ctx, block); sent || err != nil {
 			return err
@@ -130,7 +131,7 @@ func (s *Server) readFrames(ctx *fasthttp.RequestCtx, block *store.Block) (*leas
 	stored, err := block.AppendStored(l.buf[:0])
 	if err != nil {
 		l.release()
-		return nil, nil, s.recheckCopy(ctx, block.Info.Hash, err)
+		return nil, nil, s.recheckCopy(rpc.Context(ctx), block.Info.Hash, err)
 	}
 	if window, err := blockfile.WidestWindow(stored); err != nil || window > protocol.MaxZstdWindow && !wantsOwnFile(ctx) {
 		l.release()
@@ -151,7 +152,7 @@ func (s *Server) sendStored(ctx *fasthttp.RequestCtx, block *store.Block) (sent 
 	if !checksHash(ctx) {
 		if err := block.CheckStored(stored); err != nil {
 			l.release()
-			return false, s.recheckCopy(ctx, block.Info.Hash, err)
+			return false, s.recheckCopy(rpc.Context(ctx), block.Info.Hash, err)
 		}
 	}
 	s.setBlockHeaders(ctx, block.Info, true)
@@ -174,7 +175,7 @@ func (s *Server) sendPlain(ctx *fasthttp.RequestCtx, block *store.Block, part *s
 	plain, err := block.AppendPlain(l.buf[:0])
 	if err != nil {
 		l.release()
-		return s.recheckCopy(ctx, block.Info.Hash, err)
+		return s.recheckCopy(rpc.Context(ctx), block.Info.Hash, err)
 	}
 	if part != nil {
 		ctx.SetStatusCode(fasthttp.StatusPartialContent)
@@ -188,13 +189,13 @@ func (s *Server) sendPlain(ctx *fasthttp.RequestCtx, block *store.Block, part *s
 // recheckCopy verifies a copy again, under its lock, after a read found bad bytes. If the
 // copy is bad, the store moves it to quarantine. recheckCopy returns the error for the
 // reader: that of the new check, or cause if the copy is good by now.
-func (s *Server) recheckCopy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) error {
+func (s *Server) recheckCopy(ctx context.Context, h protocol.Hash, cause error) error {
 	kind := protocol.KindOf(cause)
 	if kind != protocol.Corrupt && kind != protocol.Quarantined {
 		return cause
 	}
 	s.metrics.corrupt.Inc()
-	if _, verdict := s.store.Verify(rpc.Context(ctx), h); verdict != nil {
+	if _, verdict := s.store.Verify(ctx, h); verdict != nil {
 		return verdict
 	}
 	return cause

@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"errors"
 	"strconv"
 	"time"
 
@@ -59,9 +60,13 @@ func newMetrics(s *Server) *metrics {
 
 // observe counts one request, its outcome and its duration.
 func (m *metrics) observe(verb string, begun time.Time, err error) {
-	m.requests.WithLabelValues(verb, outcome(err)).Inc()
+	if !errors.Is(err, errSending) {
+		m.count(verb, err)
+	}
 	m.duration.WithLabelValues(verb).Observe(time.Since(begun).Seconds())
 }
+
+func (m *metrics) count(verb string, err error) { m.requests.WithLabelValues(verb, outcome(err)).Inc() }
 
 func outcome(err error) string {
 	if err == nil {

@@ -1,6 +1,9 @@
 package blockserver
 
 import (
+	"context"
+	"errors"
+
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -11,8 +14,11 @@ import (
 // sendFileFrom is the stored size from which the kernel sends a block. A smaller one is not worth four more system calls.
 const sendFileFrom = 256 << 10
 
+// errSending is no failure. A handler returns it if the kernel has yet to read the block, so that the outcome is not known.
+var errSending = errors.New("the file is being sent")
+
 // sendFile responds with the zstd frames without reading them, if the client verifies them itself. If it returns true, it
-// closes the block later. Otherwise sendStored has to respond, which also finds what is wrong with a file.
+// closes the block and counts the request later. Otherwise sendStored has to respond, which also finds what is wrong with a file.
 func (s *Server) sendFile(ctx *fasthttp.RequestCtx, block *store.Block) bool {
 	who, size := rpc.SenderOf(ctx), int(block.Info.StoredSize)
 	if size < sendFileFrom || !checksHash(ctx) || !rpc.CanSendFile(ctx) {
@@ -24,11 +30,14 @@ func (s *Server) sendFile(ctx *fasthttp.RequestCtx, block *store.Block) bool {
 		return false
 	}
 	s.setBlockHeaders(ctx, block.Info, true)
-	s.metrics.sent.Add(float64(size))
 	rpc.SendFile(ctx, file, size, func(err error) {
-		if err = block.ExplainSend(err); err != nil {
+		if err == nil {
+			s.metrics.sent.Add(float64(size))
+		} else if err = block.ExplainSend(err); err != nil {
+			err = s.recheckCopy(context.Background(), block.Info.Hash, err)
 			s.cfg.Logger.Warn("a block could not be read while it was sent", "block", block.Info.Hash, "error", err)
 		}
+		s.metrics.count("get", err)
 		_ = block.Close()
 		s.memory.discharge(who, size)
 	})

@@ -454,7 +454,11 @@ func (s *Server) runMeasured(name string, fn func() error) (err error) {
 	begun := time.Now()
 	// This error is counted if fn panics.
 	err = protocol.Errorf(protocol.Internal, "the request handler panicked; see the log of the blockserver, and report this bug")
-	defer func() { s.metrics.observe(name, begun, err) }()
+	defer func() {
+		if s.metrics.observe(name, begun, err); errors.Is(err, errSending) {
+			err = nil
+		}
+	}()
 	err = fn()
 	return err
 }

@@ -146,7 +146,7 @@ func (d *disk) readStored(h protocol.Hash, file durable.File, head blockfile.Hea
 	_, err := file.ReadAt(dst[begin:], blockfile.HeaderSize)
 	switch {
 	case errors.Is(err, io.EOF):
-		return dst[:begin], protocol.Errorf(protocol.Corrupt, "the file is shorter than its header says")
+		return dst[:begin], shortFileError()
 	case err != nil:
 		return dst[:begin], d.wrapError("read", err)
 	}
@@ -155,6 +155,10 @@ func (d *disk) readStored(h protocol.Hash, file durable.File, head blockfile.Hea
 		dst = append(dst[:begin], frames...)
 	}
 	return dst, err
+}
+
+func shortFileError() error {
+	return protocol.Errorf(protocol.Corrupt, "the file is shorter than its header says")
 }
 
 // verifyCopy reads h's file on d and checks everything about it. A bad file is

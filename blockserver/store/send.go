@@ -2,8 +2,10 @@ package store
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
+	"syscall"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
@@ -31,13 +33,19 @@ func (b *Block) SeekStored() *os.File {
 	return file
 }
 
-// ExplainSend returns a Disk error if the disk is why the file of SeekStored could not be sent, and otherwise nil. The kernel
-// gives one error for the file and the socket, so the file is read again.
+// ExplainSend returns an error if the file of SeekStored is why it could not be sent, and otherwise nil: Corrupt if it has ended
+// early, or Disk. The kernel gives one error for the file and the socket, and both can time out. Then the file is read again.
 func (b *Block) ExplainSend(cause error) error {
-	if !durable.IsIO(cause) || b.store.beginOperation(context.Background()) != nil {
+	if errors.Is(cause, io.ErrUnexpectedEOF) {
+		return shortFileError()
+	}
+	if !durable.IsIO(cause) && !durable.IsUnreadable(cause) || b.store.beginOperation(context.Background()) != nil {
 		return nil
 	}
 	defer b.store.endOperation()
+	if errors.Is(cause, syscall.EIO) { // No socket returns this, and a second read may succeed.
+		return b.disk.wrapError("read", cause)
+	}
 	buf := getBuffer()
 	defer putBuffer(buf)
 	var err error

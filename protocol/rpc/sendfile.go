@@ -15,10 +15,10 @@ func CanSendFile(ctx *fasthttp.RequestCtx) bool {
 }
 
 // SendFile makes the next size bytes of f the body of the response. They are sent after the handler has returned. Then done
-// is called once, also if nothing was sent, and gets the error of the file or the connection. If the file fails or ends
-// early, the connection closes before the body is complete.
+// is called once, also if nothing was sent, and gets the error of the file or the connection: nil only if all was sent. If
+// the file fails or ends early (io.ErrUnexpectedEOF), the connection closes before the body is complete.
 func SendFile(ctx *fasthttp.RequestCtx, f *os.File, size int, done func(error)) {
-	ctx.Response.SetBodyStream(&fileBody{part: io.LimitedReader{R: f, N: int64(size)}, done: done}, size)
+	ctx.Response.SetBodyStream(&fileBody{part: io.LimitedReader{R: f, N: int64(size)}, err: net.ErrClosed, done: done}, size)
 }
 
 // fileBody is the body of SendFile.
@@ -30,7 +30,9 @@ type fileBody struct {
 
 // WriteTo shows the file to the connection's ReadFrom.
 func (b *fileBody) WriteTo(w io.Writer) (n int64, err error) {
-	n, b.err = io.Copy(w, &b.part)
+	if n, b.err = io.Copy(w, &b.part); b.err == nil && b.part.N > 0 {
+		b.err = io.ErrUnexpectedEOF
+	}
 	return n, b.err
 }
 
