@@ -148,15 +148,16 @@ func sumFileSizes(t *testing.T, dir string) (sum int64) {
 	return sum
 }
 
-func findMinIO(t *testing.T) string {
+// findProgram also looks in the folders that .ci/tools has printed.
+func findProgram(t *testing.T, name string) string {
 	t.Helper()
 	for _, dir := range filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")) {
-		if path, err := exec.LookPath(filepath.Join(dir, "minio")); err == nil {
+		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
 			return path
 		}
 	}
-	tier.NeedProgram(t, "minio")
-	return "minio"
+	tier.NeedProgram(t, name)
+	return name
 }
 
 // measureMinIO returns the bytes that these files take on nine drives of MinIO, three of which may fail.
@@ -168,10 +169,10 @@ func (b *codedBed) measureMinIO(files map[string][]byte, compression string) int
 		t.Fatal(err)
 	}
 	home, drives := t.TempDir(), t.TempDir()
-	server := exec.Command(findMinIO(t), "server", "--quiet", "--address", addresses[0], filepath.Join(drives, "d{1...9}"))
+	server := exec.Command(findProgram(t, "minio"), "server", "--quiet", "--address", addresses[0], filepath.Join(drives, "d{1...9}"))
 	server.Env = []string{
 		"HOME=" + home, "MINIO_ROOT_USER=" + codedKey.ID, "MINIO_ROOT_PASSWORD=" + codedKey.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
-		"MINIO_STORAGE_CLASS_STANDARD=EC:3", "MINIO_COMPRESSION_ENABLE=" + compression, "MINIO_COMPRESSION_EXTENSIONS=.tar",
+		"MINIO_STORAGE_CLASS_STANDARD=EC:3", "MINIO_COMPRESSION_ENABLE=" + compression, "MINIO_COMPRESSION_EXTENSIONS=.tar,.sql,.img",
 		"MINIO_CI_CD=1", // its setting for tests whose drives are folders of one disk
 	}
 	server.Stdout, server.Stderr = t.Output(), t.Output()

@@ -61,7 +61,7 @@ func createBucket(w *world) bool {
 }
 
 // codedWrites lets an object of stripedBytes bring a stripe.
-var codedWrites = []string{"--code-writes", "on", "--block-size", "128KiB"}
+var codedWrites = []string{"--code-writes", "on", "--block-size", "128KiB", "--cut", "fixed"}
 
 // prepare is the operator's part of a new bucket.
 func (s *site) prepare(b *bucket) {
