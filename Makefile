@@ -182,8 +182,8 @@ outside: ## what a user does: install the command and the SDK outside this folde
 faults: ## every fault alone on real processes, for minutes (some need root, nftables, strace)
 	$(FULL) -timeout 1h ./integration/faults
 
-browser: ## the console in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
-	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestStory ./integration/browser -tools "$$tools"
+browser: ## the console and a website in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
+	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run "TestStory|TestWebsite" ./integration/browser -tools "$$tools"
 
 sign-in: ## Chromium signs in at a real Keycloak (Maven, Java)
 	tools=$$(.ci/tools browser) && keycloak=$$(.ci/tools keycloak) && $(RELEASE) -run TestKeycloak ./integration/browser -tools "$$tools" -keycloak "$$keycloak"

@@ -57,6 +57,10 @@ type Bucket struct {
 	Shows SnapshotRef
 	// SnapshotSchedule is zero if the bucket has none.
 	SnapshotSchedule SnapshotSchedule
+	// WebsiteSnapshot is the snapshot from which its website is served, and WebsiteAt the version of that. Both are zero
+	// if it is served from the current objects.
+	WebsiteSnapshot string
+	WebsiteAt       Version
 	// AdoptionCursor is for gateways, as in pb.BucketInfo.
 	AdoptionCursor string
 	// EncryptionRequired means that the cluster encrypts all buckets at rest, for good. Only Client.Bucket tells it.
@@ -114,6 +118,9 @@ type BucketChange struct {
 	Shows SnapshotRef
 	// SnapshotSchedule needs the verbs configure and purge. The zero value ends the schedule, and leaves its snapshots.
 	SnapshotSchedule *SnapshotSchedule
+	// WebsiteSnapshot switches the website to a snapshot of the bucket, or with "" to the current objects. It needs the
+	// verbs history and configure, and feature level 4.
+	WebsiteSnapshot *string
 	// Settings are stored or removed. Those of other kinds stay.
 	Settings *Settings
 }
@@ -126,6 +133,7 @@ func (ch BucketChange) toChange() (*pb.BucketChange, error) {
 	change.QuotaBytes, change.QuotaObjects = quotaToWire(ch.QuotaBytes), quotaToWire(ch.QuotaObjects)
 	change.ObjectLock, change.DefaultRetention = ch.ObjectLock, ch.DefaultRetention.toWire()
 	change.Shows, change.SnapshotSchedule = ch.Shows.toWire(), ch.SnapshotSchedule.toWire()
+	change.WebsiteSwitch = websiteSwitchTo(ch.WebsiteSnapshot)
 	var err error
 	if change.BlockSize, err = blockSizeToWire(ch.BlockSize); err != nil {
 		return nil, err
@@ -199,6 +207,9 @@ func (c *Client) SetBucket(ctx context.Context, bucket string, change BucketChan
 		return b, err
 	}
 	q, fields, err := change.split(bucket)
+	if err == nil {
+		err = c.requireWebsites(ctx, fields)
+	}
 	switch {
 	case err != nil:
 		return b, err
@@ -265,6 +276,7 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		Versioning: Versioning(b.GetVersioning()), FeedKeep: time.Duration(b.GetFeedKeepMs()) * time.Millisecond,
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
+		WebsiteSnapshot: b.GetWebsiteSnapshot().GetName(), WebsiteAt: pbversion.From(b.GetWebsiteSnapshot().GetAt()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: pbversion.From(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
 		BlockSize: int(b.GetBlockSize()), CutByContent: b.GetCutByContent(), Code: Code(b.GetCode()), CodeWrites: b.GetCodeWrites(),
 	}

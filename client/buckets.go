@@ -41,6 +41,9 @@ func (s BucketState) String() string {
 // feature level 3, and gateways of earlier releases cannot serve the bucket.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, settings BucketChange) (Bucket, error) {
 	q, fields, err := settings.split(bucket)
+	if err == nil {
+		err = c.requireWebsites(ctx, fields)
+	}
 	if err != nil {
 		return Bucket{}, err
 	}

@@ -21,12 +21,14 @@ type Snapshot struct {
 	Scheduled bool `json:"scheduled,omitempty"`
 	// PublishedAs is the bucket that shows it, if any (BucketChange.Shows).
 	PublishedAs string `json:"published_as,omitempty"`
+	// IsWebsite means that the bucket's website is served from it (BucketChange.WebsiteSnapshot).
+	IsWebsite bool `json:"is_website,omitempty"`
 }
 
 func snapshotFromWire(s *pb.Snapshot) Snapshot {
 	return Snapshot{
 		Name: s.GetName(), At: pbversion.From(s.GetAt()), Created: timeFromWire(s.GetCreatedUnixMs()),
-		Scheduled: s != nil && s.ScheduledMs != nil, PublishedAs: s.GetPublishedAs(),
+		Scheduled: s != nil && s.ScheduledMs != nil, PublishedAs: s.GetPublishedAs(), IsWebsite: s.GetIsWebsite(),
 	}
 }
 

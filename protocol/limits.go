@@ -46,6 +46,10 @@ const (
 	MaxOwnerLength = 128
 	// MaxCORSSize bounds the CORS rules of a bucket, in bytes of JSON.
 	MaxCORSSize = 192 << 10
+	// MaxWebsiteSize bounds the website configuration of a bucket, in bytes of JSON.
+	MaxWebsiteSize = 128 << 10
+	// MaxWebsiteRollbacks is how many earlier snapshots of its website a bucket remembers.
+	MaxWebsiteRollbacks = 10
 	// MaxAdoptItems bounds the old settings that one step of an adoption copies or deletes.
 	MaxAdoptItems = 100
 	// MaxListPage bounds one page of a listing, prefixes included.

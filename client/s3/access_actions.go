@@ -15,7 +15,7 @@ import (
 
 // otherActions has the operations whose action has another name.
 var otherActions = map[string]access.Action{
-	"HeadObject": access.GetObject, "GetObjectAnnotation": access.GetObject, "ListObjectAnnotations": access.GetObject,
+	"HeadObject": access.GetObject, "GetWebsitePage": access.GetObject, "GetObjectAnnotation": access.GetObject, "ListObjectAnnotations": access.GetObject,
 	"PostObject": access.PutObject, "CopyObject": access.PutObject, "PutObjectAnnotation": access.PutObject,
 	"CreateMultipartUpload": access.PutObject, "UploadPart": access.PutObject, "UploadPartCopy": access.PutObject,
 	"CompleteMultipartUpload": access.PutObject, "ListParts": access.ListMultipartUploadParts,

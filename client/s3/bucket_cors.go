@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -104,13 +105,23 @@ func (c *corsRules) find(origin, method string, headers []string) (r *CORSRule, 
 // allowOrigin tells a browser whether the page that has sent the request may use the response. It reports whether
 // a rule allows that.
 func (q *request) allowOrigin(bucket string) (bool, error) {
-	origin := q.http.Header.Get("Origin")
-	if origin == "" || checkOpenBucket(bucket) != nil {
+	if q.http.Header.Get("Origin") == "" || checkOpenBucket(bucket) != nil {
 		return false, nil
 	}
 	b, err := q.gateway.describeBucket(q.ctx(), bucket, bucketCORS.kind)
 	if err != nil {
 		return false, err
+	}
+	return q.applyCORS(b)
+}
+
+const varyByOrigin = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
+
+// applyCORS is allowOrigin for a bucket that was read with its rules.
+func (q *request) applyCORS(b client.Bucket) (bool, error) {
+	origin := q.http.Header.Get("Origin")
+	if origin == "" {
+		return false, nil
 	}
 	c, found, err := bucketCORS.of(b)
 	if err != nil || !found {
@@ -124,7 +135,9 @@ func (q *request) allowOrigin(bucket string) (bool, error) {
 		}
 	}
 	h := q.response.Header()
-	h.Add("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
+	if !slices.Contains(h["Vary"], varyByOrigin) {
+		h.Add("Vary", varyByOrigin)
+	}
 	r, allowed := c.find(origin, method, headers)
 	if r == nil {
 		return false, nil

@@ -60,6 +60,7 @@
 //	lifecycle  lifecycle rules
 //	event      notifications
 //	snapshot   published snapshots
+//	website    static websites
 //	programs   what particular S3 clients need
 //	import     the importer
 //	adopt      migration of buckets of feature level 2 into the log

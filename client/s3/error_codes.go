@@ -46,6 +46,7 @@ var statuses = map[string]int{
 	"InvalidPartOrder":                        http.StatusBadRequest,
 	"InvalidPartNumber":                       http.StatusRequestedRangeNotSatisfiable,
 	"InvalidRange":                            http.StatusRequestedRangeNotSatisfiable,
+	"InvalidRedirectLocation":                 http.StatusBadRequest,
 	"InvalidRequest":                          http.StatusBadRequest,
 	"InvalidURI":                              http.StatusBadRequest,
 	"KeyTooLongError":                         http.StatusBadRequest,
@@ -282,6 +283,10 @@ func (q *request) fail(err error) {
 	}
 	if status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "1")
+	}
+	if q.visit != nil {
+		q.writeErrorPage(status, e.Message)
+		return
 	}
 	if q.http.Method == http.MethodHead {
 		q.response.WriteHeader(status)

@@ -20,6 +20,7 @@ var standardMessages = map[string]string{
 		"or the specified entity tag may not match the part's entity tag.",
 	"InvalidPartNumber":                              "The requested partnumber is not satisfiable",
 	"InvalidPartOrder":                               "The list of parts was not in ascending order. Parts must be ordered by part number.",
+	"InvalidRedirectLocation":                        "The website redirect location is not valid",
 	"InvalidRange":                                   "The requested range is not satisfiable",
 	"KeyTooLongError":                                "Your key is too long",
 	"MethodNotAllowed":                               "The specified method is not allowed against this resource.",

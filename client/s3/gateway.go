@@ -35,6 +35,8 @@ type Config struct {
 	// Domain lets clients write the bucket into the host name, as in BUCKET.DOMAIN. With
 	// localhost or s3.localhost as the domain it always works.
 	Domain string
+	// Websites finds the buckets of ServeWebsite.
+	Websites Websites
 	// Region is what the gateway says about the place of buckets. Clients may sign for any.
 	Region string
 	// MaxMemory bounds the memory of the requests in progress, in bytes, and seven eighths of it those of one client,
@@ -189,6 +191,8 @@ type request struct {
 	// sourceRow is the bucket of a copy's source, if that is another one (rowOf).
 	sourceRow  *client.Bucket
 	encryption encryption
+	// visit is nil unless the request is for a website.
+	visit *visit
 }
 
 func (q *request) ctx() context.Context { return q.http.Context() }
@@ -202,16 +206,16 @@ func (q *request) endpoint() string {
 }
 
 // ServeHTTP responds to one request.
-func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.serve(w, r, nil) }
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.serve(w, r, nil, nil) }
 
 // Refuse responds to one request with err and does nothing else, for servers with limits of their own. It
 // still responds to a health check.
-func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) { g.serve(w, r, err) }
+func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) { g.serve(w, r, nil, err) }
 
 // serve responds with refusal, unless it is nil.
-func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
+func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusal error) {
 	response := g.beginResponse(w, r)
-	q := &request{gateway: g, response: response}
+	q := &request{gateway: g, response: response, visit: v}
 	q.trace.Start(r.Context())
 	// A handler must not change its request.
 	own := r.WithContext(&q.trace)
@@ -260,6 +264,13 @@ func (q *request) admitAndRun(refusal error) (err error) {
 			err = protocol.Errorf(protocol.Internal, "%w: %v\n%s", errPanic, p, debug.Stack())
 		}
 	}()
+	if q.visit != nil {
+		q.beginVisit()
+		if err := q.admit(); err != nil {
+			return err
+		}
+		return q.serveVisit()
+	}
 	if q.isHealthCheck() {
 		return q.checkHealth()
 	}

@@ -90,7 +90,7 @@ func (q *request) memoryCharge() charge {
 	switch {
 	case r.ContentLength < 0 || r.ContentLength > protocol.MaxInlineSizeLevel2:
 		return charge{share: a.transfers, amount: uploadCost}
-	case r.Method == http.MethodGet && name != "" || mayBeStream(r):
+	case r.Method == http.MethodGet && (name != "" || q.visit != nil) || mayBeStream(r):
 		return charge{share: a.transfers, amount: plainCost}
 	case r.Method == http.MethodGet || r.Method == http.MethodPost || first(r.Header, copySource) != "":
 		return charge{share: a.others, amount: listCost}

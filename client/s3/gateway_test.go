@@ -211,7 +211,7 @@ func testUnknown(t *testing.T, w *world) {
 		{"PUT", "/unknown/name?partNumber=1"},
 		{"POST", "/unknown/name?restore"},
 		{"GET", "/unknown/name?torrent"},
-		{"PUT", "/unknown?website"},
+		{"PUT", "/unknown?logging"},
 		{"DELETE", "/unknown/name?policy=1"},
 		{"DELETE", "/unknown/name?partNumber=1"},
 		{"DELETE", "/unknown?versionId=null"},

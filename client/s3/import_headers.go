@@ -41,9 +41,6 @@ func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (o
 	if h.Get("X-Amz-Missing-Meta") != "" {
 		out.leftOut = append(out.leftOut, "the metadata that the source cannot send as headers")
 	}
-	if h.Get("X-Amz-Website-Redirect-Location") != "" {
-		out.leftOut = append(out.leftOut, "its website redirect")
-	}
 	sum := checksumIn(h)
 	if sum != nil && (len(sum.value) > maxImportedChecksum || protocol.CheckUserMetadata(sum.algorithm.key, sum.value) != nil) {
 		sum, out.leftOut = nil, append(out.leftOut, sum.algorithm.header)

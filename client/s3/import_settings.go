@@ -34,6 +34,7 @@ var settingReaders = map[*carry.BucketProperty]struct {
 	carry.Ownership:         {"ownershipControls", bucketOwnership.convert},
 	carry.Policy:            {"policy", (*bucketImport).convertPolicy},
 	carry.CORS:              {"cors", bucketCORS.convert},
+	carry.Website:           {"website", bucketWebsite.convert},
 	carry.BucketTags:        {"tagging", bucketTags.convert},
 	carry.Lifecycle:         {"lifecycle", (*bucketImport).convertLifecycle},
 	carry.Notifications:     {"notification", (*bucketImport).convertNotifications},
@@ -55,7 +56,6 @@ var leftBehind = []struct {
 	isWarning                bool
 }{
 	{"replication", "Rule", "its replication rules are not imported; `ashlar replicate` keeps a second site", false},
-	{"website", "", "its website configuration is not imported", false},
 	{"logging", "LoggingEnabled", "its access logging is not imported", false},
 	{"uploads", "Upload", "it has unfinished multipart uploads, which are not imported", true},
 }

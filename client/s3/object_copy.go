@@ -274,13 +274,13 @@ func (q *request) copyMetadata(from client.Object) (metadata map[string]string, 
 	switch directive := cmp.Or(h.Get(metadataDirective), "COPY"); directive {
 	case "COPY":
 		if from.Bucket == q.bucket && from.Name == q.name && q.wantedID() == "" && h.Get(storageClassHeader)+h.Get(checksumAlgorithm)+h.Get(encryptionHeader) == "" &&
-			!q.encryption.hasKey() {
+			h.Get(redirectHeader) == "" && !q.encryption.hasKey() {
 			return nil, "", refuse("InvalidRequest", "to copy an object to its own name, replace its metadata or name a storage class, a checksum or an encryption")
 		}
 		metadata = map[string]string{}
 		maps.Copy(metadata, from.UserMetadata)
 		setStorageClass(metadata, h)
-		return metadata, from.ContentType, nil
+		return metadata, from.ContentType, setRedirect(metadata, h)
 	case "REPLACE":
 		if metadata, err = readMetadata(h); err != nil {
 			return nil, "", err

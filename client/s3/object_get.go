@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -226,21 +227,12 @@ func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.R
 // status and the number of bytes that follow.
 func (q *request) describeRead(o client.Object, ranged *byteRange) (status int, length int64, err error) {
 	h := q.response.Header()
-	if err := q.checkAllowed(o); err != nil {
-		return 0, 0, err
+	if q.visit != nil {
+		err = q.describePage(o)
+	} else {
+		o, err = q.describeObject(o)
 	}
-	writeMetadata(h, o)
-	q.describeVersion(o)
-	describeLock(h, o.Lock)
-	q.showExpiration(o)
-	q.showEncryption()
-	if o, err = q.unlock(o); err != nil {
-		return 0, 0, err
-	}
-	if err := q.overrideHeaders(); err != nil {
-		return 0, 0, err
-	}
-	if err := checkRead(q.http.Header, o); err != nil {
+	if err != nil {
 		return 0, 0, err
 	}
 	ranged = q.effectiveRange(o, ranged)
@@ -259,8 +251,28 @@ func (q *request) describeRead(o client.Object, ranged *byteRange) (status int, 
 		// The checksum is that of the whole content. Clients compare it with what they get.
 		storedChecksum(o).write(h)
 	}
+	if q.visit != nil && q.visit.isErrorDocument {
+		status = http.StatusNotFound
+	}
 	h["Content-Length"] = []string{strconv.FormatInt(length, 10)}
 	return status, length, nil
+}
+
+// describeObject is the part of describeRead that does not depend on the range. It returns o as the client's key opens it.
+func (q *request) describeObject(o client.Object) (_ client.Object, err error) {
+	h := q.response.Header()
+	if err := q.checkAllowed(o); err != nil {
+		return o, err
+	}
+	writeMetadata(h, o)
+	q.describeVersion(o)
+	describeLock(h, o.Lock)
+	q.showExpiration(o)
+	q.showEncryption()
+	if o, err = q.unlock(o); err != nil {
+		return o, err
+	}
+	return o, cmp.Or(q.overrideHeaders(), checkRead(q.http.Header, o))
 }
 
 // overridable has the headers of a download that its query can choose.
@@ -285,6 +297,9 @@ func (q *request) overrideHeaders() error {
 
 // explainMissing tells a missing bucket from a missing object. The response to HEAD is the same for both.
 func (q *request) explainMissing(err error) error {
+	if q.visit != nil {
+		return err
+	}
 	if refusal := q.explainMissingVersion(err); refusal != nil {
 		return refusal
 	}

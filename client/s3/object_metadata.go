@@ -86,6 +86,9 @@ func readMetadata(h http.Header) (map[string]string, error) {
 		}
 	}
 	setStorageClass(out, h)
+	if err := setRedirect(out, h); err != nil {
+		return nil, err
+	}
 	var size protocol.MetadataSize
 	for key, value := range out {
 		if !utf8.ValidString(value) {
@@ -130,6 +133,9 @@ func writeMetadata(h http.Header, o client.Object) {
 		if value := o.UserMetadata[kept.key]; value != "" {
 			h.Set(kept.name, value)
 		}
+	}
+	if location := o.UserMetadata[keyRedirect]; location != "" {
+		h.Set(redirectHeader, location)
 	}
 	if class := storageClassOf(o); class != standardClass {
 		h.Set(storageClassHeader, class)

@@ -104,6 +104,9 @@ func (q *request) replaceTags(tags client.Tags, status int) error {
 
 // writeTagCount sets the header with the number of tags, if there are any.
 func (q *request) writeTagCount(o client.Object) error {
+	if q.visit != nil {
+		return nil
+	}
 	n, err := q.countTags(o)
 	if n > 0 {
 		q.response.Header().Set("X-Amz-Tagging-Count", strconv.Itoa(n))

@@ -112,6 +112,9 @@ var operations = []operation{
 	{name: "GetBucketCors", at: route{http.MethodGet, bucket, "cors"}, effects: readsSettings, verb: List, run: bucketCORS.get},
 	{name: "PutBucketCors", at: route{http.MethodPut, bucket, "cors"}, effects: changesSettings, verb: Write, run: bucketCORS.put},
 	{name: "DeleteBucketCors", at: route{http.MethodDelete, bucket, "cors"}, effects: changesSettings, verb: Write, run: bucketCORS.delete},
+	{name: "GetBucketWebsite", at: route{http.MethodGet, bucket, "website"}, effects: readsSettings, verb: List, run: bucketWebsite.get},
+	{name: "PutBucketWebsite", at: route{http.MethodPut, bucket, "website"}, effects: changesSettings, verb: Write, run: bucketWebsite.put},
+	{name: "DeleteBucketWebsite", at: route{http.MethodDelete, bucket, "website"}, effects: changesSettings, verb: Write, run: (*request).deleteWebsite},
 	{name: "GetBucketLifecycleConfiguration", at: route{http.MethodGet, bucket, "lifecycle"}, effects: readsSettings, verb: List, run: (*request).getLifecycle},
 	{name: "PutBucketLifecycleConfiguration", at: route{http.MethodPut, bucket, "lifecycle"}, effects: changesSettings, verb: Delete, run: (*request).putLifecycle},
 	{name: "DeleteBucketLifecycle", at: route{http.MethodDelete, bucket, "lifecycle"}, effects: changesSettings, verb: Write, run: bucketLifecycle.delete},
@@ -138,9 +141,7 @@ var featuresOff = []operation{
 	{name: "GetBucketRequestPayment", at: route{http.MethodGet, bucket, "requestPayment"}, effects: readsSettings, verb: List, run: (*request).getPayer},
 	{name: "GetBucketAccelerateConfiguration", at: route{http.MethodGet, bucket, "accelerate"}, effects: readsSettings, verb: List, run: unset("AccelerateConfiguration")},
 	{name: "GetBucketLogging", at: route{http.MethodGet, bucket, "logging"}, effects: readsSettings, verb: List, run: unset("BucketLoggingStatus")},
-	{name: "GetBucketWebsite", at: route{http.MethodGet, bucket, "website"}, effects: readsSettings, verb: List, run: missing("NoSuchWebsiteConfiguration")},
 	{name: "GetBucketReplication", at: route{http.MethodGet, bucket, "replication"}, effects: readsSettings, verb: List, run: missing("ReplicationConfigurationNotFoundError")},
-	{name: "DeleteBucketWebsite", at: route{http.MethodDelete, bucket, "website"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
 	{name: "DeleteBucketReplication", at: route{http.MethodDelete, bucket, "replication"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
 }
 
@@ -156,7 +157,7 @@ func (op operation) describe() access.Route {
 
 // Routes returns what each operation reveals and changes.
 func Routes() (routes []access.Route) {
-	for _, op := range slices.Concat(operations, featuresOff, []operation{formUpload, usageCall}) {
+	for _, op := range slices.Concat(operations, featuresOff, []operation{formUpload, usageCall, getPage}) {
 		routes = append(routes, op.withAction().describe())
 	}
 	return routes

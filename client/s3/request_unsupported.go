@@ -68,7 +68,6 @@ var promises = []promise{
 	{prefix: "X-Amz-Rename-Source"},
 	{prefix: "X-Amz-Write-Offset-Bytes"},
 	{prefix: "X-Amz-Grant-"},
-	{prefix: "X-Amz-Website-Redirect-Location"},
 	{prefix: "X-Amz-Bucket-Namespace", kept: []string{"global"}},
 	{prefix: storageClassHeader, kept: []string{standardClass, reducedClass}},
 	// No object has annotations, so a copy has all of them and none.

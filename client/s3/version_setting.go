@@ -85,7 +85,12 @@ func (q *request) wantedID() string {
 	return idIn(q.row, q.versionID)
 }
 
-func (q *request) inVersion() client.Option { return client.WithVersionID(q.wantedID()) }
+func (q *request) inVersion() client.Option {
+	if q.visit != nil {
+		return client.At(q.visit.at)
+	}
+	return client.WithVersionID(q.wantedID())
+}
 
 // statChanged returns the object that a write or a delete would change.
 func (q *request) statChanged(ctx context.Context) (client.Object, error) {

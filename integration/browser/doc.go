@@ -1,4 +1,4 @@
-// Package browser tests the console in headless Chromium, against real `ashlar server` processes with TLS and keys.
+// Package browser tests the console and websites in headless Chromium, against real `ashlar server` processes with TLS and keys.
 // It also takes the screenshots of the manual. Run it with `make browser` or `make screenshots`; without the flag
 // -tools, its tests are skipped. `make sign-in` signs in at a real Keycloak.
 //
@@ -7,7 +7,7 @@
 //
 // Invariants, by name:
 //
-//   - The browser reaches only loopback. It resolves no name, and a request to another origin than the provider's fails the test.
+//   - The browser reaches only loopback. It resolves only the names of websites, and a request to another origin than the provider's fails the test.
 //   - Every page is checked. The story follows the links that it has seen, so a new page needs no line here.
 //   - The short way asserts no time. It waits for states, and never for a toast, which goes by itself.
 package browser

@@ -28,6 +28,7 @@ var commands = []struct {
 	{alters, "cp -r ashlar://B/closed ashlar://OWN/copy"},
 	{alters, "snapshot restore B AT"},
 	{alters, "snapshot publish B snap published"},
+	{alters, "website publish B"},
 	{writes, "undelete B/" + trashed},
 }
 

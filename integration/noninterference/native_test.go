@@ -93,6 +93,8 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathBucketUpdate, alters,
 		&pb.BucketUpdateRequest{Bucket: b, Change: &pb.BucketChange{Owner: new(neighbour)}},
 		&pb.BucketUpdateRequest{Bucket: b, Change: &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED}},
+		&pb.BucketUpdateRequest{Bucket: b, Change: &pb.BucketChange{WebsiteSwitch: &pb.WebsiteSwitch{Snapshot: "snap"}}},
+		&pb.BucketUpdateRequest{Bucket: b, Change: &pb.BucketChange{WebsiteSwitch: &pb.WebsiteSwitch{}}},
 		&pb.BucketUpdateRequest{Bucket: b, Change: &pb.BucketChange{FeedKeepMs: new(uint64(0))}})
 	add(protocol.PathBucketAdopt, alters, &pb.BucketAdoptRequest{Bucket: b, Step: pb.BucketAdoptRequest_FREEZE})
 	add(protocol.PathFeedReader, alters, &pb.FeedReaderRequest{Bucket: b, Name: "reader", Step: pb.FeedReaderRequest_ADD})

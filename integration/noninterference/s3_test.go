@@ -30,10 +30,12 @@ var bodies = map[string]string{
 	"publicAccessBlock": `<PublicAccessBlockConfiguration><BlockPublicAcls>false</BlockPublicAcls><IgnorePublicAcls>false</IgnorePublicAcls></PublicAccessBlockConfiguration>`,
 	"versioning":        `<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>`,
 	"encryption":        `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`,
-	"notification":      `<NotificationConfiguration/>`,
-	"object-lock":       `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`,
-	"retention":         `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate></Retention>`,
-	"legal-hold":        `<LegalHold><Status>ON</Status></LegalHold>`,
+	"website": `<WebsiteConfiguration><IndexDocument><Suffix>doc</Suffix></IndexDocument><ErrorDocument><Key>` + secret + `</Key></ErrorDocument>` +
+		`<RoutingRules><RoutingRule><Condition><KeyPrefixEquals>WORD</KeyPrefixEquals></Condition><Redirect><Protocol>https</Protocol></Redirect></RoutingRule></RoutingRules></WebsiteConfiguration>`,
+	"notification": `<NotificationConfiguration/>`,
+	"object-lock":  `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`,
+	"retention":    `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate></Retention>`,
+	"legal-hold":   `<LegalHold><Status>ON</Status></LegalHold>`,
 }
 
 // newRequest takes BUCKET/NAME?QUERY, and the names and values of headers in turns.
@@ -56,7 +58,7 @@ type s3Probe struct {
 	request   s3test.Request
 }
 
-const listen, post = "ListenBucketNotification", "PostObject"
+const listen, post, page = "ListenBucketNotification", "PostObject", "GetWebsitePage"
 
 // s3Probes is nativeProbes for the gateway.
 func s3Probes(at *target, own string) (all []s3Probe) {
@@ -87,6 +89,9 @@ func s3Probes(at *target, own string) (all []s3Probe) {
 	for _, query := range []string{"", "&delimiter=/"} {
 		add(listen, reads, "GET", b+"?events=s3:ObjectCreated:*"+query, "")
 	}
+	for _, path := range []string{"", "?list-type=2", "?website", public, secret, secret + "?versionId=" + at.versionID, closed, trashed, open + "../" + secret, "missing"} {
+		add(page, reads, "GET", path, "")
+	}
 	add("ListBuckets", reads, "GET", "", "")
 	add("ListBuckets", reads, "GET", "?max-buckets=1", "")
 	add("DataUsageInfo", reads, "GET", "minio/admin/v3/datausageinfo", "")
@@ -98,7 +103,7 @@ func s3Probes(at *target, own string) (all []s3Probe) {
 		{"requestPayment", "GetBucketRequestPayment", "", ""},
 		{"accelerate", "GetBucketAccelerateConfiguration", "", ""},
 		{"logging", "GetBucketLogging", "", ""},
-		{"website", "GetBucketWebsite", "", "DeleteBucketWebsite"},
+		{"website", "GetBucketWebsite", "PutBucketWebsite", "DeleteBucketWebsite"},
 		{"encryption", "GetBucketEncryption", "PutBucketEncryption", "DeleteBucketEncryption"},
 		{"replication", "GetBucketReplication", "", "DeleteBucketReplication"},
 		{"publicAccessBlock", "GetPublicAccessBlock", "PutPublicAccessBlock", "DeletePublicAccessBlock"},
@@ -170,7 +175,9 @@ func (v *visit) newForm(bucket string) s3test.Request {
 
 func (v *visit) send(ctx context.Context, at *target, p s3Probe) (*http.Response, error) {
 	q := p.request
-	if p.operation == post {
+	if p.operation == page {
+		return v.visitWebsite(ctx, at.bucket, q)
+	} else if p.operation == post {
 		q = v.newForm(at.bucket)
 	} else if v.key.id != "" {
 		return v.w.gateway(v.key.id).Send(ctx, q)
@@ -179,6 +186,15 @@ func (v *visit) send(ctx context.Context, at *target, p s3Probe) (*http.Response
 	v.w.must(err)
 	r.Header = q.Header
 	return http.DefaultClient.Do(r)
+}
+
+// visitWebsite sends no key, because a website would ignore it.
+func (v *visit) visitWebsite(ctx context.Context, bucket string, q s3test.Request) (*http.Response, error) {
+	site := strings.Replace(v.w.started.Websites, "BUCKET.localhost", "127.0.0.1", 1)
+	r, err := http.NewRequestWithContext(ctx, q.Method, site+q.Path+"?"+q.Query.Encode(), nil)
+	v.w.must(err)
+	r.Host = bucket + ".localhost"
+	return http.DefaultTransport.RoundTrip(r)
 }
 
 func (v *visit) walkS3(at *target, changes bool) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -75,7 +76,7 @@ type world struct {
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 0)), machine: server.NewMachine(t, *binary, nil), sessions: map[string]access.Key{}}
 	w.keys, w.control = w.drawKeys(), &key{id: "control", owner: victim, hasWildcard: true, manages: true}
-	w.started = w.machine.Start("disk", "--setup", w.writeSetup(), "--allow-public", "--log-level", "warn")
+	w.started = w.machine.Start("disk", "--setup", w.writeSetup(), "--allow-public", "--website-listen", "127.0.0.1:0", "--log-level", "warn")
 	w.logIn()
 	for _, k := range w.keys {
 		if k.kind != plainKey {
@@ -233,6 +234,9 @@ func (w *world) plant(bucket string) *target {
 		w.asVictim("DELETE", bucket+"/"+name, "")
 	}
 	w.plantSettings(bucket, placeOf(""))
+	if bucket == versioned {
+		w.machine.Run("website", "publish", bucket, "snap")
+	}
 	return at
 }
 
@@ -245,7 +249,7 @@ func (w *world) plantSettings(bucket, place string) {
 		}
 	}
 	w.asVictim("PUT", bucket+"?policy", string(policyOf(statements...)))
-	for _, setting := range []string{"tagging", "cors", "lifecycle", "ownershipControls"} {
+	for _, setting := range []string{"tagging", "cors", "lifecycle", "ownershipControls", "website"} {
 		w.asVictim("PUT", bucket+"?"+setting, strings.ReplaceAll(bodies[setting], "WORD", word))
 	}
 	if bucket != plain { // There, an ACL would open an object at once.
@@ -272,8 +276,8 @@ func (w *world) plantHidden() {
 func (w *world) observe() map[string]string {
 	seen := map[string]string{"the identities": w.observeIdentities()}
 	var kinds []pb.SettingKind
-	for kind := pb.SettingKind_SETTING_KIND_TAGS; pb.SettingKind_name[int32(kind)] != ""; kind++ {
-		kinds = append(kinds, kind)
+	for _, number := range slices.Sorted(maps.Keys(pb.SettingKind_name)) {
+		kinds = append(kinds, pb.SettingKind(number))
 	}
 	for _, bucket := range []string{versioned, plain, deleted} {
 		settings, versions, trash, snapshots := &pb.BucketGetAnswer{}, &pb.VersionListAnswer{}, &pb.TrashListAnswer{}, &pb.SnapshotListAnswer{}

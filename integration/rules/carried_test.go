@@ -31,7 +31,9 @@ var fieldsOfProperties = map[any]string{
 	carry.CodeWrites: "record.Bucket.code_writes client.Bucket.CodeWrites client.BucketChange.CodeWrites",
 	carry.BlockSize:  "record.Bucket.block_size pb.BucketChange.block_size client.Bucket.BlockSize client.BucketChange.BlockSize",
 	carry.Cut:        "record.Bucket.cut_by_content pb.BucketChange.cut_by_content client.Bucket.CutByContent client.BucketChange.CutByContent",
-	carry.Published:  "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
+	carry.WebsiteSnapshot: "record.Bucket.website_snapshot record.Bucket.website_history pb.BucketChange.website_switch client.Bucket.WebsiteSnapshot " +
+		"client.Bucket.WebsiteAt client.BucketChange.WebsiteSnapshot",
+	carry.Published: "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
 
 	carry.Content: "record.Object.size record.Object.digest record.Object.inline record.Object.blocks record.Object.upload record.Object.block_count " +
 		"record.Object.delete_marker client.Object.Size client.Object.Digest client.Object.Inline client.Object.Blocks",

@@ -44,6 +44,7 @@ type Machine struct {
 type Started struct {
 	Endpoint  string   `json:"endpoint"`
 	Console   string   `json:"console"`
+	Websites  string   `json:"websites"`
 	Cluster   string   `json:"cluster"`
 	Machine   string   `json:"machine"`
 	Disks     []string `json:"disks"`

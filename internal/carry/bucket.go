@@ -20,7 +20,7 @@ type (
 
 // BucketProperties describes a bucket. Settings that limit access come before those that give it.
 var BucketProperties = []*BucketProperty{
-	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, BucketTags,
+	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, Website, WebsiteSnapshot, BucketTags,
 	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, CodeWrites, BlockSize, Cut, Published,
 }
 
@@ -57,12 +57,15 @@ var (
 		func(c *client.BucketChange, on bool) { c.CutByContent = &on })
 	Published = plainField("published snapshot", func(b client.Bucket) client.SnapshotRef { return b.Shows },
 		func(c *client.BucketChange, ref client.SnapshotRef) { c.Shows = ref })
+	WebsiteSnapshot = plainField("snapshot of the website", func(b client.Bucket) string { return b.WebsiteSnapshot },
+		func(c *client.BucketChange, name string) { c.WebsiteSnapshot = &name })
 
 	PublicAccessBlock = setting("public access block", pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK)
 	Ownership         = setting("object ownership", pb.SettingKind_SETTING_KIND_OWNERSHIP)
 	Policy            = setting("policy", pb.SettingKind_SETTING_KIND_POLICY)
 	BucketACL         = setting("ACL", pb.SettingKind_SETTING_KIND_ACL)
 	CORS              = setting("CORS rules", pb.SettingKind_SETTING_KIND_CORS)
+	Website           = setting("website", pb.SettingKind_SETTING_KIND_WEBSITE)
 	BucketTags        = setting("tags", pb.SettingKind_SETTING_KIND_TAGS)
 	Lifecycle         = setting("lifecycle rules", pb.SettingKind_SETTING_KIND_LIFECYCLE)
 	Notifications     = setting("notification rules", pb.SettingKind_SETTING_KIND_NOTIFICATIONS)

@@ -19,6 +19,8 @@ var Import = &Path{
 		Policy:            carried,
 		BucketACL:         foreignACLs,
 		CORS:              carried,
+		Website:           carried,
+		WebsiteSnapshot:   leftOut("the S3 API does not expose it", "run `ashlar website publish`"),
 		BucketTags:        carried,
 		Lifecycle:         carried,
 		Notifications:     carriedOnly("if their webhook is registered here", "run `ashlar webhook set` before the last import"),

@@ -17,6 +17,8 @@ var Replicate = &Path{
 		Policy:            atPromotion,
 		BucketACL:         atPromotion,
 		CORS:              atPromotion,
+		Website:           atPromotion,
+		WebsiteSnapshot:   leftOut("snapshots stay in their cluster, so the website shows the current objects", "run `ashlar website publish` at the second site"),
 		BucketTags:        atPromotion,
 		Lifecycle:         atPromotion,
 		Notifications:     carriedOnly("at the promotion, if the webhooks exist", "add them, and run `ashlar replicate promote`"),

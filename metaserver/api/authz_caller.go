@@ -22,6 +22,8 @@ type caller struct {
 	// serves is the S3 request that the gateway works on, if any. What the gateway does on its way is decided as that request:
 	// to use protocol.GatewayBucket, to read the bucket's settings, and to read the object's metadata.
 	serves access.Request
+	// isVisitor marks the anonymous client of a website (authz_website.go).
+	isVisitor bool
 }
 
 // The grants of clients without a key, by the role of their certificate. Without TLS, everybody is an operator.

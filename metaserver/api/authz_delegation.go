@@ -116,7 +116,7 @@ func (a *API) findDelegate(ctx context.Context, gateway access.Principal, delega
 		}
 		c.Principal, c.limit = access.Principal{Key: d.Key, Owner: d.Owner, Grants: access.Grants{{Verbs: d.Verbs}}}, gateway.Grants
 	}
-	c.via, c.serves, c.Facts = &gateway, d.Serves, d.Facts
+	c.via, c.serves, c.Facts, c.isVisitor = &gateway, d.Serves, d.Facts, d.IsVisitor
 	return c, nil
 }
 

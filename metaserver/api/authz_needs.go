@@ -69,6 +69,9 @@ func (d *decider) requestOfListing(action access.Action, q namesPrefix) access.R
 // needsOfLookup allows two more things than the action does. Who may list a name learns that it is missing, as in S3. And who may
 // read the current object may name it by its version id, as mc does.
 func needsOfLookup(d *decider, action access.Action, q *pb.LookupRequest) error {
+	if d.caller.isVisitor {
+		return d.requirePage(q)
+	}
 	if q.GetAt() != nil {
 		return d.requirePastObject(q, q.GetAt())
 	}

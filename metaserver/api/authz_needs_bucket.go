@@ -23,6 +23,7 @@ var settingActions = map[pb.SettingKind]struct{ get, put, remove access.Action }
 	pb.SettingKind_SETTING_KIND_POLICY:              {access.GetBucketPolicy, access.PutBucketPolicy, access.DeleteBucketPolicy},
 	pb.SettingKind_SETTING_KIND_NOTIFICATIONS:       {access.GetBucketNotification, access.PutBucketNotification, access.PutBucketNotification},
 	pb.SettingKind_SETTING_KIND_ENCRYPTION:          {access.GetEncryptionConfiguration, access.PutEncryptionConfiguration, access.PutEncryptionConfiguration},
+	pb.SettingKind_SETTING_KIND_WEBSITE:             {access.GetBucketWebsite, access.PutBucketWebsite, access.DeleteBucketWebsite},
 	pb.SettingKind_SETTING_KIND_STANDBY:             {access.GetBucketPolicy, access.Operate, access.Operate},
 	pb.SettingKind_SETTING_KIND_LIFECYCLE:           {access.GetLifecycleConfiguration, access.PutLifecycleConfiguration, access.PutLifecycleConfiguration},
 }
@@ -46,6 +47,9 @@ func actionsOfChange(c *pb.BucketChange) (actions []access.Action) {
 	}
 	if c.Shows != nil {
 		actions = append(actions, access.CreateBucket) // and see requirePublication
+	}
+	if c.WebsiteSwitch != nil { // and see requireWebsiteChange
+		actions = append(actions, access.PutBucketWebsite, access.PutBucketPolicy)
 	}
 	if c.SnapshotSchedule != nil { // its keep rules delete snapshots
 		actions = append(actions, access.CreateSnapshot, access.DeleteSnapshot)
@@ -72,6 +76,8 @@ func onAllBuckets[Q any](d *decider, action access.Action, _ Q) error {
 
 func needsOfBucketGet(d *decider, action access.Action, q *pb.BucketGetRequest) error {
 	switch s := d.caller.serves; {
+	case d.caller.isVisitor:
+		return d.requireWebsiteSettings(q)
 	case s.Action == access.CreateBucket && s.Bucket == q.GetBucket():
 		return d.requireIn(&access.Bucket{Owner: d.caller.Owner}, s)
 	case s.Action.IsOnObject() && s.Bucket == q.GetBucket():
@@ -173,6 +179,9 @@ func needsOfChange(d *decider, bucket string, rules *access.Bucket, c *pb.Bucket
 		if err != nil {
 			return err
 		}
+	}
+	if err := d.requireWebsiteChange(bucket, rules, c); err != nil {
+		return err
 	}
 	after := *rules
 	after.Owner = cmp.Or(c.GetOwner(), after.Owner)

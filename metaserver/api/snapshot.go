@@ -53,6 +53,9 @@ func (d *decider) requirePastObject(o namesObject, at *pb.Version) error {
 }
 
 func (d *decider) requireObjectAt(o namesObject, at *pb.Version) error {
+	if d.caller.isVisitor {
+		return d.requirePublicAt(o, at)
+	}
 	rules, err := d.rulesOf(o.GetBucket())
 	if err != nil {
 		return err

@@ -32,6 +32,7 @@ var bucketFields = []bucketField{
 	feedField,
 	notificationsField,
 	scheduleField,
+	websiteField,
 	showsField,
 	{validate: validateSettingChanges, describe: (*request).addSettingChanges, change: checkSettingChanges},
 }

@@ -21,6 +21,7 @@ var settingKinds = []settingKind{
 	notificationsSetting,
 	standbySetting,
 	encryptionSetting,
+	websiteSetting,
 	// The proposer parses a policy. If apply did, every addition to the language would need a feature level.
 	{kind: pb.SettingKind_SETTING_KIND_POLICY, name: "policy", maxSize: access.MaxPolicySize, decidesAccess: true},
 }

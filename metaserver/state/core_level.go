@@ -46,6 +46,7 @@ import (
 //	   a second site keeps the settings and keys of its source, and an import can change an owner (replication_standby.go)
 //	   a bucket keeps its default encryption for S3 clients (bucket_encryption.go)
 //	   a bucket can ask for blocks that are cut by content (bucket_cut.go)
+//	   a bucket has a website, which can be served from one of its snapshots (website_switch.go)
 //	   events tell copies from puts and keep metadata for webhooks (feed_write.go); a webhook has a format, and its rules their ARN
 //	   a deleted bucket keeps its trash to itself (bucket_deleted.go), and comes back whole (bucket_restore.go, version_restore.go)
 //	   a change of a bucket's trash, replication factor or erasure code can belong to a session (bucket_put.go)

@@ -22,6 +22,7 @@
 //   - trash: deleted objects, undelete, and emptying the trash.
 //   - snapshot: snapshots, their schedules, reads of the past and restores.
 //   - bucket: creating, changing, deleting and adopting buckets.
+//   - website: the snapshot from which a static website is served.
 //   - quota: usage and quotas.
 //   - lock: object lock.
 //   - lifecycle: lifecycle rules and expiry.

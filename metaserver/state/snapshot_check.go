@@ -154,6 +154,9 @@ func checkPublished(w *world) error {
 				return brokenInvariant("published", "bucket %s has the schedule %v", b.key, s)
 			}
 		}
+		if err := checkWebsiteSnapshot(w, string(b.key), b.row); err != nil {
+			return err
+		}
 		ref := b.row.Shows
 		if ref == nil {
 			continue

@@ -116,6 +116,11 @@ func findSnapshotUse(r Reader, bucket string, s *pb.Snapshot) (string, error) {
 	if s.PublishedAs != "" {
 		return fmt.Sprintf("is published as bucket %s; run `ashlar bucket rm %[1]s` first", s.PublishedAs), nil
 	}
+	if row, err := BucketRow(r, bucket); err != nil {
+		return "", err
+	} else if row.WebsiteSnapshot.GetName() == s.Name {
+		return fmt.Sprintf("is published as the website; publish another, or run `ashlar website publish %s --live` first", bucket), nil
+	}
 	job, err := findJobOfSnapshot(r, bucket, s)
 	if job == nil {
 		return "", err

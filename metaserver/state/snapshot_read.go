@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -51,14 +52,14 @@ func ListSnapshots(r Reader, q *pb.SnapshotListRequest) (*pb.SnapshotListAnswer,
 	answer := &pb.SnapshotListAnswer{Horizon: horizon.GetVersion(), HorizonUnixMs: horizon.GetUnixMs(), Version: VersionToPB(PresentVersion(cluster))}
 	if q.Name == "" {
 		answer.Snapshots, err = Snapshots(r, q.Bucket)
-		return answer, err
+		return answer, cmp.Or(err, markWebsite(r, q.Bucket, answer.Snapshots))
 	}
 	s, err := FindSnapshot(r, q.Bucket, q.Name)
-	if s == nil && err == nil {
-		err = noSnapshotError(q.Bucket, q.Name)
+	if s == nil {
+		return nil, cmp.Or(err, noSnapshotError(q.Bucket, q.Name))
 	}
 	answer.Snapshots = []*pb.Snapshot{s}
-	return answer, err
+	return answer, markWebsite(r, q.Bucket, answer.Snapshots)
 }
 
 // DueSpans returns the next command TrimPast, or nil if nothing is due. elapsed is the time that the log has

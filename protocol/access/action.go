@@ -76,7 +76,7 @@ const (
 	CreateSnapshot
 	DeleteSnapshot
 
-	// These are about features that are always off. S3 deletes such a setting with the action that puts it.
+	// Of these features, only notifications, websites and encryption can be on. S3 deletes most with the action that puts them.
 	GetAccelerateConfiguration
 	GetBucketLogging
 	GetBucketNotification
@@ -87,6 +87,8 @@ const (
 	PutEncryptionConfiguration
 	GetReplicationConfiguration
 	PutReplicationConfiguration
+
+	PutBucketWebsite
 
 	// ManageIdentities is for users, groups, roles and named policies (Principal.ManagesIdentities). No policy can name it.
 	ManageIdentities
@@ -202,7 +204,8 @@ var actions = [actionEnd]struct {
 	GetBucketNotification:       {name: "GetBucketNotification", on: onBucket, verbs: List | Configure},
 	GetBucketRequestPayment:     {name: "GetBucketRequestPayment", on: onBucket, verbs: List | Configure},
 	GetBucketWebsite:            {name: "GetBucketWebsite", on: onBucket, verbs: List | Configure},
-	DeleteBucketWebsite:         {name: "DeleteBucketWebsite", on: onBucket, verbs: Write | Configure},
+	DeleteBucketWebsite:         {name: "DeleteBucketWebsite", on: onBucket, verbs: Write | Configure, with: All},
+	PutBucketWebsite:            {name: "PutBucketWebsite", on: onBucket, verbs: Write | Configure, with: All},
 	GetEncryptionConfiguration:  {name: "GetEncryptionConfiguration", on: onBucket, verbs: List | Configure},
 	PutEncryptionConfiguration:  {name: "PutEncryptionConfiguration", on: onBucket, verbs: Write | Configure, with: All},
 	GetReplicationConfiguration: {name: "GetReplicationConfiguration", on: onBucket, verbs: List | Configure},
@@ -215,7 +218,7 @@ var idleActions = strings.Fields(`
 	DeleteBucketCors ForceDeleteBucket ListenNotification ResetBucketReplicationState
 	GetAnalyticsConfiguration GetIntelligentTieringConfiguration GetInventoryConfiguration GetMetricsConfiguration
 	PutAnalyticsConfiguration PutIntelligentTieringConfiguration PutInventoryConfiguration PutMetricsConfiguration
-	PutAccelerateConfiguration PutBucketLogging PutBucketRequestPayment PutBucketWebsite
+	PutAccelerateConfiguration PutBucketLogging PutBucketRequestPayment
 	GetAccountPublicAccessBlock PutAccountPublicAccessBlock ListAccessPoints ListTagsForResource TagResource UntagResource
 	GetObjectTorrent GetObjectVersionTorrent GetObjectVersionForReplication ObjectOwnerOverrideToBucketOwner
 	InitiateReplication ReplicateDelete ReplicateObject ReplicateTags RestoreObject PutObjectFanOut`)

@@ -18,16 +18,19 @@ type Delegation struct {
 	// Serves is the S3 request: its Action, Bucket, Name and VersionID. It is zero if it has no single action.
 	Serves Request
 	Facts  Facts
+	// IsVisitor marks an anonymous client of the website of a bucket. It needs feature level 4.
+	IsVisitor bool
 }
 
 // A delegation as it is sent:
 //
-//	format byte: 1 │ verbs 4 │ ticket │ key │ owner │ action │ bucket │ name │ version id │ key and value of each fact
+//	format byte: 1, or 2 for a visitor │ verbs 4 │ ticket │ key │ owner │ action │ bucket │ name │ version id │ key and value of each fact
 //
 // Every text has its length before it, in 2 bytes. Numbers are big-endian. Each request of a gateway has one, so it is
 // read without a copy of its texts.
 const (
 	delegationFormat = 1
+	visitorFormat    = 2
 	delegationTexts  = 1 + 4
 	// MaxDelegation bounds a delegation, in bytes. Ten tags with the longest texts fit beside 8 KiB of headers.
 	MaxDelegation = 48 << 10
@@ -53,6 +56,9 @@ func (d *Delegation) Encode() ([]byte, error) {
 		return nil, protocol.Errorf(protocol.TooLarge, "the headers and parameters that a policy can ask for have %d values and %d bytes; the limits are %d and %d", len(d.Facts), size, MaxFacts, MaxDelegation)
 	}
 	b := binary.BigEndian.AppendUint32(append(make([]byte, 0, size), delegationFormat), uint32(d.Verbs))
+	if d.IsVisitor {
+		b[0] = visitorFormat
+	}
 	for _, text := range texts {
 		b = appendText(b, text)
 	}
@@ -81,7 +87,7 @@ func cutText(b string) (text, rest string, ok bool) {
 // ParseDelegation reads what Encode has returned. The error is InvalidArgument, or Unsupported for what a later release
 // has sent.
 func ParseDelegation(b string) (d Delegation, err error) {
-	if len(b) > 0 && b[0] != delegationFormat {
+	if d.IsVisitor = len(b) > 0 && b[0] == visitorFormat; len(b) > 0 && b[0] != delegationFormat && !d.IsVisitor {
 		return d, protocol.Errorf(protocol.Unsupported, "the gateway names its client in a form that this metaserver does not know; upgrade the metaservers")
 	}
 	ok := len(b) >= delegationTexts && len(b) <= MaxDelegation
@@ -104,7 +110,7 @@ func ParseDelegation(b string) (d Delegation, err error) {
 	d.Ticket, d.Key, d.Owner = Ticket(texts[0]), texts[1], texts[2]
 	d.Serves = Request{Bucket: texts[4], Name: texts[5], VersionID: texts[6]}
 	isVouched := d.Key != "" || d.Owner != "" || d.Verbs != 0
-	if !ok || b != "" || isVouched && (d.Ticket != "" || d.Owner == "") || d.Verbs&^(All|Special) != 0 {
+	if !ok || b != "" || isVouched && (d.Ticket != "" || d.Owner == "") || d.IsVisitor && (isVouched || d.Ticket != "") || d.Verbs&^(All|Special) != 0 {
 		return Delegation{}, protocol.Errorf(protocol.InvalidArgument, "the gateway's description of its client is malformed")
 	}
 	if action := texts[3]; action != "" {

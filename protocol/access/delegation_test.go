@@ -35,6 +35,8 @@ func TestDelegation(t *testing.T) {
 		"a ticket with more":      {Ticket: "t", Owner: "bob"},
 		"an anonymous one's key":  {Key: "app"},
 		"an anonymous one's verb": {Verbs: Read},
+		"a visitor with a key":    {IsVisitor: true, Owner: "bob"},
+		"a visitor with a ticket": {IsVisitor: true, Ticket: "t"},
 	} {
 		b, _ := d.Encode()
 		if _, err := ParseDelegation(string(b)); protocol.KindOf(err) != protocol.InvalidArgument {

@@ -163,6 +163,8 @@ const (
 	SettingKind_SETTING_KIND_STANDBY SettingKind = 20
 	// The protobuf form of BucketEncryption. It needs feature level 4.
 	SettingKind_SETTING_KIND_ENCRYPTION SettingKind = 21
+	// S3's website configuration in JSON. It needs feature level 4.
+	SettingKind_SETTING_KIND_WEBSITE SettingKind = 24
 )
 
 // Enum value maps for SettingKind.
@@ -179,6 +181,7 @@ var (
 		8:  "SETTING_KIND_NOTIFICATIONS",
 		20: "SETTING_KIND_STANDBY",
 		21: "SETTING_KIND_ENCRYPTION",
+		24: "SETTING_KIND_WEBSITE",
 	}
 	SettingKind_value = map[string]int32{
 		"SETTING_KIND_UNKNOWN":             0,
@@ -192,6 +195,7 @@ var (
 		"SETTING_KIND_NOTIFICATIONS":       8,
 		"SETTING_KIND_STANDBY":             20,
 		"SETTING_KIND_ENCRYPTION":          21,
+		"SETTING_KIND_WEBSITE":             24,
 	}
 )
 
@@ -285,7 +289,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{9, 0}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{10, 0}
 }
 
 // BucketInfo holds the settings of a bucket. The version is zero if no bucket ever had
@@ -323,6 +327,8 @@ type BucketInfo struct {
 	// Set if the bucket is read-only, and shows this snapshot.
 	Shows            *SnapshotRef      `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
+	// Set if the bucket's website is served from this snapshot of the bucket.
+	WebsiteSnapshot *SnapshotRef `protobuf:"bytes,480,opt,name=website_snapshot,json=websiteSnapshot,proto3" json:"website_snapshot,omitempty"`
 	// The protocol.Code of the bucket's new objects; redundancy is 0 then.
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// The size of the blocks that clients should cut new objects into; 0: their default.
@@ -491,6 +497,13 @@ func (x *BucketInfo) GetSnapshotSchedule() *SnapshotSchedule {
 	return nil
 }
 
+func (x *BucketInfo) GetWebsiteSnapshot() *SnapshotRef {
+	if x != nil {
+		return x.WebsiteSnapshot
+	}
+	return nil
+}
+
 func (x *BucketInfo) GetCode() uint32 {
 	if x != nil {
 		return x.Code
@@ -641,6 +654,61 @@ func (x *BucketEncryption) GetBucketKeyEnabled() bool {
 	return false
 }
 
+// WebsiteSwitch says what the website of a bucket is served from. An empty one means the current objects.
+type WebsiteSwitch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A snapshot of the bucket.
+	Snapshot string `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// In place of snapshot: the one that was published before, and still exists.
+	Back          bool `protobuf:"varint,2,opt,name=back,proto3" json:"back,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebsiteSwitch) Reset() {
+	*x = WebsiteSwitch{}
+	mi := &file_wire_bucket_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebsiteSwitch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebsiteSwitch) ProtoMessage() {}
+
+func (x *WebsiteSwitch) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_bucket_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebsiteSwitch.ProtoReflect.Descriptor instead.
+func (*WebsiteSwitch) Descriptor() ([]byte, []int) {
+	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WebsiteSwitch) GetSnapshot() string {
+	if x != nil {
+		return x.Snapshot
+	}
+	return ""
+}
+
+func (x *WebsiteSwitch) GetBack() bool {
+	if x != nil {
+		return x.Back
+	}
+	return false
+}
+
 // BucketSetting is a setting of a bucket, or its change.
 type BucketSetting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -657,7 +725,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +737,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +750,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -742,6 +810,8 @@ type BucketChange struct {
 	Shows *SnapshotRef `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	// An empty one ends the schedule.
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
+	// It needs feature level 4.
+	WebsiteSwitch *WebsiteSwitch `protobuf:"bytes,480,opt,name=website_switch,json=websiteSwitch,proto3" json:"website_switch,omitempty"`
 	// 128 KiB to 8 MiB, or 0 for the default.
 	BlockSize *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
 	// As in BucketInfo. It needs feature level 4.
@@ -752,7 +822,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +834,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +847,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -850,6 +920,13 @@ func (x *BucketChange) GetSnapshotSchedule() *SnapshotSchedule {
 	return nil
 }
 
+func (x *BucketChange) GetWebsiteSwitch() *WebsiteSwitch {
+	if x != nil {
+		return x.WebsiteSwitch
+	}
+	return nil
+}
+
 func (x *BucketChange) GetBlockSize() uint32 {
 	if x != nil && x.BlockSize != nil {
 		return *x.BlockSize
@@ -877,7 +954,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +966,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +979,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -941,7 +1018,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1030,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1043,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -1011,7 +1088,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1100,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1113,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -1073,7 +1150,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1162,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1175,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -1136,7 +1213,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1225,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1238,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -1201,7 +1278,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1290,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1303,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -1287,7 +1364,7 @@ type BucketListRequest struct {
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1376,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1389,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -1372,7 +1449,7 @@ type BucketListAnswer struct {
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1461,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1474,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -1453,7 +1530,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1542,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1555,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -1554,7 +1631,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1643,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1656,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -1609,7 +1686,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1698,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1711,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -1681,7 +1758,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[16]
+	mi := &file_wire_bucket_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1770,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[16]
+	mi := &file_wire_bucket_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1783,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{16}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -1749,7 +1826,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xa3\a\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xe7\a\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -1776,7 +1853,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"objectLock\x12H\n" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
-	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12\x12\n" +
+	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12B\n" +
+	"\x10website_snapshot\x18\xe0\x03 \x01(\v2\x16.ashlar.v1.SnapshotRefR\x0fwebsiteSnapshot\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
 	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
@@ -1790,13 +1868,16 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x17restrict_public_buckets\x18\x04 \x01(\bR\x15restrictPublicBuckets\"^\n" +
 	"\x10BucketEncryption\x12\x1c\n" +
 	"\talgorithm\x18\x01 \x01(\tR\talgorithm\x12,\n" +
-	"\x12bucket_key_enabled\x18\x02 \x01(\bR\x10bucketKeyEnabled\"\xd4\x01\n" +
+	"\x12bucket_key_enabled\x18\x02 \x01(\bR\x10bucketKeyEnabled\"?\n" +
+	"\rWebsiteSwitch\x12\x1a\n" +
+	"\bsnapshot\x18\x01 \x01(\tR\bsnapshot\x12\x12\n" +
+	"\x04back\x18\x02 \x01(\bR\x04back\"\xd4\x01\n" +
 	"\rBucketSetting\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.ashlar.v1.SettingKindR\x04kind\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x16\n" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x12;\n" +
-	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xa0\x05\n" +
+	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xe2\x05\n" +
 	"\fBucketChange\x12\x19\n" +
 	"\x05owner\x18\x01 \x01(\tH\x00R\x05owner\x88\x01\x01\x124\n" +
 	"\bsettings\x18\x02 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\x125\n" +
@@ -1812,7 +1893,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"objectLock\x12H\n" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
-	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12#\n" +
+	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12@\n" +
+	"\x0ewebsite_switch\x18\xe0\x03 \x01(\v2\x18.ashlar.v1.WebsiteSwitchR\rwebsiteSwitch\x12#\n" +
 	"\n" +
 	"block_size\x18\x8c\x01 \x01(\rH\x04R\tblockSize\x88\x01\x01\x12*\n" +
 	"\x0ecut_by_content\x18\xc2\x03 \x01(\bH\x05R\fcutByContent\x88\x01\x01B\b\n" +
@@ -1922,7 +2004,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x15BUCKET_STATE_IMPLICIT\x10\x02\x12\x17\n" +
 	"\x13BUCKET_STATE_MARKED\x10\x03\x12\x19\n" +
 	"\x15BUCKET_STATE_ADOPTING\x10\x04\x12\x18\n" +
-	"\x14BUCKET_STATE_CREATED\x10\x05*\xb9\x02\n" +
+	"\x14BUCKET_STATE_CREATED\x10\x05*\xd3\x02\n" +
 	"\vSettingKind\x12\x18\n" +
 	"\x14SETTING_KIND_UNKNOWN\x10\x00\x12\x15\n" +
 	"\x11SETTING_KIND_TAGS\x10\x01\x12\x14\n" +
@@ -1934,7 +2016,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x16SETTING_KIND_LIFECYCLE\x10\a\x12\x1e\n" +
 	"\x1aSETTING_KIND_NOTIFICATIONS\x10\b\x12\x18\n" +
 	"\x14SETTING_KIND_STANDBY\x10\x14\x12\x1b\n" +
-	"\x17SETTING_KIND_ENCRYPTION\x10\x15B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x17SETTING_KIND_ENCRYPTION\x10\x15\x12\x18\n" +
+	"\x14SETTING_KIND_WEBSITE\x10\x18B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_bucket_proto_rawDescOnce sync.Once
@@ -1949,7 +2032,7 @@ func file_wire_bucket_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_bucket_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_wire_bucket_proto_goTypes = []any{
 	(Versioning)(0),              // 0: ashlar.v1.Versioning
 	(BucketState)(0),             // 1: ashlar.v1.BucketState
@@ -1958,82 +2041,85 @@ var file_wire_bucket_proto_goTypes = []any{
 	(*BucketInfo)(nil),           // 4: ashlar.v1.BucketInfo
 	(*PublicAccessBlock)(nil),    // 5: ashlar.v1.PublicAccessBlock
 	(*BucketEncryption)(nil),     // 6: ashlar.v1.BucketEncryption
-	(*BucketSetting)(nil),        // 7: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),         // 8: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),  // 9: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),  // 10: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),  // 11: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),   // 12: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),   // 13: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),            // 14: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),    // 15: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),     // 16: ashlar.v1.BucketListAnswer
-	(*BucketSetRequest)(nil),     // 17: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),      // 18: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),     // 19: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),      // 20: ashlar.v1.BucketGetAnswer
-	(*Version)(nil),              // 21: ashlar.v1.Version
-	(*Amount)(nil),               // 22: ashlar.v1.Amount
-	(*DefaultRetention)(nil),     // 23: ashlar.v1.DefaultRetention
-	(*SnapshotRef)(nil),          // 24: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),     // 25: ashlar.v1.SnapshotSchedule
-	(*Precondition)(nil),         // 26: ashlar.v1.Precondition
-	(*Call)(nil),                 // 27: ashlar.v1.Call
-	(*AttributeChange)(nil),      // 28: ashlar.v1.AttributeChange
-	(Level)(0),                   // 29: ashlar.v1.Level
+	(*WebsiteSwitch)(nil),        // 7: ashlar.v1.WebsiteSwitch
+	(*BucketSetting)(nil),        // 8: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),         // 9: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),  // 10: ashlar.v1.BucketCreateRequest
+	(*BucketUpdateRequest)(nil),  // 11: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),  // 12: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),   // 13: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),   // 14: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),            // 15: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),    // 16: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),     // 17: ashlar.v1.BucketListAnswer
+	(*BucketSetRequest)(nil),     // 18: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),      // 19: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),     // 20: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),      // 21: ashlar.v1.BucketGetAnswer
+	(*Version)(nil),              // 22: ashlar.v1.Version
+	(*Amount)(nil),               // 23: ashlar.v1.Amount
+	(*DefaultRetention)(nil),     // 24: ashlar.v1.DefaultRetention
+	(*SnapshotRef)(nil),          // 25: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),     // 26: ashlar.v1.SnapshotSchedule
+	(*Precondition)(nil),         // 27: ashlar.v1.Precondition
+	(*Call)(nil),                 // 28: ashlar.v1.Call
+	(*AttributeChange)(nil),      // 29: ashlar.v1.AttributeChange
+	(Level)(0),                   // 30: ashlar.v1.Level
 }
 var file_wire_bucket_proto_depIdxs = []int32{
-	21, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	22, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
 	1,  // 1: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	21, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	7,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	21, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	22, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	8,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	22, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
 	0,  // 5: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	22, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	23, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	24, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	25, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	2,  // 10: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	21, // 11: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	26, // 12: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	7,  // 13: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	0,  // 14: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	23, // 15: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	24, // 16: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	25, // 17: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	27, // 18: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	8,  // 19: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	27, // 20: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	8,  // 21: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	21, // 22: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	27, // 23: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	21, // 24: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	4,  // 25: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	21, // 26: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	3,  // 27: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	14, // 28: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	21, // 29: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	7,  // 30: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	21, // 31: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	28, // 32: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	29, // 33: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	21, // 34: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	4,  // 35: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	21, // 36: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	21, // 37: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	27, // 38: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
-	4,  // 39: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	21, // 40: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	29, // 41: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	21, // 42: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	2,  // 43: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	4,  // 44: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	21, // 45: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	23, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	24, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	25, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	26, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	25, // 10: ashlar.v1.BucketInfo.website_snapshot:type_name -> ashlar.v1.SnapshotRef
+	2,  // 11: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	22, // 12: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	27, // 13: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	8,  // 14: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	0,  // 15: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	24, // 16: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	25, // 17: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	26, // 18: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	7,  // 19: ashlar.v1.BucketChange.website_switch:type_name -> ashlar.v1.WebsiteSwitch
+	28, // 20: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	9,  // 21: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	28, // 22: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	9,  // 23: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	22, // 24: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	28, // 25: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	22, // 26: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	4,  // 27: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	22, // 28: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	3,  // 29: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	15, // 30: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	22, // 31: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	8,  // 32: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	22, // 33: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	29, // 34: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	30, // 35: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	22, // 36: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	4,  // 37: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	22, // 38: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	22, // 39: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	28, // 40: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	4,  // 41: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	22, // 42: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	30, // 43: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	22, // 44: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	2,  // 45: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	4,  // 46: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	22, // 47: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_wire_bucket_proto_init() }
@@ -2046,16 +2132,16 @@ func file_wire_bucket_proto_init() {
 	file_wire_lock_proto_init()
 	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
-	file_wire_bucket_proto_msgTypes[4].OneofWrappers = []any{}
-	file_wire_bucket_proto_msgTypes[12].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[5].OneofWrappers = []any{}
 	file_wire_bucket_proto_msgTypes[13].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_bucket_proto_rawDesc), len(file_wire_bucket_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

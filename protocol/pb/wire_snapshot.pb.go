@@ -32,6 +32,8 @@ type Snapshot struct {
 	CreatedUnixMs int64 `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	// The bucket that shows it, if any.
 	PublishedAs string `protobuf:"bytes,85,opt,name=published_as,json=publishedAs,proto3" json:"published_as,omitempty"`
+	// Only in a list: the bucket's website is served from it.
+	IsWebsite bool `protobuf:"varint,480,opt,name=is_website,json=isWebsite,proto3" json:"is_website,omitempty"`
 	// Set if the bucket's schedule has taken it: the time that the log had counted then.
 	ScheduledMs   *int64 `protobuf:"varint,86,opt,name=scheduled_ms,json=scheduledMs,proto3,oneof" json:"scheduled_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -94,6 +96,13 @@ func (x *Snapshot) GetPublishedAs() string {
 		return x.PublishedAs
 	}
 	return ""
+}
+
+func (x *Snapshot) GetIsWebsite() bool {
+	if x != nil {
+		return x.IsWebsite
+	}
+	return false
 }
 
 func (x *Snapshot) GetScheduledMs() int64 {
@@ -850,12 +859,14 @@ var File_wire_snapshot_proto protoreflect.FileDescriptor
 const file_wire_snapshot_proto_rawDesc = "" +
 	"\n" +
 	"\x13wire_snapshot.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"\xc6\x01\n" +
+	"wire.proto\"\xe6\x01\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x02at\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\x12!\n" +
-	"\fpublished_as\x18U \x01(\tR\vpublishedAs\x12&\n" +
+	"\fpublished_as\x18U \x01(\tR\vpublishedAs\x12\x1e\n" +
+	"\n" +
+	"is_website\x18\xe0\x03 \x01(\bR\tisWebsite\x12&\n" +
 	"\fscheduled_ms\x18V \x01(\x03H\x00R\vscheduledMs\x88\x01\x01B\x0f\n" +
 	"\r_scheduled_ms\"]\n" +
 	"\vSnapshotRef\x12\x16\n" +

@@ -48,6 +48,18 @@ func (m *Snapshot) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsWebsite {
+		i--
+		if m.IsWebsite {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1e
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.ScheduledMs != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.ScheduledMs))
 		i--
@@ -796,6 +808,9 @@ func (m *Snapshot) SizeVT() (n int) {
 	if m.ScheduledMs != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.ScheduledMs))
 	}
+	if m.IsWebsite {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1233,6 +1248,26 @@ func (m *Snapshot) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ScheduledMs = &v
+		case 480:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsWebsite", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsWebsite = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -55,6 +55,14 @@ s3:
     port: 7480
     annotations: {}
 
+websites:
+  # Serve the websites of buckets on the port 8080 of the S3 Service. It also lets S3 clients read public objects without a key.
+  enabled: false
+  # Websites are at BUCKET.DOMAIN, or at the name of their bucket. Default: s3.domain.
+  domain: ""
+  # Host names that are never a website, such as that of the console.
+  exclude: []
+
 monitoring:
   # For the Prometheus Operator: a Secret whose key ashlar.pem is from `ashlar login --role metrics --save`.
   # With it, the chart makes a ScrapeConfig and a PrometheusRule.

@@ -179,6 +179,9 @@ type Bucket struct {
 	// Set while it has a schedule, with the cluster's count of time when that was turned on.
 	SnapshotSchedule *pb.SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
 	ScheduledSinceMs int64                `protobuf:"varint,87,opt,name=scheduled_since_ms,json=scheduledSinceMs,proto3" json:"scheduled_since_ms,omitempty"`
+	// From feature level 4 on, as in BucketInfo, and those that a rollback returns to, the oldest first.
+	WebsiteSnapshot *pb.SnapshotRef   `protobuf:"bytes,480,opt,name=website_snapshot,json=websiteSnapshot,proto3" json:"website_snapshot,omitempty"`
+	WebsiteHistory  []*pb.SnapshotRef `protobuf:"bytes,481,rep,name=website_history,json=websiteHistory,proto3" json:"website_history,omitempty"`
 	// From feature level 3 on: the protocol.Code of objects that come; redundancy is 0 then.
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// 0: the default of clients.
@@ -379,6 +382,20 @@ func (x *Bucket) GetScheduledSinceMs() int64 {
 		return x.ScheduledSinceMs
 	}
 	return 0
+}
+
+func (x *Bucket) GetWebsiteSnapshot() *pb.SnapshotRef {
+	if x != nil {
+		return x.WebsiteSnapshot
+	}
+	return nil
+}
+
+func (x *Bucket) GetWebsiteHistory() []*pb.SnapshotRef {
+	if x != nil {
+		return x.WebsiteHistory
+	}
+	return nil
 }
 
 func (x *Bucket) GetCode() uint32 {
@@ -699,7 +716,8 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xcf\t\n" +
+	"codeWrites\"\xd5\n" +
+	"\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -730,7 +748,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12,\n" +
-	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
+	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12B\n" +
+	"\x10website_snapshot\x18\xe0\x03 \x01(\v2\x16.ashlar.v1.SnapshotRefR\x0fwebsiteSnapshot\x12@\n" +
+	"\x0fwebsite_history\x18\xe1\x03 \x03(\v2\x16.ashlar.v1.SnapshotRefR\x0ewebsiteHistory\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
 	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
@@ -798,19 +818,21 @@ var file_record_bucket_proto_depIdxs = []int32{
 	10, // 8: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
 	11, // 9: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
 	12, // 10: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	2,  // 11: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
-	3,  // 12: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
-	6,  // 13: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
-	6,  // 14: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
-	3,  // 15: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
-	1,  // 16: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
-	13, // 17: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
-	6,  // 18: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	11, // 11: ashlar.record.v1.Bucket.website_snapshot:type_name -> ashlar.v1.SnapshotRef
+	11, // 12: ashlar.record.v1.Bucket.website_history:type_name -> ashlar.v1.SnapshotRef
+	2,  // 13: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
+	3,  // 14: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
+	6,  // 15: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
+	6,  // 16: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
+	3,  // 17: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
+	1,  // 18: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
+	13, // 19: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
+	6,  // 20: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_record_bucket_proto_init() }

@@ -60,7 +60,7 @@ func (s plainSetting) want(n node) (wanted[bucket], error) {
 		return change, err
 	})(n)
 	w.compare = func(ctx context.Context, b bucket) (old, why string, err error) {
-		current, err := b.client.Bucket(ctx, b.name)
+		current, err := b.client.Bucket(ctx, b.name, client.WithSettings(s.Kinds...))
 		if old = s.Text(current); err == nil && old != w.text && refusals[s.Name] != nil {
 			why, err = refusals[s.Name](ctx, b.client, current, change)
 		}

@@ -5,7 +5,10 @@
 // not make some change of it, add a rule to apply/refusals.go. Policies, CORS and lifecycle rules have their own code.
 package bucketsetting
 
-import "github.com/ashlar/ashlar/client"
+import (
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
 
 // Setting is a row of the table.
 type Setting struct {
@@ -21,6 +24,8 @@ type Setting struct {
 	IsListed bool
 	// BeforeLevel3 marks a setting that works at feature level 2, and so without an adoption.
 	BeforeLevel3 bool
+	// Kinds are those that the bucket must be read with, for Text and IsDefault.
+	Kinds []pb.SettingKind
 
 	value
 	// parseFlag replaces the parser for flags and forms, if they accept other words than a file does.

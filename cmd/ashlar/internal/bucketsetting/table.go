@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // All lists the settings in the order in which `ashlar apply` changes them.
@@ -113,5 +114,17 @@ var All = []Setting{
 		value: valueOf(parseSchedule, ScheduleText,
 			func(b client.Bucket) client.SnapshotSchedule { return b.SnapshotSchedule },
 			func(c *client.BucketChange, v client.SnapshotSchedule) { c.SnapshotSchedule = &v }),
+	},
+	{
+		Name: "website-snapshot", Label: "the snapshot of the website", IsListed: true,
+		Help: "serve the website from the snapshot with this `name`, or off for the current objects",
+		value: valueOf(parseWebsiteSnapshot, websiteSnapshotText,
+			func(b client.Bucket) string { return b.WebsiteSnapshot },
+			func(c *client.BucketChange, v string) { c.WebsiteSnapshot = &v }),
+	},
+	{
+		Name: "website", Label: "the website", IsListed: true, Kinds: []pb.SettingKind{kindWebsite},
+		Help:  "serve public objects as a website, with `documents` as in index=index.html,error=404.html, or off",
+		value: valueOf(parseWebsite, websiteText, websiteOf, setWebsite),
 	},
 }

@@ -170,7 +170,7 @@ func bucketShowCommand(a *app.App) *cobra.Command {
 // readShownSettings asks for each by itself, because a key may be allowed to see the bucket and only some of them.
 func readShownSettings(ctx context.Context, c *client.Client, bucket string) (*client.Settings, error) {
 	var settings client.Settings
-	for _, kind := range []pb.SettingKind{pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_NOTIFICATIONS} {
+	for _, kind := range []pb.SettingKind{pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_NOTIFICATIONS, pb.SettingKind_SETTING_KIND_WEBSITE} {
 		b, err := c.Bucket(ctx, bucket, client.WithSettings(kind))
 		if err != nil && !errors.Is(err, client.ErrUnauthorized) {
 			return nil, err
@@ -190,6 +190,9 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	}
 	if change.QuotaBytes != nil || change.QuotaObjects != nil {
 		warnIfOverQuota(ctx, a, c, b.Name)
+	}
+	if s, found := (client.Bucket{Settings: change.Settings}).Setting(pb.SettingKind_SETTING_KIND_WEBSITE); found && !s.Remove {
+		b.Settings = &client.Settings{s} // The response has no settings.
 	}
 	err := printBucket(ctx, a, c, b, nil)
 	if change.Code != nil || change.AutoCode || change.CodeWrites != nil || change.Redundancy != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // parsePolicyFlag reads --policy. The metaservers check the policy.
@@ -25,7 +26,9 @@ func parsePolicyFlag(value string, change *client.BucketChange) error {
 func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
 	if change.Settings != nil {
 		for _, s := range *change.Settings {
-			printWarnings(a, apply.WarnOfBucketPolicy(string(s.Value), bucket))
+			if s.Kind == pb.SettingKind_SETTING_KIND_POLICY {
+				printWarnings(a, apply.WarnOfBucketPolicy(string(s.Value), bucket))
+			}
 		}
 	}
 }

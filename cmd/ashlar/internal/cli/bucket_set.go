@@ -89,6 +89,8 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--snapshots takes a snapshot now, and then at an interval. It keeps the newest ones (last), and the\n" +
 			"first of each of the last hours, days and weeks, and deletes the others that it has taken. Without\n" +
 			"every, the interval is the shortest of these periods. off leaves the snapshots that exist.\n\n" +
+			"--website also takes redirect=https://HOST, or the JSON of `aws s3api put-bucket-website` with\n" +
+			"routing rules. It makes nothing public: that takes a policy or ACLs. See `ashlar website`.\n\n" +
 			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
 			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +

@@ -81,9 +81,12 @@ func (s carrySite) makeFullBucket(name string) {
 			setting(carry.KindOf(carry.PublicAccessBlock), &pb.PublicAccessBlock{IgnorePublicAcls: true}),
 			setting(carry.KindOf(carry.Encryption), &pb.BucketEncryption{Algorithm: "AES256"}),
 			{Kind: carry.KindOf(carry.Ownership), Value: []byte(protocol.ObjectWriter)},
+			{Kind: carry.KindOf(carry.Website), Value: []byte(`{"IndexDocument":{"Suffix":"index.html"},"RoutingRules":[{"Redirect":{"ReplaceKeyPrefixWith":""}}]}`)},
 			{Kind: carry.KindOf(carry.CORS), Value: []byte(`{"CORSRule":[{"AllowedMethod":["GET"],"AllowedOrigin":["*"]}]}`)},
 		},
 	}))
+	s.must(s.c.CreateSnapshot(s.Context(), name, "site"))
+	s.must(s.c.SetBucket(s.Context(), name, client.BucketChange{WebsiteSnapshot: new("site")}))
 }
 
 // carriedVersion is a version, and what S3 says about its parts.

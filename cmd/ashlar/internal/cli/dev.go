@@ -122,7 +122,7 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 		a.Screen.Notef("ashlar: warning: S3 clients are not served: %s", server.ExplainPort(err, server.ListenFlag{Name: "base-port", Address: address}))
 	} else {
 		defer listener.Close()
-		p.S3 = &s3Gateway{server.EndpointOf(listener, nil), key.ID, key.Secret}
+		p.S3 = &s3Gateway{Endpoint: server.EndpointOf(listener, nil), AccessKey: key.ID, SecretKey: key.Secret}
 	}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)

@@ -21,6 +21,7 @@ var flagGroups = map[string][]flagGroup{
 		{"First key and buckets", []string{"key-file", "buckets", "code", "setup"}},
 		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone"}},
 		{"S3", []string{"s3-listen", "domain", "region", "allow-public", "no-signature-v2", "keep-uploads"}},
+		{"Websites", []string{"website-listen", "website-domain", "website-exclude"}},
 		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "allow-http", "trusted-proxies"}},
 		{"Web console", []string{"console-listen", "console-url", "no-console"}},
 		{"Encryption", []string{"root-key-file", "root-key-command", "old-root-key-file", "disks-are-encrypted"}},

@@ -125,7 +125,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	}
 	return g.Serve(ctx, connect, func() error {
 		ready()
-		return f.announce(a, g.URL(), keys, shown)
+		return f.announce(a, s3Gateway{Endpoint: g.URL(), Websites: g.WebsiteURL()}, keys, shown)
 	})
 }
 
@@ -134,13 +134,18 @@ type s3Gateway struct {
 	Endpoint  string `json:"endpoint"`
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
+	Websites  string `json:"websites,omitempty"`
 }
 
-func (f *s3Flags) announce(a *app.App, endpoint string, keys s3.Keys, shown s3.OneKey) error {
+func (f *s3Flags) announce(a *app.App, at s3Gateway, keys s3.Keys, shown s3.OneKey) error {
+	endpoint := at.Endpoint
 	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(s3Gateway{endpoint, shown.ID, shown.Secret})
+		return a.Screen.PrintJSONLine(s3Gateway{endpoint, shown.ID, shown.Secret, at.Websites})
 	}
 	a.Screen.Printf("S3 clients can use the cluster at %s.\n\n", endpoint)
+	if at.Websites != "" {
+		a.Screen.Printf("Websites are at %s.\n\n", at.Websites)
+	}
 	id, secret := "ID", cmp.Or(shown.Secret, "SECRET")
 	if one, ok := keys.(s3.OneKey); ok {
 		id = one.ID

@@ -28,6 +28,8 @@ type gatewayFlags struct {
 	metricsListen, accessLog              string
 	cache, maxMemory                      string
 	trustedProxies                        []string
+	websiteListen, websiteDomain          string
+	websiteExclude                        []string
 	keepUploads, stallTimeout             time.Duration
 	allowHTTP, allowPublic, noSignatureV2 bool
 
@@ -45,6 +47,9 @@ func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.httpsKey, "https-key", "", "`file` with the private key of that certificate (default: the file in --https-cert)")
 	flags.StringVar(&f.domain, "domain", "", "domain `name` of this gateway, for virtual-hosted-style requests to BUCKET.NAME")
 	flags.StringVar(&f.region, "region", s3.DefaultRegion, "`name` of the region that clients are told; they may use any")
+	flags.StringVar(&f.websiteListen, "website-listen", "", "`address` on which the websites of buckets are served; it needs --allow-public (default: none)")
+	flags.StringVar(&f.websiteDomain, "website-domain", "", "domain `name` of websites, which are at BUCKET.NAME (default: that of --domain)")
+	flags.StringSliceVar(&f.websiteExclude, "website-exclude", nil, "host `names` that are never a website, such as that of a separate console")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "", "`address` on loopback for Prometheus metrics (default: none)")
 	flags.StringVar(&f.accessLog, "access-log", "", "`file` to which each request adds a line of JSON (default: none)")
 	flags.StringVar(&f.cache, "cache", defaultCache, "`size` of the memory for content that clients read again; 0 means none")
@@ -69,6 +74,9 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {
 		return server.BlameFlag("trusted-proxies", err)
 	}
+	if f.websiteListen != "" && !f.allowPublic {
+		return protocol.Errorf(protocol.InvalidArgument, "--website-listen serves public objects without a key; add --allow-public")
+	}
 	switch {
 	case f.httpsCert != "":
 		if f.certificate, err = gateway.OpenCertificate(f.httpsCert, cmp.Or(f.httpsKey, f.httpsCert), logger); err != nil {
@@ -86,8 +94,10 @@ func (f *gatewayFlags) config(logger *slog.Logger) server.GatewayConfig {
 		S3: s3.Config{
 			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, Logger: logger,
 			StallTimeout: f.stallTimeout, NoSignatureV2: f.noSignatureV2, TrustedProxies: f.proxies,
+			Websites: s3.Websites{Domain: cmp.Or(f.websiteDomain, f.domain), Reserved: f.websiteExclude},
 		},
 		Limits: f.limits, Certificate: f.certificate, AllowHTTP: f.allowHTTP, AccessLog: f.accessLog, MetricsListen: f.metricsListen,
+		WebsiteListen: f.websiteListen,
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 type serverStarted struct {
 	Endpoint    string         `json:"endpoint"`
 	Console     string         `json:"console,omitempty"`
+	Websites    string         `json:"websites,omitempty"`
 	Cluster     string         `json:"cluster"`
 	Machine     string         `json:"machine"`
 	Disks       []string       `json:"disks"`
@@ -34,7 +35,7 @@ type serverStarted struct {
 func printWelcome(a *app.App, out io.Writer, w server.Started, region string) error {
 	if a.Screen.JSON {
 		return json.NewEncoder(out).Encode(serverStarted{
-			Endpoint: w.Endpoint, Console: w.Console, Cluster: w.Cluster.String(), Machine: w.Machine, Disks: w.Disks, Endpoints: w.Endpoints,
+			Endpoint: w.Endpoint, Console: w.Console, Websites: w.Websites, Cluster: w.Cluster.String(), Machine: w.Machine, Disks: w.Disks, Endpoints: w.Endpoints,
 			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, RootKey: w.RootKey, Join: w.Join, Token: w.Token, Keys: w.CreatedKeys,
 		})
 	}
@@ -45,6 +46,9 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	}
 	if w.Console != "" {
 		fmt.Fprintf(b, "  console  %s\n", w.Console)
+	}
+	if w.Websites != "" {
+		fmt.Fprintf(b, "  websites %s\n", w.Websites)
 	}
 	b.WriteString("\n")
 	if w.ConsoleLink != "" {

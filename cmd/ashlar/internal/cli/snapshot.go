@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -109,7 +110,11 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 		if s.Scheduled {
 			by = "schedule"
 		}
-		rows = append(rows, []string{s.Name, s.At.String(), s.Created.Local().Format(time.DateTime), by, cmp.Or(s.PublishedAs, "-")})
+		as := s.PublishedAs
+		if s.IsWebsite {
+			as = strings.TrimPrefix(as+", the website", ", ")
+		}
+		rows = append(rows, []string{s.Name, s.At.String(), s.Created.Local().Format(time.DateTime), by, cmp.Or(as, "-")})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err

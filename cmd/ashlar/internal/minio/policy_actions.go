@@ -75,6 +75,7 @@ var guards = map[access.Action][]string{
 	access.PutBucketACL:               {"PutBucketPolicy"},
 	access.PutBucketPublicAccessBlock: {"PutBucketPolicy"},
 	access.PutBucketOwnershipControls: {"PutBucketPolicy"},
+	access.PutBucketWebsite:           {"PutBucketPolicy"},
 	access.DeleteBucketWebsite:        {"PutBucketPolicy"},
 }
 

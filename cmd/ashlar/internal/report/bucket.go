@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"encoding/json"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -36,6 +37,9 @@ type Bucket struct {
 	// Snapshots is the schedule, and Shows the snapshot that a read-only bucket shows.
 	Snapshots Schedule           `json:"snapshots,omitzero"`
 	Shows     client.SnapshotRef `json:"shows,omitzero"`
+	// Website is the configuration as the AWS CLI takes it, and WebsiteSnapshot the snapshot that is served.
+	Website         json.RawMessage `json:"website,omitempty"`
+	WebsiteSnapshot string          `json:"website_snapshot,omitempty"`
 	// Usage is printed only by `ashlar bucket show`.
 	Usage *Usage `json:"usage,omitempty"`
 	// Retention is the default of a bucket with object lock, such as compliance:30d, or none.
@@ -58,6 +62,8 @@ func BucketOf(b client.Bucket) Bucket {
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows
+	website, _ := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE)
+	out.Website, out.WebsiteSnapshot = website.Value, b.WebsiteSnapshot
 	if b.State != client.BucketUnknown {
 		out.State = b.State.String()
 	}

@@ -11,11 +11,12 @@ type Snapshot struct {
 	CreatedUnixMs int64  `json:"created_unix_ms"`
 	Scheduled     bool   `json:"scheduled"`
 	PublishedAs   string `json:"published_as,omitempty"`
+	IsWebsite     bool   `json:"is_website,omitempty"`
 }
 
 // SnapshotOf converts a snapshot of a bucket.
 func SnapshotOf(bucket string, s client.Snapshot) Snapshot {
-	return Snapshot{Bucket: bucket, Name: s.Name, Version: s.At.String(), CreatedUnixMs: s.Created.UnixMilli(), Scheduled: s.Scheduled, PublishedAs: s.PublishedAs}
+	return Snapshot{Bucket: bucket, Name: s.Name, Version: s.At.String(), CreatedUnixMs: s.Created.UnixMilli(), Scheduled: s.Scheduled, PublishedAs: s.PublishedAs, IsWebsite: s.IsWebsite}
 }
 
 // Past is what `ashlar snapshot list -o json` prints.

@@ -29,6 +29,7 @@ type ConsoleConfig struct {
 // in a set-up that is older than the console. Then the store runs without a console.
 func (s *runningServer) openConsole() (err error) {
 	f := s.cfg.Console
+	s.gateway.reserveHostOf(f.URL)
 	if f.Off {
 		return nil
 	}
@@ -47,6 +48,7 @@ func (s *runningServer) openConsole() (err error) {
 		return nil
 	}
 	if err == nil {
+		s.gateway.reserveHostOf(s.console.URL())
 		s.traffic = overview.NewTraffic("S3 requests to this machine, "+s.machine.Name(), time.Now())
 		others := s.gateway.cfg.S3.Served
 		s.gateway.cfg.S3.Served = func(r s3.Served) {
@@ -63,7 +65,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		return nil
 	}
 	cfg := web.Config{
-		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite,
+		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite, IsWebsite: s.gateway.isWebsite,
 		S3: web.Gateway{Endpoint: s.gateway.URL(), Region: s.cfg.Gateway.S3.Region},
 	}
 	if certificate := s.gateway.cfg.Certificate; certificate != nil {

@@ -25,6 +25,8 @@ type GatewayConfig struct {
 	AllowHTTP bool
 	// AccessLog is a file, and MetricsListen an address on loopback. Both may be "".
 	AccessLog, MetricsListen string
+	// WebsiteListen is the address for websites, or "".
+	WebsiteListen string
 }
 
 // gatewayPlace says where a gateway listens.
@@ -74,11 +76,14 @@ func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	}
 	err := g.listen(place)
 	if err == nil {
+		err = g.listenForWebsites(place, cfg.WebsiteListen)
+	}
+	if err == nil {
 		err = g.startObserving(cfg.AccessLog, cfg.MetricsListen)
 	}
 	if err != nil {
 		g.Close()
-		return nil, ExplainPort(err, ListenFlag{place.flag, place.address}, ListenFlag{"metrics-listen", cfg.MetricsListen})
+		return nil, ExplainPort(err, ListenFlag{place.flag, place.address}, ListenFlag{"metrics-listen", cfg.MetricsListen}, ListenFlag{"website-listen", cfg.WebsiteListen})
 	}
 	return g, nil
 }
@@ -121,6 +126,9 @@ func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error
 	}
 	if domain := g.cfg.S3.Domain; domain != "" {
 		hosts = append(hosts, domain, "*."+domain)
+	}
+	if domain := g.cfg.S3.Websites.Domain; domain != "" && domain != g.cfg.S3.Domain {
+		hosts = append(hosts, "*."+domain)
 	}
 	issued, err := gateway.NewIssuedCertificate(hosts, place.machine.certificateFile, place.machine.folderKey, logger)
 	if err == nil {

@@ -71,6 +71,8 @@ type Started struct {
 	UsesClusterCA bool
 	// Console is the console's URL and ConsoleLink a sign-in link. Both may be "".
 	Console, ConsoleLink string
+	// Websites is Gateway.WebsiteURL.
+	Websites string
 	// CreatedKeys are the keys whose secrets Setup has generated.
 	CreatedKeys []apply.Secret
 }
@@ -185,7 +187,7 @@ func (s *runningServer) announce(ctx context.Context) error {
 	err := s.machine.Welcome(ctx, wishes, func(w machine.Welcome) error {
 		started := Started{
 			Welcome: w, Machine: s.machine.Name(), Endpoint: s.gateway.URL(), UsesClusterCA: s.gateway.usesClusterCA(),
-			ConsoleLink: s.consoleLink, CreatedKeys: s.createdKeys,
+			ConsoleLink: s.consoleLink, CreatedKeys: s.createdKeys, Websites: s.gateway.WebsiteURL(),
 		}
 		if s.console != nil {
 			started.Console = s.console.URL()

@@ -14,6 +14,9 @@ spec:
     {{- include "ashlar.selector" . | nindent 4 }}
   ports:
     - {name: s3, port: {{ .Values.s3.service.port }}, targetPort: s3}
+    {{- if (.Values.websites).enabled }}
+    - {name: websites, port: 8080, targetPort: websites}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

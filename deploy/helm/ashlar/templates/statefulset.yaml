@@ -70,6 +70,16 @@ spec:
             {{- with .Values.s3.trustedProxies }}
             - --trusted-proxies={{ join "," . }}
             {{- end }}
+            {{- if (.Values.websites).enabled }}
+            - --allow-public
+            - --website-listen=:8080
+            {{- with .Values.websites.domain }}
+            - --website-domain={{ . }}
+            {{- end }}
+            {{- with .Values.websites.exclude }}
+            - --website-exclude={{ join "," . }}
+            {{- end }}
+            {{- end }}
             {{- with .Values.buckets }}
             - --buckets={{ join "," . }}
             {{- end }}
@@ -101,6 +111,9 @@ spec:
           ports:
             - {name: s3, containerPort: 7480}
             - {name: console, containerPort: 7490}
+            {{- if (.Values.websites).enabled }}
+            - {name: websites, containerPort: 8080}
+            {{- end }}
             - {name: peers, containerPort: 7470}
           # A pod is live while it waits for its peers: a restart would not bring them back.
           startupProbe:

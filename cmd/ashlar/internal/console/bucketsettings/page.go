@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 type settingsView struct {
@@ -18,6 +19,8 @@ type settingsView struct {
 	Usage  *client.Usage
 	Rules  *storedRules
 	Policy *storedPolicy
+	// Website is the bucket with that setting, or nil if the key may not read it.
+	Website *client.Bucket
 }
 
 func showSettings(r *web.Request) (err error) {
@@ -41,6 +44,9 @@ func showSettings(r *web.Request) (err error) {
 	if v.Policy, err = ifReadable(readPolicy(r)); err != nil {
 		return err
 	}
+	if v.Website, err = ifReadable(readBucket(r, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))); err != nil {
+		return err
+	}
 	return render(r, "settings.html", v)
 }
 
@@ -62,6 +68,9 @@ func (v settingsView) NeedsAdoption() bool {
 
 // IsInLog reports that the bucket can have more settings than the trash and the copies.
 func (v settingsView) IsInLog() bool { return !v.IsOldCluster() && !v.NeedsAdoption() }
+
+// WebsiteText returns the value of the form for the website.
+func (v settingsView) WebsiteText() (string, error) { return settingText("website", *v.Website) }
 
 // IsAtQuota reports that the bucket cannot grow.
 func (v settingsView) IsAtQuota() bool {

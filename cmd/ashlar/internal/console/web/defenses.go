@@ -33,7 +33,8 @@ func (r *Request) Sandbox() { r.W.Header().Set("Content-Security-Policy", stored
 // checkSender refuses what another site has made a browser send. SameSite cookies are not enough: the S3 gateway serves
 // stored pages on another port of the same site.
 func (s *Server) checkSender(r *http.Request) error {
-	if r.TLS == nil && !s.isOwnHost(r.Host) {
+	isWebsite := s.cfg.IsWebsite != nil && s.cfg.IsWebsite((&url.URL{Host: r.Host}).Hostname())
+	if isWebsite || r.TLS == nil && !s.isOwnHost(r.Host) {
 		return protocol.RefusedPage.Errorf("The console does not serve the name %s. Use %s, or start it with --console-url and that name.", protocol.Quote(r.Host), s.url)
 	}
 	site := r.Header.Get("Sec-Fetch-Site")

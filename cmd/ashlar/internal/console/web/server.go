@@ -70,6 +70,8 @@ type Config struct {
 	OwnKey s3.OneKey
 	// S3 is the gateway, without its Key.
 	S3 Gateway
+	// IsWebsite reports whether a bucket's website can have a host name, and so the cookies of that name. It may be nil.
+	IsWebsite func(host string) bool
 	// Invite returns the command line that adds a machine. Its token must end with the key, unless that is zero. It may be nil.
 	Invite func(context.Context, access.Key) (string, error)
 	// Blockservers connects to them as an operator, to list their disks. It may be nil.

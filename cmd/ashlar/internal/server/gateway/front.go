@@ -36,7 +36,10 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case <-ctx.Done():
 		}
 	}
-	if g := f.current(); g != nil {
+	if g := f.current(); g != nil && isForWebsite(r) {
+		g.ServeWebsite(w, r)
+		return
+	} else if g != nil {
 		g.ServeHTTP(w, r)
 		return
 	}

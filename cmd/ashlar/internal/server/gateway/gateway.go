@@ -72,6 +72,8 @@ type Config struct {
 	Certificate CertificateSource
 	// Loopback is a second listener, or nil. Serve closes it too.
 	Loopback net.Listener
+	// Website is the listener for the websites of buckets, or nil. Serve closes it too.
+	Website net.Listener
 	// AllowHTTP accepts plain HTTP although there is a certificate. AllowLocalHTTP does so on loopback.
 	AllowHTTP, AllowLocalHTTP bool
 	// Metrics get the connections and the memory, unless it is nil.
@@ -88,7 +90,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(nil)
 	server := newServer(handler, cfg)
-	server.BaseContext = func(net.Listener) context.Context { return requests }
+	server.BaseContext = func(l net.Listener) context.Context { return contextOf(requests, l) }
 	// It also ends if the listener fails.
 	group, serving := errgroup.WithContext(ctx)
 	for _, l := range []net.Listener{listener, cfg.Loopback} {
@@ -96,6 +98,9 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 			continue
 		}
 		group.Go(func() error { return serveOn(server, withTLS(slowListener{l}, cfg)) })
+	}
+	if cfg.Website != nil {
+		group.Go(func() error { return serveOn(server, websiteListener{withTLS(slowListener{cfg.Website}, cfg)}) })
 	}
 	group.Go(func() error { return runGateway(serving, handler, cfg) })
 	<-serving.Done()
@@ -121,7 +126,7 @@ func newServer(handler *front, cfg Config) *http.Server {
 		cfg.Metrics.watchConns(conns)
 	}
 	if cfg.Certificate != nil {
-		checkScheme(server, cfg, handler.Refuse)
+		checkScheme(server, cfg, redirectVisitors(handler.Refuse))
 	}
 	return server
 }

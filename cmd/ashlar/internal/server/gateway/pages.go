@@ -30,9 +30,7 @@ func ServePages(ctx context.Context, listeners []net.Listener, pages http.Handle
 	}
 	connlimit.New(maxPageConns, maxPageConnsPerAddress).Apply(server, refuse)
 	if cfg.Certificate != nil {
-		checkScheme(server, cfg, func(w http.ResponseWriter, r *http.Request, _ error) {
-			http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusSeeOther)
-		})
+		checkScheme(server, cfg, redirectToHTTPS)
 	}
 	group, serving := errgroup.WithContext(ctx)
 	for _, l := range listeners {

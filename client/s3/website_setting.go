@@ -1,0 +1,52 @@
+package s3
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	redirectHeader = "X-Amz-Website-Redirect-Location"
+	keyRedirect    = own + "website-redirect"
+	// maxRedirect is the limit of S3, in bytes.
+	maxRedirect = 2 << 10
+)
+
+var bucketWebsite = bucketSetting[website.Config]{
+	kind: pb.SettingKind_SETTING_KIND_WEBSITE, element: "WebsiteConfiguration", missing: "NoSuchWebsiteConfiguration",
+	encode: website.Config.Encode, decode: website.Decode,
+}
+
+// deleteWebsite also works below feature level 4, where the metaservers do not know the setting.
+func (q *request) deleteWebsite() error {
+	b, err := q.gateway.findBucket(q.ctx(), q.bucket, bucketWebsite.kind)
+	if err != nil {
+		return err
+	}
+	if _, found := b.Setting(bucketWebsite.kind); !found {
+		return q.deleteNothing()
+	}
+	return bucketWebsite.delete(q)
+}
+
+// setRedirect notes where a website sends the requests for an object. As in S3, a copy does not inherit that.
+func setRedirect(metadata map[string]string, h http.Header) error {
+	delete(metadata, keyRedirect)
+	location := h.Get(redirectHeader)
+	switch {
+	case location == "":
+		return nil
+	case !isRedirectLocation(location):
+		return refuse("InvalidRedirectLocation", fmt.Sprintf("the location begins with /, http:// or https://, and has at most %d bytes", maxRedirect))
+	}
+	metadata[keyRedirect] = location
+	return nil
+}
+
+func isRedirectLocation(text string) bool {
+	return len(text) <= maxRedirect && (strings.HasPrefix(text, "/") || strings.HasPrefix(text, "http://") || strings.HasPrefix(text, "https://"))
+}

@@ -1,0 +1,44 @@
+package client
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// RollBackWebsite serves the website of a bucket from the snapshot that was published before, and returns the bucket. Each
+// call goes one step further back, up to protocol.MaxWebsiteRollbacks, and passes over deleted snapshots. It fails with
+// ErrPreconditionFailed if none is left. It needs the same rights as BucketChange.WebsiteSnapshot.
+func (c *Client) RollBackWebsite(ctx context.Context, bucket string) (Bucket, error) {
+	if err := protocol.CheckBucket(bucket); err != nil {
+		return Bucket{}, err
+	}
+	change := &pb.BucketChange{WebsiteSwitch: &pb.WebsiteSwitch{Back: true}}
+	if err := c.requireWebsites(ctx, change); err != nil {
+		return Bucket{}, err
+	}
+	return c.changeBucket(ctx, protocol.PathBucketUpdate, func(call *pb.Call) rpc.Message {
+		return &pb.BucketUpdateRequest{Call: call, Bucket: bucket, Change: change}
+	})
+}
+
+func websiteSwitchTo(snapshot *string) *pb.WebsiteSwitch {
+	if snapshot == nil {
+		return nil
+	}
+	return &pb.WebsiteSwitch{Snapshot: *snapshot}
+}
+
+// requireWebsites refuses a change of the website below feature level 4. Older metaservers would ignore a switch.
+func (c *Client) requireWebsites(ctx context.Context, change *pb.BucketChange) error {
+	isOfWebsite := change.GetWebsiteSwitch() != nil
+	for _, s := range change.GetSettings() {
+		isOfWebsite = isOfWebsite || s.Kind == pb.SettingKind_SETTING_KIND_WEBSITE
+	}
+	if !isOfWebsite {
+		return nil
+	}
+	return c.requireLevel(ctx, 4, "websites")
+}

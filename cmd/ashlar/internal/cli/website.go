@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxDeploymentsPerSecond bounds the search for a free name of a snapshot.
+const maxDeploymentsPerSecond = 20
+
+// websiteCommand makes `ashlar website`.
+func websiteCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "website",
+		Short: "Deploy and roll back the static website of a bucket",
+		Long: "`ashlar bucket set --website` gives a bucket a website, and a server with --website-listen serves its\n" +
+			"public objects. These commands serve the site from a snapshot, so it changes in one step. They\n" +
+			"need the verbs configure and history.",
+	}
+	cmd.AddCommand(websitePublishCommand(a), websiteRollbackCommand(a))
+	return cmd
+}
+
+func websitePublishCommand(a *app.App) *cobra.Command {
+	var live bool
+	cmd := &cobra.Command{
+		Use:   "publish BUCKET [SNAPSHOT]",
+		Short: "Serve a website from a snapshot",
+		Long: "publish switches the website to a snapshot. Without SNAPSHOT, it takes a new one. When it returns,\n" +
+			"every gateway serves the new site, and later uploads do not show until you publish again. Only\n" +
+			"objects that were public in the snapshot and still are will be served.\n\n" +
+			"Earlier snapshots stay for `ashlar website rollback`, until `ashlar snapshot rm` deletes them.",
+		Example: "  ashlar website publish www\n  ashlar website publish www release-1.4\n  ashlar website publish www --live",
+		Args:    cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, bucket, name := cmd.Context(), bucketArgument(args), ""
+			if len(args) == 2 {
+				if name = args[1]; live {
+					return protocol.Errorf(protocol.InvalidArgument, "name a snapshot or give --live, not both")
+				}
+				if err := protocol.CheckSnapshotName(name); err != nil {
+					return err
+				}
+			}
+			return withClient(cmd, a, func(c *client.Client) error {
+				b, err := publishWebsite(ctx, a, c, bucket, name, live)
+				if err != nil {
+					return err
+				}
+				return printSwitch(ctx, a, c, b)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&live, "live", false, "serve the current objects again, and no snapshot")
+	return cmd
+}
+
+func publishWebsite(ctx context.Context, a *app.App, c *client.Client, bucket, name string, live bool) (b client.Bucket, err error) {
+	takes := name == "" && !live
+	if takes {
+		if name, err = snapshotWebsite(ctx, a, c, bucket); err != nil {
+			return b, err
+		}
+	}
+	if b, err = setAdopting(ctx, a, c, bucket, client.BucketChange{WebsiteSnapshot: &name}, nil); err != nil && takes {
+		err = fmt.Errorf("the snapshot %s was taken, but publishing it failed: %w", name, err)
+	}
+	return b, err
+}
+
+func snapshotWebsite(ctx context.Context, a *app.App, c *client.Client, bucket string) (name string, err error) {
+	dated := protocol.DatedSnapshotName("site", time.Now())
+	name = dated
+	for n := 2; ; n++ {
+		if _, err = createSnapshot(ctx, a, c, bucket, name, client.Version{}); !errors.Is(err, client.ErrPreconditionFailed) || n > maxDeploymentsPerSecond {
+			return name, err
+		}
+		name = fmt.Sprintf("%s-%d", dated, n)
+	}
+}
+
+func websiteRollbackCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rollback BUCKET",
+		Short: "Serve a website from the snapshot that was published before",
+		Long: fmt.Sprintf("rollback undoes the last `ashlar website publish`. Each run goes one snapshot further back, up to %d,\n"+
+			"and passes over deleted ones. The objects of the bucket stay as they are.", protocol.MaxWebsiteRollbacks),
+		Example: "  ashlar website rollback www",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return withClient(cmd, a, func(c *client.Client) error {
+				b, err := c.RollBackWebsite(cmd.Context(), bucketArgument(args))
+				if err != nil {
+					return err
+				}
+				return printSwitch(cmd.Context(), a, c, b)
+			})
+		},
+	}
+}
+
+// switchedWebsite is the JSON of `ashlar website`. Snapshot is missing for the current objects.
+type switchedWebsite struct {
+	Bucket   string `json:"bucket"`
+	Snapshot string `json:"snapshot,omitempty"`
+}
+
+func printSwitch(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) error {
+	const kind = pb.SettingKind_SETTING_KIND_WEBSITE
+	if read, err := c.Bucket(ctx, b.Name, client.WithSettings(kind)); err == nil {
+		if _, found := read.Setting(kind); !found {
+			a.Screen.Notef("ashlar: warning: nothing is served until you run `ashlar bucket set %s --website index=index.html`", b.Name)
+		}
+	}
+	if a.Screen.JSON {
+		return a.Screen.PrintJSONLine(switchedWebsite{b.Name, b.WebsiteSnapshot})
+	}
+	var source string
+	if b.WebsiteSnapshot != "" {
+		source = "snapshot " + b.WebsiteSnapshot
+	}
+	a.Screen.Printf("the website of %s is served from %s\n", b.Name, cmp.Or(source, "its current objects"))
+	return nil
+}

@@ -1,0 +1,64 @@
+package server
+
+import (
+	"net"
+	"net/url"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+)
+
+// listenForWebsites opens the port of --website-listen, after that of S3. It has the same certificate, and the same rules for
+// plain HTTP.
+func (g *Gateway) listenForWebsites(place gatewayPlace, address string) error {
+	if address == "" {
+		return nil
+	}
+	if g.cfg.Certificate == nil && !g.cfg.AllowHTTP {
+		if err := gateway.CheckAddress(address, ", name a certificate with --https-cert, or accept plain HTTP with --allow-http"); err != nil {
+			return BlameFlag("website-listen", err)
+		}
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	g.cfg.Website, g.closers = listener, append(g.closers, listener)
+	g.reserveHostOf(g.url)
+	sites := &g.cfg.S3.Websites
+	if sites.Reserved = append(sites.Reserved, g.cfg.S3.Domain); place.machine != nil {
+		sites.Reserved = append(sites.Reserved, place.machine.host)
+	}
+	return nil
+}
+
+// reserveHostOf keeps websites off the host name of a URL. Otherwise whoever may create a bucket of that name would share
+// its cookies.
+func (g *Gateway) reserveHostOf(address string) {
+	if u, err := url.Parse(address); err == nil {
+		g.cfg.S3.Websites.Reserved = append(g.cfg.S3.Websites.Reserved, u.Hostname())
+	}
+}
+
+// isWebsite reports whether a bucket's website could be served at a host name.
+func (g *Gateway) isWebsite(host string) bool {
+	return g.cfg.Website != nil && g.cfg.S3.Websites.BucketOf(host) != ""
+}
+
+// WebsiteURL returns the URL of the website of a bucket named BUCKET, or "" if none are served.
+func (g *Gateway) WebsiteURL() string {
+	if g.cfg.Website == nil {
+		return ""
+	}
+	at := g.cfg.Website.Addr().(*net.TCPAddr)
+	_, port, _ := net.SplitHostPort(at.String())
+	scheme, host := "http://", "BUCKET"
+	if g.cfg.Certificate != nil {
+		scheme = "https://"
+	}
+	if domain := g.cfg.S3.Websites.Domain; domain != "" {
+		host += "." + domain
+	} else if at.IP.IsLoopback() {
+		host += ".localhost"
+	}
+	return scheme + net.JoinHostPort(host, port)
+}

@@ -1,0 +1,119 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/website"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The visitor of a website is an anonymous client. Its gateway may do two more things for it: read the site's configuration,
+// and read the public objects of the published snapshot.
+
+const kindWebsite = pb.SettingKind_SETTING_KIND_WEBSITE
+
+// requireWebsiteChange decides about the part of a change that concerns the website. A switch puts objects of the past
+// under today's policy, so the caller must be allowed to read them all, and to write that policy (actionsOfChange).
+func (d *decider) requireWebsiteChange(bucket string, rules *access.Bucket, c *pb.BucketChange) error {
+	if c.GetWebsiteSwitch() != nil {
+		if level := d.cluster.GetSettings().GetFeatureLevel(); level < 4 {
+			return protocol.Errorf(protocol.Unsupported, "websites need feature level 4, and the cluster is at %d; upgrade all metaservers", level)
+		}
+		for _, q := range requestsOfWholePast(bucket, "") {
+			if err := d.requireIn(rules, q); err != nil {
+				return err
+			}
+		}
+	}
+	if i := slices.IndexFunc(c.GetSettings(), isStored(kindWebsite)); i >= 0 {
+		_, err := website.Decode(c.Settings[i].GetValue())
+		return err
+	}
+	return nil
+}
+
+// findWebsite returns the row of a bucket with a website. All other names get the same error.
+func (d *decider) findWebsite(bucket string) (*record.Bucket, error) {
+	if err := protocol.CheckBucket(bucket); err != nil {
+		return nil, err
+	}
+	row, err := state.BucketRow(d.view, bucket)
+	if err == nil && !state.HasSetting(row, kindWebsite) {
+		err = protocol.Errorf(protocol.NoSuchBucket, "there is no website %s", bucket)
+	}
+	return row, err
+}
+
+func (d *decider) requireWebsiteSettings(q *pb.BucketGetRequest) error {
+	if slices.ContainsFunc(q.GetSettings(), func(k pb.SettingKind) bool { return k != kindWebsite && k != pb.SettingKind_SETTING_KIND_CORS }) {
+		return protocol.RefusedGrant.Errorf("a website needs only its configuration and its CORS rules")
+	}
+	_, err := d.findWebsite(q.GetBucket())
+	return err
+}
+
+// requirePage decides about a visitor's lookup. It returns Changed if the site was switched since the gateway has read its
+// configuration. A download that has begun names the version of its object, and may end.
+func (d *decider) requirePage(q *pb.LookupRequest) error {
+	row, err := d.findWebsite(q.GetBucket())
+	if err != nil {
+		return err
+	}
+	if q.GetIfVersion() == nil && pbversion.From(q.GetAt()) != pbversion.From(row.GetWebsiteSnapshot().GetAt()) {
+		return protocol.Errorf(protocol.Changed, "the website %s was switched; read its configuration again", q.GetBucket())
+	}
+	return d.requireSource(access.GetObject, q, q.GetAt())
+}
+
+// requirePublicAt decides about a visitor's read of a snapshot. Today's rules must allow it for the object as it was then,
+// for that version as it is now, and for the object that has its name now.
+func (d *decider) requirePublicAt(o namesObject, at *pb.Version) error {
+	if err := cmp.Or(protocol.CheckBucket(o.GetBucket()), protocol.CheckName(o.GetName())); err != nil {
+		return err
+	}
+	rules, err := d.rulesOf(o.GetBucket())
+	if err != nil {
+		return err
+	}
+	get := access.Request{Action: access.GetObject, Bucket: o.GetBucket(), Name: o.GetName()}
+	then, err := d.findAccessThen(get, rules.Bucket, pbversion.From(at))
+	if err != nil {
+		return err
+	}
+	id, now, err := d.findPastAccess(get.Bucket, get.Name, pbversion.From(at))
+	if err != nil {
+		return err
+	}
+	current, err := state.ObjectAccess(d.view, &record.CheckedObject{Bucket: get.Bucket, Name: get.Name})
+	if err != nil {
+		return err
+	}
+	asVersion := access.Request{Action: access.GetObjectVersion, Bucket: get.Bucket, Name: get.Name, VersionID: id, UnlessDenied: true}
+	for _, object := range []*access.Object{then, now, cmp.Or(current, now)} {
+		if err := d.enforce(get, d.evaluate(get, rules.Bucket, object), rules.Bucket); err != nil {
+			return err
+		}
+	}
+	return d.enforce(asVersion, d.evaluate(asVersion, rules.Bucket, now), rules.Bucket)
+}
+
+// findAccessThen returns what an object said about access at a version. Tags and ACLs have no history. If they were changed
+// since, the object counts as private, unless the policy allows the request whatever they were.
+func (d *decider) findAccessThen(get access.Request, rules *access.Bucket, at protocol.Version) (*access.Object, error) {
+	past, err := state.FindAt(d.view, get.Bucket, get.Name, at)
+	switch {
+	case past == nil || err != nil:
+		return nil, err
+	case !at.Less(pbversion.From(past.GetAttributesChanged())):
+		return state.PastObjectAccess(d.view, get.Bucket, get.Name, at)
+	case access.NeedsObject(&access.Principal{Owner: rules.Owner}, get, rules): // for the owner, only tags can matter
+		return nil, protocol.RefusedGrant.Errorf("the tags of %s may have changed since the snapshot; publish a new one", protocol.Quote(get.Name))
+	}
+	return &access.Object{}, nil
+}
