@@ -28,7 +28,7 @@ var (
 		x-amz-server-side-encryption-customer-algorithm x-amz-server-side-encryption-customer-key x-amz-server-side-encryption-customer-key-md5
 		x-amz-copy-source-server-side-encryption-customer-algorithm x-amz-copy-source-server-side-encryption-customer-key
 		x-amz-copy-source-server-side-encryption-customer-key-md5
-		x-amz-bypass-governance-retention x-amz-transition-default-minimum-object-size
+		x-amz-bypass-governance-retention x-amz-transition-default-minimum-object-size x-amz-website-redirect-location
 		?versionId ?partNumber ?response-cache-control ?response-content-disposition ?response-content-encoding ?response-content-language
 		?response-content-type ?response-expires ?prefix ?delimiter ?encoding-type ?marker ?max-keys ?continuation-token ?fetch-owner ?start-after
 		?key-marker ?version-id-marker ?upload-id-marker ?max-uploads ?max-parts ?part-number-marker ?max-buckets ?bucket-region

@@ -2,6 +2,8 @@ package s3_test
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,6 +19,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const (
@@ -120,6 +124,7 @@ func TestWebsite(t *testing.T) {
 	newWorld(t).run(map[string]func(*testing.T, *world){
 		"Setting": testWebsiteSetting, "Pages": testWebsitePages, "Redirects": testWebsiteRedirects, "Private": testWebsitePrivate,
 		"PrivateSnapshot": testWebsitePrivateSnapshot, "Rollback": testWebsiteRollback, "Switch": testWebsiteSwitch, "LongDownload": testWebsiteLongDownload,
+		"Lookups": testWebsiteLookups, "ReturnsWithBucket": testWebsiteReturnsWithBucket,
 	})
 }
 
@@ -410,4 +415,48 @@ func TestHostsOfWebsites(t *testing.T) {
 			t.Errorf("%q is the website of %q", host, got)
 		}
 	}
+}
+
+// visitor is a delegate for a gateway that does not keep to the rules.
+type visitor struct{}
+
+func (visitor) RenewTicket(context.Context) error { return errors.ErrUnsupported }
+
+func (visitor) Delegation() []byte {
+	encoded, _ := (&access.Delegation{IsVisitor: true}).Encode()
+	return encoded
+}
+
+// testWebsiteLookups: the metaservers give a visitor only what is published, so a switch can overtake a request.
+func testWebsiteLookups(t *testing.T, w *world) {
+	s := w.newSite("lookups")
+	s.allow("", "")
+	s.store("page", "")
+	s.snapshot("one")
+	s.snapshot("two")
+	s.switchTo("one")
+	ctx := client.ForDelegate(t.Context(), visitor{})
+	for name, want := range map[string]error{"": client.ErrChanged, "one": nil, "two": client.ErrChanged} {
+		snapshot, _ := s.c.Snapshot(t.Context(), s.bucket, name)
+		if _, err := s.c.Stat(ctx, s.bucket, "page", client.At(snapshot.At)); !errors.Is(err, want) {
+			t.Errorf("at the snapshot %q: %v", name, err)
+		}
+	}
+	if _, err := s.c.Bucket(ctx, s.bucket, client.WithSettings(pb.SettingKind_SETTING_KIND_POLICY)); !errors.Is(err, client.ErrUnauthorized) {
+		t.Errorf("the policy: %v", err)
+	}
+}
+
+func testWebsiteReturnsWithBucket(t *testing.T, w *world) {
+	s := w.newSite("returns")
+	if _, err := s.c.SetBucket(t.Context(), s.bucket, client.BucketChange{TrashKeep: new(time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	s.allow("", "")
+	s.store("index.html", "home")
+	s.must(204, "DELETE", "/returns/index.html", "")
+	s.must(204, "DELETE", "/returns", "")
+	s.visit(404, "GET", "/")
+	w.check(s.c.Undelete(t.Context(), s.bucket, "index.html"))
+	s.want(200, "/", "home")
 }

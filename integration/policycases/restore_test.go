@@ -46,8 +46,19 @@ func (c *cluster) testRestoreAndPublish(t *testing.T) {
 	wantKind(t, "a read with list alone", errorOf(clients["lister"].Stat(ctx, "kept-shown", "secret/a")), protocol.Unauthorized)
 	must(t, errorOf(c.operator.DeleteBucket(ctx, "kept-shown")))
 
+	switchWebsite := func(who string) error {
+		return errorOf(clients[who].SetBucket(ctx, "kept", client.BucketChange{WebsiteSnapshot: new("before")}))
+	}
+	for _, who := range []string{"manager", "historian"} {
+		wantKind(t, "a switch of the website by the "+who, switchWebsite(who), protocol.Unauthorized)
+		wantKind(t, "a rollback of the website by the "+who, errorOf(clients[who].RollBackWebsite(ctx, "kept")), protocol.Unauthorized)
+	}
+	must(t, switchWebsite("both"))
+	must(t, errorOf(clients["both"].SetBucket(ctx, "kept", client.BucketChange{WebsiteSnapshot: new("")})))
+
 	denial := `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::kept/secret/*"}]}`
 	must(t, errorOf(c.operator.SetBucket(ctx, "kept", client.BucketChange{Settings: &client.Settings{client.PolicySetting(denial)}})))
 	wantKind(t, "publishing against a Deny", publish("both"), protocol.Unauthorized)
+	wantKind(t, "a switch of the website against a Deny", switchWebsite("both"), protocol.Unauthorized)
 	wantKind(t, "a copy of the past against a Deny", errorOf(clients["both"].CopyPast(ctx, "kept", "", s.At, "kept", "open/")), protocol.Unauthorized)
 }
