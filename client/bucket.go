@@ -207,9 +207,6 @@ func (c *Client) SetBucket(ctx context.Context, bucket string, change BucketChan
 		return b, err
 	}
 	q, fields, err := change.split(bucket)
-	if err == nil {
-		err = c.requireWebsites(ctx, fields)
-	}
 	switch {
 	case err != nil:
 		return b, err

@@ -41,9 +41,6 @@ func (s BucketState) String() string {
 // feature level 3, and gateways of earlier releases cannot serve the bucket.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, settings BucketChange) (Bucket, error) {
 	q, fields, err := settings.split(bucket)
-	if err == nil {
-		err = c.requireWebsites(ctx, fields)
-	}
 	if err != nil {
 		return Bucket{}, err
 	}
@@ -83,6 +80,9 @@ func (c *Client) changeBucket(ctx context.Context, path string, fields *pb.Bucke
 		if err := c.requireLevel(ctx, 4, "buckets that cut by content"); err != nil {
 			return Bucket{}, err
 		}
+	}
+	if err := c.requireWebsites(ctx, fields); err != nil {
+		return Bucket{}, err
 	}
 	var ans pb.BucketChangeAnswer
 	err := c.mutateAtLevel3(ctx, "buckets in the log", path, build, &ans)

@@ -457,6 +457,8 @@ func testWebsiteReturnsWithBucket(t *testing.T, w *world) {
 	s.must(204, "DELETE", "/returns/index.html", "")
 	s.must(204, "DELETE", "/returns", "")
 	s.visit(404, "GET", "/")
-	w.check(s.c.Undelete(t.Context(), s.bucket, "index.html"))
+	if _, err := s.c.Undelete(t.Context(), s.bucket, "index.html"); err != nil {
+		t.Fatal(err)
+	}
 	s.want(200, "/", "home")
 }
