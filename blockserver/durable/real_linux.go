@@ -9,13 +9,14 @@ import (
 )
 
 // openBeneath opens a regular file with a single system call. It follows no link, and does
-// not block on a device or pipe that has the name.
+// not block on a device or pipe that has the name. Without O_NOATIME, the first read of a new
+// block would write an inode, and so would each listing of a changed folder.
 func (r *real) openBeneath(name string, flag int) (*os.File, error) {
 	isNew := flag&unix.O_EXCL != 0
 	if !isNew {
 		flag |= unix.O_NONBLOCK
 	}
-	fd, err := r.openat2(name, flag)
+	fd, err := r.openat2(name, flag|unix.O_NOATIME)
 	if hasNoOpenat2(err) {
 		return r.openByRoot(name, flag&^unix.O_NONBLOCK)
 	}
@@ -30,7 +31,7 @@ func (r *real) openBeneath(name string, flag int) (*os.File, error) {
 		err = fs.ErrInvalid
 	}
 	if err == nil {
-		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag&^unix.O_NONBLOCK)
+		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag&^unix.O_NONBLOCK|unix.O_NOATIME)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errors.Join(err, unix.Close(fd))}
@@ -39,7 +40,7 @@ func (r *real) openBeneath(name string, flag int) (*os.File, error) {
 }
 
 func (r *real) openDirBeneath(name string) (*os.File, error) {
-	fd, err := r.openat2(name, unix.O_RDONLY|unix.O_DIRECTORY)
+	fd, err := r.openat2(name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOATIME)
 	if hasNoOpenat2(err) {
 		return r.openDirByRoot(name)
 	}
@@ -49,7 +50,8 @@ func (r *real) openDirBeneath(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// hasNoOpenat2: the system does not know openat2, or a sandbox forbids it.
+// hasNoOpenat2: the system does not know openat2, a sandbox forbids it, or the file has another owner, who
+// alone may use O_NOATIME.
 func hasNoOpenat2(err error) bool {
 	return errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM)
 }
