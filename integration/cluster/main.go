@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// built names the variable that passes the binary's path to the process that runs the
-// tests; see Main.
+// built names the variable with the path of a command that need not be built. Main passes it to the process that runs
+// the tests.
 const built = "ASHLAR_TEST_BINARY"
 
 // ScenarioTimeout bounds one scenario.
@@ -25,6 +25,9 @@ const ScenarioTimeout = 15 * time.Minute
 //	func TestMain(m *testing.M) { os.Exit(cluster.PlainMain(func(b string) int { binary = b; return m.Run() })) }
 func PlainMain(run func(binary string) int) int {
 	letChildrenGetSignals()
+	if binary := os.Getenv(built); binary != "" {
+		return run(binary)
+	}
 	dir, err := os.MkdirTemp("", "ashlar-integration")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

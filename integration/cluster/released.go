@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -10,10 +11,18 @@ import (
 // The released commits. The first one has no TLS.
 const FirstRelease, LastRelease = "0c14d28", "11bdf3a3"
 
+// builtReleases names the variable with a folder of commands that need not be built. Each has the name of its commit.
+const builtReleases = "ASHLAR_TEST_RELEASES"
+
 // BuildReleased builds the command of a released commit, from the history of this repository. It skips the test if
 // the history lacks the commit.
 func BuildReleased(t *testing.T, ctx context.Context, released string) string {
 	t.Helper()
+	if dir := os.Getenv(builtReleases); dir != "" {
+		if path, err := exec.LookPath(filepath.Join(dir, released)); err == nil {
+			return path
+		}
+	}
 	if out, err := exec.CommandContext(ctx, "git", "rev-parse", "--verify", released+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("the released commit %s is not in the history of this folder: %v: %s", released, err, out)
 	}
