@@ -40,7 +40,7 @@ func TestCodeAuto(t *testing.T) {
 	}
 	content := randomBytes(8 << 20)
 	send(http.MethodPut, "/second/object", content)
-	if status := m.Run("status"); !strings.Contains(status, "coded ") || !strings.Contains(status, "8.0 MiB in ") && !strings.Contains(status, "8 MiB in ") {
+	if status := m.Run("status"); !strings.Contains(status, "auto for new buckets") || !strings.Contains(status, "8.0 MiB in ") && !strings.Contains(status, "8 MiB in ") {
 		t.Error(status)
 	}
 	if !bytes.Equal(send(http.MethodGet, "/second/object", nil), content) {
@@ -50,5 +50,8 @@ func TestCodeAuto(t *testing.T) {
 	send(http.MethodPut, "/third", nil)
 	if shown := m.Run("bucket", "show", "third"); strings.Contains(shown, "code") {
 		t.Error(shown)
+	}
+	if status := m.Run("status"); strings.Contains(status, "new buckets") {
+		t.Error(status)
 	}
 }

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -92,12 +94,7 @@ func ParseNewBuckets(word string) (*pb.NewBuckets, error) {
 }
 
 // NewBucketsText returns the text that ParseNewBuckets reads as n.
-func NewBucketsText(n *pb.NewBuckets) string {
-	if n.GetAutoCode() {
-		return "auto"
-	}
-	return bucketsetting.CodeText(protocol.Code(n.GetCode()))
-}
+func NewBucketsText(n *pb.NewBuckets) string { return cmp.Or(report.NewBucketsCode(n), off) }
 
 func newBucketsSetting() setting[*cluster, *pb.NewBuckets] {
 	return setting[*cluster, *pb.NewBuckets]{"code", expect(ParseNewBuckets), NewBucketsText, (*cluster).newBuckets, (*cluster).setNewBuckets, (*cluster).refuseEarlyCode}

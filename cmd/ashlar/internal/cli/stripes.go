@@ -49,15 +49,18 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 	}
 }
 
-func codingRows(s report.Status) [][]string {
+func codingRows(s report.Status) (rows [][]string) {
+	if s.NewBucketsCode != "" {
+		rows = append(rows, []string{"code", s.NewBucketsCode + " for new buckets, with code-writes"})
+	}
 	if s.Coding == nil {
-		return nil
+		return rows
 	}
 	stripes := s.Coding.StripesText()
 	if survives := s.StripesSurviveText(); survives != "" {
 		stripes += "; " + survives
 	}
-	return [][]string{{"coded", s.Coding.SpaceText()}, {"stripes", stripes}}
+	return append(rows, []string{"coded", s.Coding.SpaceText()}, []string{"stripes", stripes})
 }
 
 // stripeRows describe the erasure code of a block, and each piece of its stripes.

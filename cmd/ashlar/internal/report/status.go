@@ -55,6 +55,8 @@ type Status struct {
 	Scrub *Scrub `json:"scrub,omitempty"`
 	// Coding is absent if no bucket has ever had an erasure code.
 	Coding *Coding `json:"coding,omitempty"`
+	// NewBucketsCode is the erasure code that buckets get when they are created, or auto. It is absent if they get copies.
+	NewBucketsCode string `json:"new_buckets_code,omitempty"`
 	// Encryption is absent if all servers are plain.
 	Encryption *Encryption `json:"encryption,omitempty"`
 	Survivals
@@ -235,6 +237,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
 	out.Scrub, out.Coding, out.Encryption = SumScrubs(s.GetNodes()), codingOf(s), encryptionOf(s)
+	out.NewBucketsCode = NewBucketsCode(s.GetNewBuckets())
 	for _, m := range s.GetMembers() {
 		out.Metaservers = append(out.Metaservers, Metaserver{
 			ID: m.GetId(), ClientAddress: m.GetClientAddress(), RaftAddress: m.GetRaftAddress(),

@@ -59,6 +59,17 @@ func codingOf(s *pb.ClusterStatus) *Coding {
 	return c
 }
 
+// NewBucketsCode returns K+M or auto, or "" if new buckets get copies.
+func NewBucketsCode(n *pb.NewBuckets) string {
+	switch {
+	case n.GetAutoCode():
+		return "auto"
+	case n.GetCode() != 0:
+		return protocol.Code(n.GetCode()).String()
+	}
+	return ""
+}
+
 // CodedText says how much is coded, and what that takes on the disks.
 func (c *Coding) CodedText() string {
 	if c.CodedStoredBytes == 0 {
