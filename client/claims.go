@@ -158,9 +158,11 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 	}
 	c.buffers.Put(buf)
 	if b.stripe != nil {
-		if plain, err := c.decodeBlock(ctx, b); err == nil {
+		plain, err := c.decodeBlock(ctx, b)
+		if err == nil {
 			return plain, nil
 		}
+		c.cfg.Logger.Debug("could not compute a block from its refused stripe", "block", b.hash.Short(), "err", err)
 	}
 	for round := 1; ; round++ {
 		found, err := c.fleet.TouchPatiently(ctx, b.hash, c.meta.HighestSeen(), need)

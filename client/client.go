@@ -125,6 +125,8 @@ type Client struct {
 	// hasOwnBlockSize says that the caller has set cfg.BlockSize, and blockSizesUsed that some bucket has had a size.
 	hasOwnBlockSize bool
 	blockSizesUsed  atomic.Bool
+	// hasCodes says that some bucket has had an erasure code when the client was opened.
+	hasCodes bool
 
 	// Puts wait until putBudget has room. Read-ahead never waits for getBudget: without
 	// room, it fetches nothing ahead.
@@ -197,6 +199,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.level.Store(status.GetFeatureLevel())
 	c.hasOwnBlockSize, c.hasOwnReadAhead = hasOwnBlockSize, hasOwnReadAhead
 	c.blockSizesUsed.Store(status.GetBlockSizesUsed())
+	c.hasCodes = len(status.GetCodes()) > 0
 	if c.maxInline = protocol.MaxInlineSizeLevel2; status.GetFeatureLevel() < 2 {
 		c.maxInline = protocol.MaxInlineSize
 	}

@@ -122,6 +122,7 @@ type options struct {
 	// ciphertext lets the call take the bytes of an encrypted object.
 	ciphertext bool
 	trailer    []byte
+	sizeHint   int64
 	// codeOf is the object that the put is a part of, if that decides how its blocks are stored.
 	codeOf           struct{ bucket, name string }
 	noDigest         bool

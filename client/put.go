@@ -133,7 +133,7 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 	way := p.chooseCut(ctx)
 	k, err := cut.New(cut.Config{
 		Source: io.MultiReader(bytes.NewReader(head), src), Size: way.Size, ByContent: way.ByContent, Resync: way.Resync,
-		MayStall: p.options.slowSource, Budget: p.client.putBudget, Pool: p.client.buffers,
+		MayStall: p.options.slowSource, Budget: p.client.putBudget, Pool: p.client.buffers, Recut: p.tailCutter(ctx, src, way.Size),
 	})
 	if err != nil {
 		return Object{}, err

@@ -118,6 +118,56 @@ func TestStripesAtWriteTime(t *testing.T) {
 	}
 }
 
+func TestTailFillsAStripe(t *testing.T) {
+	w := newStripeWorld(t)
+	const blockSize, half = 512 << 10, 200 << 10
+	put := func(bucket, name string, content []byte, hint int) (s client.Stats) {
+		t.Helper()
+		w.put(bucket, name, content, client.WithBlockSize(blockSize), client.WithSizeHint(int64(hint)), client.WithStats(&s))
+		w.get(bucket, name, content)
+		return s
+	}
+	for _, size := range []int{2*half - 1, 3 * half, 2*blockSize + 2*half, 3*blockSize + 1} {
+		content := randomBytes(w.rng, size)
+		if s := put(w.bucket, "new", content, size); s.BytesCoded < int64(size) || s.BytesUncoded != (client.Uncoded{}) {
+			t.Errorf("%d bytes: %+v", size, s)
+		}
+		wait.Until(t, "the parity is checked", func() bool { return w.counters().BornStripes == 0 })
+		if s := put(w.bucket, "again", content, size); s.BytesSent != 0 {
+			t.Errorf("%d bytes again: %+v", size, s)
+		}
+	}
+
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, randomBytes(w.rng, 2*half), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	var s client.Stats
+	if _, err := w.Open(client.Config{}).Put(t.Context(), w.bucket, "file", file, client.WithStats(&s)); err != nil || s.BytesCoded < 2*half {
+		t.Errorf("a file without a hint: %v, %+v", err, s)
+	}
+
+	known := randomBytes(w.rng, 2*half)
+	if s := put("copies", "known", known, len(known)); s.BlocksSent != 1 {
+		t.Errorf("in a bucket with copies: %+v", s)
+	}
+	if s := put(w.bucket, "known", known, len(known)); s.BytesSent != 0 {
+		t.Errorf("a duplicate from another bucket: %+v", s)
+	}
+	text := bytes.Repeat(randomBytes(w.rng, 1<<10), 2*half>>10)
+	if s := put(w.bucket, "text", text, len(text)); s.BlocksSent != 1 {
+		t.Errorf("a tail that compresses: %+v", s)
+	}
+	for _, size := range []int{5000, half, half + 1, 5 * half} {
+		put(w.bucket, "wrong hint", randomBytes(w.rng, size), 2*half)
+	}
+}
+
 func TestStripeMemory(t *testing.T) {
 	w := newStripeWorld(t)
 	content := randomBytes(w.rng, 8*pieceSize)

@@ -96,7 +96,7 @@ func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, told cl
 		table = noteParts(parts, metadata)
 	}
 	proof := newContentProof(v.ETag, parts, storedChecksum(client.Object{UserMetadata: metadata}))
-	opts = append(opts, client.WithContentType(headers.contentType), client.WithFinalMetadata(func() (map[string]string, error) {
+	opts = append(opts, client.WithContentType(headers.contentType), client.WithSizeHint(v.Size), client.WithFinalMetadata(func() (map[string]string, error) {
 		if proof.fails() && !bytes.Equal(proof.whole.Sum(nil), last) {
 			return nil, errUnproven
 		}

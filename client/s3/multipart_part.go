@@ -82,7 +82,7 @@ func (q *request) putPart() error {
 		}
 		return metadata, err
 	})
-	opts = append(opts, q.partOptions()...)
+	opts = append(opts, q.partOptions(src.body.Size)...)
 	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 	if err != nil {
 		return err
 	}
-	opts = append(opts, q.partOptions()...)
+	opts = append(opts, q.partOptions(length)...)
 	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
 	stop := q.keepAlive(length)
 	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, final)...)

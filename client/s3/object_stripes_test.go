@@ -48,7 +48,7 @@ func TestCodedWrites(t *testing.T) {
 	set(client.BucketChange{CodeWrites: new(true)})
 	content := noise(9 * mib)
 	w.must(200, "PUT", "/coded/whole", content)
-	wantCoded("one request", 8)
+	wantCoded("one request, whose tail is cut in two", 9)
 	w.must(200, "PUT", "/coded/copy", "", "X-Amz-Copy-Source", "/coded/whole")
 	if w.must(200, "GET", "/coded/copy", "").body != content || w.c.Stats().BytesSent != before.BytesSent {
 		t.Error("the copy has other bytes, or has stored them again")
@@ -67,16 +67,16 @@ func TestCodedWrites(t *testing.T) {
 	wantCoded("SSE-C", 2)
 	w.putInParts(key, "/coded/secret", content)
 	w.mustRead(key, "/coded/secret", content)
-	wantCoded("SSE-C in parts", 6)
+	wantCoded("SSE-C in parts", 8)
 
 	from := newWorld(t)
 	from.must(200, "PUT", "/coded", "")
-	from.must(200, "PUT", "/coded/imported", noise(4*mib))
+	from.must(200, "PUT", "/coded/imported", noise(5*mib))
 	m := s3.Import{Client: w.c, Source: s3.ImportSource{Endpoint: from.server.URL, Key: from.key}}
 	if err := m.Run(t.Context(), s3.ImportPlace{Bucket: "coded"}); err != nil {
 		t.Fatal(err)
 	}
-	wantCoded("an import", 4)
+	wantCoded("an import", 5)
 
 	// The request itself takes more than half of the memory for transfers.
 	set(client.BucketChange{BlockSize: new(6 * mib)})

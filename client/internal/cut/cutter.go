@@ -28,7 +28,7 @@ type Pool interface {
 	Put(p []byte)
 }
 
-// Config describes a Cutter. ByContent, Resync and MayStall are optional.
+// Config describes a Cutter. ByContent, Resync, MayStall and Recut are optional.
 type Config struct {
 	Source io.Reader
 	// Size is the length of every piece but the last; with ByContent it is the maximum.
@@ -42,6 +42,8 @@ type Config struct {
 	MayStall bool
 	Budget   *Budget
 	Pool     Pool
+	// Recut sees each piece of a fixed size. Once, it may return a smaller Size for that piece and all later ones; else 0.
+	Recut func(*Piece) int
 }
 
 // Cutter cuts one stream. It is not safe for concurrent use.
@@ -53,6 +55,8 @@ type Cutter struct {
 	more  func() (bool, error)
 	fill  func() ([]byte, error)
 	ended bool
+	// unread is what fill reads from, at a fixed size.
+	unread io.Reader
 }
 
 // New returns a cutter. If cfg is invalid, the error is InvalidArgument.
@@ -72,6 +76,7 @@ func New(cfg Config) (*Cutter, error) {
 // cutFixed cuts at the block size. Only the first buffer starts smaller.
 func (k *Cutter) cutFixed() {
 	in := bufio.NewReaderSize(k.cfg.Source, 16)
+	k.unread = in
 	k.more = func() (bool, error) {
 		_, err := in.Peek(1)
 		if err == io.EOF {
@@ -199,5 +204,6 @@ func (k *Cutter) readPiece(p *Piece) (err error) {
 	if err != nil && err != io.EOF {
 		return fmt.Errorf("reading the source at byte %d: %w", k.offset, err)
 	}
+	k.recut(p)
 	return nil
 }

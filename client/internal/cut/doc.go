@@ -6,8 +6,8 @@
 //
 // Invariants, by name:
 //
-//   - Same bytes, same pieces. The cuts depend only on the stream's bytes and the block
-//     size, not on how the source delivers them.
+//   - Same bytes, same pieces. The cuts depend only on the stream's bytes, the block
+//     size and [Config.Recut], not on how the source delivers them.
 //   - No hold and wait. [Cutter.HasMore] looks ahead without taking budget, so a caller
 //     never holds the budget of one piece while it waits for that of another.
 //   - An error is not the end. A [Source] ends only where its reader returns io.EOF.

@@ -119,6 +119,7 @@ func beginUpload(r *web.Request, size int64) (*upload, error) {
 	u := &upload{size: size, etag: newETagHash()}
 	opts := []client.Option{
 		client.WithContentType(cmp.Or(param(r, "type"), transfer.ContentType(name))), withETag(u.etag), client.InBucket(bucket, client.Version{}),
+		client.WithSizeHint(size),
 	}
 	if param(r, "replaces") != anyVersion {
 		replaces, err := versionParam(r, "replaces")
