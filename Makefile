@@ -144,6 +144,7 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 
 codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts
 	$(RELEASE) -timeout 3h -run 'TestAnyThreeNodes|TestCodeCosts|TestCutByContent|TestPowerCutWhileCoding' ./integration -powercut.cuts 20
+	$(RELEASE) -timeout 30m -run TestCodeCostsLink ./integration/faults
 
 powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, replacements and deletes (root, ext4, XFS)
 	$(FULL) -timeout 30m -run 'TestPowerCut$$|TestPowerCutWhileWritingStripes' ./integration -powercut.cuts $(CUTS)

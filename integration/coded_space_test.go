@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -56,10 +57,43 @@ func TestCodeCostsSpace(t *testing.T) {
 			checkLimit(t, "space of coded blocks", overhead(n), 1.55)
 			b.checkReads()
 			for _, compression := range compressions {
-				t.Logf("MinIO with compression %s: %d", compression, b.measureMinIO(files, compression))
+				sizes := b.measureMinIO(files, compression)
+				t.Logf("MinIO with compression %s: %d", compression, sizes[len(sizes)-1])
 			}
 		})
 	}
+}
+
+// TestCodeCostsSpaceAtOnce uploads the photos of TestCodeCostsSpace through a gateway that codes its writes. Again and
+// again, it compares the blockservers' folders with what MinIO has after the photo that is being uploaded.
+func TestCodeCostsSpaceAtOnce(t *testing.T) {
+	tier.Need(t, tier.Release)
+	b := newWritesBed(t, sixThree, cluster.Config{Blockservers: 10})
+	b.startGateway()
+	b.random = rand.New(rand.NewPCG(1, 1))
+	b.contents = b.photos(200)
+	minio := b.measureMinIO(b.contents, "off")
+	sumFolders := func() (sum int64) {
+		for _, m := range b.c.Block {
+			sum += sumFileSizes(t, m.Data)
+		}
+		return sum
+	}
+	t.Logf("the empty folders have %d bytes", sumFolders())
+	var uploading atomic.Int64
+	worst := peakDuring(func() float64 {
+		size := sumFolders()
+		return float64(size) / float64(minio[uploading.Load()])
+	}, func() {
+		for i, name := range slices.Sorted(maps.Keys(b.contents)) {
+			uploading.Store(int64(i))
+			b.send(http.MethodPut, name, nil, b.contents[name])
+		}
+	})
+	t.Logf("6+3 with coded writes: %d; MinIO: %d", sumFolders(), minio[len(minio)-1])
+	checkLimit(t, "space during the upload, to MinIO's", worst, 1.05)
+	b.destroyAny(sixThree.Parity())
+	b.checkReads()
 }
 
 func (b *codedBed) sumBlockFiles() (sum int64) {
@@ -160,8 +194,9 @@ func findProgram(t *testing.T, name string) string {
 	return name
 }
 
-// measureMinIO returns the bytes that these files take on nine drives of MinIO, three of which may fail.
-func (b *codedBed) measureMinIO(files map[string][]byte, compression string) int64 {
+// measureMinIO stores these files on nine drives of MinIO, three of which may fail. It returns the bytes on the drives
+// after each file, in the order of their names.
+func (b *codedBed) measureMinIO(files map[string][]byte, compression string) (sizes []int64) {
 	t := b.t
 	t.Helper()
 	addresses, err := cluster.FreeAddresses(1)
@@ -193,8 +228,13 @@ func (b *codedBed) measureMinIO(files map[string][]byte, compression string) int
 		}
 	}
 	put("/"+codedBucket, nil)
-	for name, content := range files {
-		put("/"+codedBucket+"/"+name, content)
+	size := sumFileSizes(t, drives)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		put("/"+codedBucket+"/"+name, files[name])
+		for drive := 1; drive <= 9; drive++ {
+			size += sumFileSizes(t, filepath.Join(drives, fmt.Sprint("d", drive), codedBucket, name))
+		}
+		sizes = append(sizes, size)
 	}
-	return sumFileSizes(t, drives)
+	return sizes
 }

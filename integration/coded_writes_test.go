@@ -31,6 +31,9 @@ const (
 	awsPart = 8 << 20
 )
 
+// beforeCodedWrites is the last released commit that knows no born stripes.
+const beforeCodedWrites = "206c23f9"
+
 // writesBed is a cluster with a gateway, whose bucket codedBucket codes its writes.
 type writesBed struct {
 	*codedBed
@@ -108,14 +111,14 @@ func (b *codedBed) bytesOnDisks() (size int64) {
 	return size
 }
 
-// peakDuring returns the most that the disks have had while do ran, or right after it.
-func (b *codedBed) peakDuring(do func()) (peak int64) {
+// peakDuring returns the most that measure has returned while do ran, or right after it.
+func peakDuring[N int64 | float64](measure func() N, do func()) (peak N) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		do()
 	}()
-	for ended := false; !ended; peak = max(peak, b.bytesOnDisks()) {
+	for ended := false; !ended; peak = max(peak, measure()) {
 		select {
 		case <-done:
 			ended = true
@@ -130,7 +133,7 @@ func (b *codedBed) peakDuring(do func()) (peak int64) {
 func TestCodedWritesSurviveAtOnce(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	releases := []string{cluster.BuildReleased(t, t.Context(), cluster.LastRelease), cluster.BuildReleased(t, t.Context(), beforeCodedWrites)}
 	// 2+3 promises more than the cluster's three copies.
 	for _, code := range []protocol.Code{fourTwo, 2<<8 | 3} {
 		t.Run(code.String(), func(t *testing.T) {
@@ -139,23 +142,29 @@ func TestCodedWritesSurviveAtOnce(t *testing.T) {
 			b.startGateway()
 			b.contents["small"] = randomBytes(b.random, smallestPut)
 			b.send(http.MethodPut, "small", nil, b.contents["small"])
-			releasedGateway := b.startReleasedGateway(released)
+			releasedGateways := map[string]*s3test.Client{}
+			for _, released := range releases {
+				releasedGateways[released] = b.startReleasedGateway(released)
+			}
 
-			const tail = 1<<20 + 1000
-			whole, inParts := randomBytes(b.random, 2*awsPart+tail), randomBytes(b.random, 3*awsPart+tail)
+			// The long tail is cut for a stripe, and the short one gets copies.
+			const longTail, shortTail = 1<<20 + 1000, 100_000
+			whole, inParts := randomBytes(b.random, 2*awsPart+longTail), randomBytes(b.random, 3*awsPart+shortTail)
 			b.contents["whole"], b.contents["in-parts"] = whole, inParts
-			peak := b.peakDuring(func() {
+			peak := peakDuring(b.bytesOnDisks, func() {
 				b.uploadInParts("in-parts", inParts)
 				b.send(http.MethodPut, "whole", nil, whole)
 			})
 			b.destroyAny(code.Parity())
 
-			needed := int64(5*awsPart*code.Pieces()/code.Data() + (2*tail+smallestPut)*(code.Parity()+1))
+			needed := int64((5*awsPart+longTail)*code.Pieces()/code.Data() + (shortTail+smallestPut)*(code.Parity()+1))
 			if t.Logf("the disks had at most %d bytes, for %d", peak, needed); peak < needed || peak > needed+needed/500 {
 				t.Error("that is not what the code and the tails need")
 			}
 			b.checkReads()
-			b.checkReleasedReads(released, releasedGateway)
+			for released, gateway := range releasedGateways {
+				b.checkReleasedReads(released, gateway)
+			}
 		})
 	}
 }
@@ -211,7 +220,7 @@ func (r bodyReplacer) RoundTrip(q *http.Request) (*http.Response, error) {
 func TestCodedWritesPassBadNodes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	released := cluster.BuildReleased(t, t.Context(), beforeCodedWrites)
 	b := newWritesBed(t, fourTwo, cluster.Config{Blockservers: fourTwo.Pieces()})
 	bad := b.shuffleNodes()[0]
 	put := func(name string) (s client.Stats) {

@@ -102,9 +102,7 @@ func TestPowerCutWhileWritingStripes(t *testing.T) {
 			t.Logf("a cut at %d stripes, of which %d are born", n.GetSealedStripes(), n.GetBornStripes())
 		},
 		check: func(ctx context.Context, c *cluster.Cluster, compareNames func(), isLast bool) {
-			if !*cutIsEncrypted { // The recount has no certificate.
-				checkNoDrift(t, ctx, c)
-			}
+			checkNoDrift(t, ctx, c)
 			gone := b.shuffleNodes()[:fourTwo.Parity()]
 			killAll(gone)
 			if compareNames(); !isLast {
@@ -117,9 +115,8 @@ func TestPowerCutWhileWritingStripes(t *testing.T) {
 			}
 			b.connect(t, ctx, c)
 			b.setWork(&pb.WorkSetRequest{Resume: 1 << state.ClassCode})
-			if b.awaitAccepted("verify", "--read"); !*cutIsEncrypted {
-				b.checkNothingRemains(cutBucket)
-			}
+			b.awaitAccepted("verify", "--read")
+			b.checkNothingRemains(cutBucket)
 		},
 	}
 	if *cutIsEncrypted {

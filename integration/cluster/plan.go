@@ -112,7 +112,22 @@ func (c *Cluster) AddGateway(keyFile string, flags ...string) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Member{Name: fmt.Sprintf("gateway-%d", len(c.Gateways)+1), Address: listen[0], binary: c.binary, dir: c.cfg.Dir}
+	return c.startGateway(&Member{Name: c.nextGatewayName(), Address: listen[0], binary: c.binary, dir: c.cfg.Dir}, keyFile, flags)
+}
+
+// AddGatewayMachine is AddGateway with a network of its own, in a cluster with Config.Machines.
+func (c *Cluster) AddGatewayMachine(keyFile string, flags ...string) (*Member, error) {
+	m, listen, _, err := c.newMember(c.nextGatewayName(), 1)
+	if err != nil {
+		return nil, err
+	}
+	m.Address = listen[0]
+	return c.startGateway(m, keyFile, flags)
+}
+
+func (c *Cluster) nextGatewayName() string { return fmt.Sprintf("gateway-%d", len(c.Gateways)+1) }
+
+func (c *Cluster) startGateway(m *Member, keyFile string, flags []string) (*Member, error) {
 	m.args = []string{"s3", "--listen", m.Address, "--key-file", keyFile, "--endpoints", strings.Join(c.Endpoints(), ",")}
 	if c.cfg.Secrets != "" {
 		m.args = append(m.args, "--tls-cert", c.loginFile(), "--tls-key", c.loginFile(), "--tls-ca", c.loginFile())

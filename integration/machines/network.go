@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -173,7 +174,17 @@ func (n *Network) LimitRate(m *Machine, rate int) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m.slow = true
-	return runCommand(fmt.Sprintf("ip netns exec %s tc qdisc replace dev eth0 root tbf rate %dbit burst 16kbit latency 400ms", m.space, rate))
+	burstBytes := max(2<<10, rate/8/100) // A fast link must not stand still while the kernel's timer is late.
+	return runCommand(fmt.Sprintf("ip netns exec %s tc qdisc replace dev eth0 root tbf rate %dbit burst %d latency 400ms", m.space, rate, burstBytes))
+}
+
+// SentBytes returns how many bytes m has sent, with the headers of its packets.
+func (m *Machine) SentBytes() (int64, error) {
+	text, err := exec.Command("ip", "netns", "exec", m.space, "cat", "/sys/class/net/eth0/statistics/tx_bytes").Output()
+	if err != nil {
+		return 0, fmt.Errorf("the counters of %s: %w", m.Name, err)
+	}
+	return strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 }
 
 // Heal removes all cuts, losses and limits of this network.

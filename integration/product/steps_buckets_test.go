@@ -60,9 +60,6 @@ func createBucket(w *world) bool {
 	return true
 }
 
-// codedWrites lets an object of stripedBytes bring a stripe.
-var codedWrites = []string{"--code-writes", "on", "--block-size", "128KiB", "--cut", "fixed"}
-
 // prepare is the operator's part of a new bucket.
 func (s *site) prepare(b *bucket) {
 	trash, code := "off", "off"
@@ -74,7 +71,7 @@ func (s *site) prepare(b *bucket) {
 	}
 	settings := []string{"--feed", "7d", "--trash", trash, "--code", code}
 	if code != "off" && s.w.oneIn(2) {
-		settings = append(settings, codedWrites...)
+		settings = append(settings, "--code-writes", "on")
 	}
 	s.run(append([]string{"bucket", "set", b.name}, settings...)...)
 }

@@ -136,18 +136,27 @@ func finishCoding(w *world) bool {
 	return true
 }
 
-// writeStripes stores objects that bring their stripes.
+// writeStripes stores an object that brings its stripe.
 func writeStripes(w *world) bool {
 	s := w.active
 	b := w.pickBucket(anyBucket)
 	if b == nil || len(s.disks) < 3 {
 		return false
 	}
-	s.run(append([]string{"bucket", "set", b.name, "--code", "2+1"}, codedWrites...)...)
-	for range 2 {
-		s.put(b, pick(w, objectNames...), stripedBytes)
+	s.run("bucket", "set", b.name, "--code", "2+1", "--code-writes", "on", "--cut", "fixed")
+	s.run("resync", "pause", "code") // So a stripe can only be from the put.
+
+	// For a moment after a restart, the gateway may avoid a node and write copies.
+	w.await(func() string {
+		content := s.put(b, pick(w, objectNames...), stripedBytes)
 		s.checkChanges()
-	}
+		r := s.run("explain", protocol.HashOf(content[:stripedBytes/2]).String())
+		if len(decode[struct{ Stripes []any }](w, r).Stripes) == 0 {
+			return "the put has brought no stripe: " + r.String()
+		}
+		return ""
+	})
+	s.run("resync", "resume", "code")
 	return true
 }
 

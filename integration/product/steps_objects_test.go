@@ -24,7 +24,7 @@ var objectSteps = []step{
 const (
 	// blockBytes is large enough for an erasure code, and inlineBytes small enough to be kept in the metadata.
 	blockBytes, inlineBytes = 40_000, 100
-	// stripedBytes is two blocks and a tail, in a bucket with codedWrites.
+	// stripedBytes is cut into two blocks for a stripe, in a bucket that codes its writes with 2+1.
 	stripedBytes = 300_000
 	minPartBytes = 5 << 20
 )
@@ -82,12 +82,13 @@ func (w *world) newPut(b *bucket, name string, size int) (facts, request) {
 	return f, request{key: b.owner, method: "PUT", path: b.path(name), header: header, body: content}
 }
 
-func (s *site) put(b *bucket, name string, size int) {
+func (s *site) put(b *bucket, name string, size int) (content []byte) {
 	f, q := s.w.newPut(b, name, size)
 	a := s.change(q)
 	if v := b.put(name, f); v.ID == "" {
 		v.ID = a.Header.Get("X-Amz-Version-Id")
 	}
+	return q.body
 }
 
 func putObject(w *world) bool {

@@ -64,10 +64,25 @@ func (t *run) startCoding(ctx context.Context) error {
 	})
 }
 
-// setCode lets the first code apply as blocks are written, and the others only later.
+// setCode lets a code apply as blocks are written. Tails, shared blocks and the renewed archive are coded later.
 func setCode(ctx context.Context, sdk *client.Client, code protocol.Code) error {
-	_, err := sdk.SetBucket(ctx, bucket, client.BucketChange{Code: &code, CodeWrites: new(code == codes[0])})
+	_, err := sdk.SetBucket(ctx, bucket, client.BucketChange{Code: &code, CodeWrites: new(code != 0)})
 	return err
+}
+
+// checkCodedWrites fails if the load has brought no stripe.
+func (t *run) checkCodedWrites() error {
+	var coded int64
+	var copied client.Uncoded
+	for _, w := range t.workers {
+		s := w.sdk.Stats()
+		coded, copied.Nodes, copied.Refused = coded+s.BytesCoded, copied.Nodes+s.BytesUncoded.Nodes, copied.Refused+s.BytesUncoded.Refused
+	}
+	t.cfg.Log("seed %d: the SDK has written %d bytes in stripes; copies instead: %d for lack of a node, %d after a refusal", t.cfg.Seed, coded, copied.Nodes, copied.Refused)
+	if coded == 0 {
+		return errors.New("no put of the load has brought a stripe")
+	}
+	return nil
 }
 
 // changeCodes reads the archive and changes the bucket's code, until stop is closed. It renews only the archive,

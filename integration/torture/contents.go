@@ -9,6 +9,8 @@ const (
 	// for a stripe.
 	plainBlockSize = 4 << 10
 	codedBlockSize = 40 << 10
+	// stripedSize is just enough for a gateway to cut three blocks for a stripe.
+	stripedSize = 3 * 128 << 10
 	// sharedBlocks is the number of blocks that many objects share.
 	sharedBlocks = 8
 	// partSize is the least size that S3 allows for a part that is not the last one.
@@ -43,6 +45,8 @@ func newContents(seed uint64, coded bool) *contents {
 func (c *contents) draw(r *rand.Rand, tag string) []byte {
 	n := 2 + r.IntN(3)
 	switch k := r.IntN(10); {
+	case k == 0 && c.blockSize == codedBlockSize:
+		return noise(r, stripedSize)
 	case k < 5:
 		return append([]byte(tag), noise(r, r.IntN(1000))...)
 	case k < 7:

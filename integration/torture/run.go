@@ -167,6 +167,9 @@ func (t *run) runLoad(ctx context.Context, fault Fault) (err error) {
 		return err
 	}
 	sleep.For(ctx, max(tenth, t.cfg.Load-time.Since(began)))
+	if t.cfg.Codes && ctx.Err() == nil {
+		return t.checkCodedWrites()
+	}
 	return ctx.Err()
 }
 
