@@ -35,8 +35,8 @@ type Server struct {
 	metrics *metrics
 	// local is the node in Config.Direct.
 	local *directNode
-	// devices has the disk of each data folder (package device).
-	devices map[string]uint64
+	// devices has the disk of each data folder, and fileSystems its file system (package device).
+	devices, fileSystems map[string]uint64
 	// refused counts the clients that were refused.
 	refused trust.Refusals
 	// orders carries out the leader's orders. peers is the client that fetches blocks from
@@ -133,9 +133,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, errors.Join(err, s.store.Close(), ln.Close())
 	}
 	cfg = s.cfg
-	s.devices = map[string]uint64{}
+	s.devices, s.fileSystems = map[string]uint64{}, map[string]uint64{}
 	for _, d := range s.store.Disks() {
-		s.devices[d.Path] = device.Of(d.Path)
+		s.devices[d.Path], s.fileSystems[d.Path] = device.Of(d.Path), device.FileSystemOf(d.Path)
 	}
 	s.life, s.end = context.WithCancel(context.WithoutCancel(ctx))
 	s.metrics = newMetrics(s)

@@ -44,6 +44,8 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		}
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()
+		} else {
+			status.Room = &pb.DiskRoom{Bytes: d.Room, FileSystem: s.fileSystems[d.Path], FileSystemFreeBytes: d.FileSystemFree, ReserveBytes: d.Reserve}
 		}
 		response.Disks = append(response.Disks, status)
 	}

@@ -192,13 +192,19 @@ func (d *disk) state() DiskState {
 	if err != nil && st.Failure == nil {
 		st.Failure = err
 	}
+	st.FileSystemFree = space.Free
+	if st.Full = d.checkRoom(forClient, 0) != nil; err == nil {
+		st.Room, st.Reserve = d.roomForClients(space)
+	}
 	if st.Capacity == 0 {
 		st.Capacity, st.Shared = d.share.of(space.Total), !d.share.isWhole()
 		space.Free /= max(d.share.folders, 1)
 	}
 	st.Free = min(space.Free, st.Capacity-min(st.Used, st.Capacity))
 	st.Inodes, st.FreeInodes = space.Inodes, space.FreeInodes
-	st.Full = d.checkRoom(forClient, 0) != nil
+	if st.Full {
+		st.Room = 0
+	}
 	return st
 }
 

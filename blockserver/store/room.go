@@ -100,6 +100,15 @@ func (d *disk) capacityAndRoomOf(space durable.Space) (capacity, room uint64) {
 	return capacity, min(space.Free, capacity-min(taken, capacity))
 }
 
+// roomForClients returns how many more bytes of clients' blocks the marks allow, and how many they keep free.
+func (d *disk) roomForClients(space durable.Space) (room, reserve uint64) {
+	capacity, room := d.capacityAndRoomOf(space)
+	if d.marks.High != 0 {
+		reserve = capacity - percentOf(capacity, d.marks.High-d.marks.Reserve)
+	}
+	return room - min(reserve, room), reserve
+}
+
 // checkInodes returns Full if fewer than scarce inodes are free. After that it returns Full
 // until twice as many are free.
 func (d *disk) checkInodes(why purpose, space durable.Space, scarce uint64) error {

@@ -211,6 +211,9 @@ type DiskState struct {
 	Capacity, Used, Free uint64
 	// Shared means that other folders are on the same file system, and Capacity and Free are a part of it.
 	Shared bool
+	// Room is how many more bytes of clients' blocks the folder takes. Reserve is how many it leaves free (Marks), and
+	// FileSystemFree the free space of the whole file system.
+	Room, Reserve, FileSystemFree uint64
 	// Blocks and Quarantined count files.
 	Blocks, Quarantined uint64
 	// QuarantinedBytes is the size of all copies in quarantine. FoundBad is how many copies

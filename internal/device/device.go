@@ -9,7 +9,17 @@ import "hash/fnv"
 // Of returns a number that is equal for all folders on one disk, and differs between machines. It changes when the machine
 // starts again. It is 0 if the disk is not known, and on systems other than Linux.
 func Of(folder string) uint64 {
-	name := nameOf(folder)
+	disk, _ := namesOf(folder)
+	return numberOf(disk)
+}
+
+// FileSystemOf is like Of, for the folders that use up the same free space. Partitions of one drive do not.
+func FileSystemOf(folder string) uint64 {
+	_, fileSystem := namesOf(folder)
+	return numberOf(fileSystem)
+}
+
+func numberOf(name string) uint64 {
 	if name == "" {
 		return 0
 	}

@@ -12,27 +12,28 @@ import (
 // maxLayers bounds the partitions and volumes between a file system and its drive.
 const maxLayers = 8
 
-func nameOf(folder string) string {
+func namesOf(folder string) (disk, fileSystem string) {
 	// Containers share the boot id with their host, but not the machine id.
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	var st unix.Stat_t
 	if err != nil || unix.Stat(folder, &st) != nil {
-		return ""
+		return "", ""
 	}
 	dev := uint64(st.Dev)
 	if unix.Major(dev) == 0 { // each subvolume of btrfs and each data set of ZFS has a number of its own
 		kind, source := findMountOf(folder)
 		if pool, _, _ := strings.Cut(source, "/"); kind == "zfs" {
-			return string(boot) + "zfs " + pool
+			return string(boot) + "zfs " + pool, string(boot) + "zfs " + pool
 		}
 		if kind == "btrfs" {
 			if unix.Stat(source, &st) != nil {
-				return string(boot) + source
+				return string(boot) + source, string(boot) + source
 			}
 			dev = uint64(st.Rdev)
 		}
 	}
-	return string(boot) + findDrive("/sys", fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)))
+	number := fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev))
+	return string(boot) + findDrive("/sys", number), string(boot) + number
 }
 
 // findDrive follows a block device down through partitions, and through volumes that lie on a single device. It returns

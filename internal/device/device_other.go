@@ -2,4 +2,4 @@
 
 package device
 
-func nameOf(string) string { return "" }
+func namesOf(string) (disk, fileSystem string) { return "", "" }

@@ -25,7 +25,8 @@ const (
 	clocksAtOnce = 32
 )
 
-// findings returns what is wrong with the cluster, as far as this server knows. The leader adds what the cluster survives.
+// findings returns what is wrong with the cluster, as far as this server knows. The leader adds what the cluster survives,
+// and how much more fits.
 func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.FindingsAnswer, error) {
 	a.awaitFirstPings(ctx)
 	ans, err := a.listFindings(ctx, q)
@@ -37,7 +38,8 @@ func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.Findings
 		return nil, err
 	}
 	ans.Survives, ans.SurvivesNow = survival.Usually(*hardware), survival.Now(*hardware)
-	return ans, nil
+	ans.FreeSpace, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.readFreeSpace)
+	return ans, err
 }
 
 func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest) (*pb.FindingsAnswer, error) {

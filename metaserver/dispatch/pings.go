@@ -67,6 +67,8 @@ type Sighting struct {
 	SharedDisks int
 	// Devices has the disk of each folder that works (package device).
 	Devices []uint64
+	// Disks has those folders as the node has reported them. They must not be changed.
+	Disks []*pb.DiskStatus
 	// SealsClaims means that the node proves which claims are its own (package access).
 	SealsClaims bool
 	// LacksPieces means that the node has responded, and does not know the orders for stripes.
@@ -82,7 +84,7 @@ type Sighting struct {
 
 // update takes over what the node reports about itself.
 func (s *Sighting) update(st *pb.BlockserverStatus) {
-	s.Scrub, s.SealsClaims, s.Acks, s.Devices = nil, st.GetSealsClaims(), 0, nil
+	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces = !st.GetMakesPieces()
 	s.updateEncryption(st)
@@ -93,7 +95,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 		s.Used += d.GetUsedBytes()
 		s.Acks += d.GetAcks()
 		if d.GetFailure() == "" {
-			s.Devices = append(s.Devices, d.GetDevice())
+			s.Devices, s.Disks = append(s.Devices, d.GetDevice()), append(s.Disks, d)
 			s.Free += d.GetFreeBytes()
 			s.Full = s.Full && d.GetFull()
 			if d.GetFull() {

@@ -126,7 +126,6 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 	}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
-	history.FileSystems = overview.FindFileSystems(cluster)
 	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, history, &p)
 	if err != nil {
 		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)

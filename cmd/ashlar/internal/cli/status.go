@@ -27,7 +27,7 @@ func statusCommand(a *app.App) *cobra.Command {
 		Use:   "status",
 		Short: "Show the health, activity and usage of the cluster",
 		Long: "status shows what is wrong with the cluster and what you can do, then its current work, the loss\n" +
-			"of which disks and machines it survives, and how much it stores.\n\n" +
+			"of which disks and machines it survives, how much it stores, and how much more fits.\n\n" +
 			"It asks the leader. With --stale it asks any metaserver, which also works\n" +
 			"without a leader. --watch repeats the status until you stop it: on a terminal, each update\n" +
 			"replaces the previous one; a file or pipe gets one line per update.",
@@ -167,6 +167,8 @@ func printStatus(a *app.App, s report.Status) error {
 		{"objects", numberText(n.Objects) + ", " + text.Size(n.LogicalBytes) + " (" + text.Size(n.InlineBytes) + " inline)" + noncurrentText(n)},
 		{"trash", numberText(n.TrashObjects) + ", " + text.Size(n.TrashLogicalBytes) + " (" + text.Size(n.TrashInlineBytes) + " inline)"},
 		{"blocks", numberText(n.LiveBlocks) + " live, " + text.Size(n.StoredBytes) + " stored once, " + text.Size(n.CopiesStoredBytes) + " over all copies"},
+		{"saved", s.Savings.Text()},
+		{"fits", fitsText(s)},
 		{"garbage", garbageText(n)},
 		{"at risk", atRiskText(s)},
 		{"to move", numberText(n.MovingBlocks) + " blocks, " + text.Size(n.MovingStoredBytes)},
@@ -254,6 +256,13 @@ func backupText(s report.Status) string {
 	}
 	age := max(time.Since(time.UnixMilli(s.LastBackupUnixMs)), 0).Round(time.Minute)
 	return "of the metadata: version " + s.LastBackupVersion + ", " + numberText(uint64(age/time.Minute)) + " minutes old"
+}
+
+func fitsText(s report.Status) string {
+	if s.FreeSpace == nil {
+		return "not known; the leader asks the blockservers"
+	}
+	return s.FreeSpace.Text()
 }
 
 func garbageText(n report.Counters) string {

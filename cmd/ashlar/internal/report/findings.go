@@ -51,6 +51,8 @@ type Doctor struct {
 	// AnsweredBy is the id of the metaserver that looked for the problems.
 	AnsweredBy string `json:"answered_by"`
 	Survivals
+	// freeSpace comes with the findings, but only the status shows it.
+	freeSpace *FreeSpace
 }
 
 // SinceText returns " since" and the time, by this machine's clock and zone, or "" if the

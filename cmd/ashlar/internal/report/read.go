@@ -38,7 +38,7 @@ func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, er
 	if err != nil {
 		return s, err
 	}
-	s.Found, s.Survivals = found.Findings, found.Survivals
+	s.Found, s.Survivals, s.FreeSpace = found.Findings, found.Survivals, found.freeSpace
 	operator := admin.New(c)
 	nodes, err := operator.Nodes(ctx, stale, false)
 	if err != nil {
@@ -61,7 +61,7 @@ func ReadFindings(ctx context.Context, c *client.Client, stale bool) (Doctor, er
 	operator := admin.New(c)
 	resp, err := operator.Findings(ctx, stale)
 	if protocol.KindOf(err) != protocol.NotFound {
-		return Doctor{Findings: FindingsOf(resp.GetFindings()), AnsweredBy: resp.GetAnsweredBy(), Survivals: SurvivalsOf(resp)}, err
+		return Doctor{Findings: FindingsOf(resp.GetFindings()), AnsweredBy: resp.GetAnsweredBy(), Survivals: SurvivalsOf(resp), freeSpace: freeSpaceOf(resp.GetFreeSpace())}, err
 	}
 	// Older metaservers do not know the request for findings. For them, this command looks
 	// for problems in the cluster's status.

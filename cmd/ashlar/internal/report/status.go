@@ -60,6 +60,9 @@ type Status struct {
 	// Encryption is absent if all servers are plain.
 	Encryption *Encryption `json:"encryption,omitempty"`
 	Survivals
+	Savings Savings `json:"savings"`
+	// FreeSpace is absent unless the leader responds.
+	FreeSpace *FreeSpace `json:"free_space,omitempty"`
 	// Found lists problems and notes for the operator, the worst first.
 	Found        []Finding     `json:"findings"`
 	Counters     Counters      `json:"counters"`
@@ -228,7 +231,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		Term: s.GetTerm(), Watermark: versionText(s.GetWatermark()), Redundancy: s.GetRedundancy(), Quorum: s.GetQuorum(),
 		FeatureLevel: s.GetFeatureLevel(), Digest: hex.EncodeToString(s.GetDigest()), AnsweredBy: s.GetAnsweredBy(), NotServing: s.GetNotServing(),
 		Paused:   pausedClasses(s.GetPausedClasses()),
-		Counters: countersOf(s.GetCounters()),
+		Counters: countersOf(s.GetCounters()), Savings: savingsOf(s.GetCounters()),
 
 		AutoRedundancy: s.GetAutoRedundancy(), AutoQuorum: s.GetAutoQuorum(), QuorumZones: s.GetQuorumZones(),
 		AtRiskBlocks: s.GetAtRiskBlocks(), UnreadableBlocks: s.GetUnreadableBlocks(), AtRiskAtMost: s.GetAtRiskAtMost(), LostBlocks: s.GetLostBlocks(),

@@ -72,7 +72,6 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		cfg.S3.HTTP = gateway.NewOwnClient(certificate)
 	}
 	history := overview.NewHistory(s.machine.GrowthFile(), s.traffic)
-	history.FileSystems = s.machine.FileSystems
 	started, err := s.console.Start(ctx, cfg, history)
 	if err == nil && s.cfg.Interactive {
 		s.consoleLink = started.NewLink()

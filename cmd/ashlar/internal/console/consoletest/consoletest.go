@@ -83,7 +83,6 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Client.Cluster(), Timeout: time.Minute, Trust: trusttest.Open(t, operator), Servers: trust.Block})
 	t.Cleanup(nodes.Close)
 	history := overview.NewHistory("", traffic)
-	history.FileSystems = overview.FindFileSystems(cluster.Cluster)
 	proxies, err := s3.ParseProxies([]string{"127.0.0.1"})
 	Must(t, err)
 	c.Connection = client.Config{Endpoints: cluster.Endpoints(), TLS: operator, AttemptTimeout: attempt}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
@@ -25,9 +24,6 @@ const (
 // It is safe for concurrent use. The traffic is that of this process's gateway. If each machine scraped all others,
 // the work would grow with the square of the cluster.
 type History struct {
-	// FileSystems may be replaced before the first use. At first it knows none.
-	FileSystems FileSystems
-
 	traffic *Traffic
 	file    string
 
@@ -43,7 +39,7 @@ type spaceNote struct {
 
 // NewHistory continues the notes in file, unless that is "". If they are damaged, the forecast begins again.
 func NewHistory(file string, traffic *Traffic) *History {
-	h := &History{traffic: traffic, file: file, FileSystems: func() map[protocol.NodeID]uint64 { return nil }}
+	h := &History{traffic: traffic, file: file}
 	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &h.space) != nil {
 		h.space = nil
 	}

@@ -52,10 +52,10 @@ func (h *History) show(r *web.Request) error {
 	now, shown := time.Now(), min(len(s.Found), maxFindings)
 	v := view{
 		Status: &s, Health: judgeHealth(&s), Findings: s.Found[:shown], MoreFindings: len(s.Found) - shown,
-		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s, h.FileSystems()), Traffic: h.traffic, Charts: drawTraffic(h.traffic, now),
+		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s), Traffic: h.traffic, Charts: drawTraffic(h.traffic, now),
 	}
-	if v.Space.Capacity > 0 {
-		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, v.Space.Free, now)
+	if s.FreeSpace != nil {
+		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, s.FreeSpace.Fits[0].DiskBytes(), now)
 	}
 	return r.Render("overview.html", web.Page{Title: "Overview", Nav: "overview", Data: v})
 }

@@ -25,13 +25,14 @@ func TestOverview(t *testing.T) {
 		}
 	}
 	operator.Get("/").Expect(200, "Objects 3", "Logical size 3.0 MiB", "Saved by deduplication 2.0 MiB", "Saved 99%")
+	operator.Await("/", "of new data fit, with 3 copies", "Free on the disks")
 
 	operator.Get("/").ExpectNo("Erasure coded")
 	code, _ := protocol.NewCode(2, 1)
 	if _, err := c.Client.SetBucket(t.Context(), "photos", client.BucketChange{Code: &code}); err != nil {
 		t.Fatal(err)
 	}
-	operator.Get("/").Expect(200, "Erasure coded nothing", "Waiting to be coded 0 B", "Saved 99%")
+	operator.Get("/").Expect(200, "Erasure coded nothing", "Waiting to be coded 0 B", "New data that fits with the code 2+1, until node", "Saved 99%")
 
 	if err := c.Cluster.KillBlockserver(0); err != nil {
 		t.Fatal(err)

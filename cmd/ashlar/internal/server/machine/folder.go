@@ -67,8 +67,6 @@ func inspect(path string) folder {
 type disk struct {
 	id, path string
 	capacity uint64
-	// fileSystem is the device number at the start; 0: not known.
-	fileSystem uint64
 	// folder has the key of an encrypted disk. It is nil if the disk is plain, or whyLocked is set.
 	folder    *atrest.Folder
 	whyLocked error

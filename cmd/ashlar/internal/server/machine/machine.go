@@ -126,18 +126,6 @@ func (m *Machine) Host() string {
 // HTTPSFile returns a place on a disk for the gateway's certificate.
 func (m *Machine) HTTPSFile() string { return m.disks[0].file(httpsFile) }
 
-// FileSystems returns the device numbers of this machine's nodes. It leaves out those with a set capacity, because they
-// report only their own part of the free space.
-func (m *Machine) FileSystems() map[protocol.NodeID]uint64 {
-	found := map[protocol.NodeID]uint64{}
-	for _, d := range m.disks {
-		if d.capacity == 0 && d.fileSystem != 0 {
-			found[protocol.NodeID(m.entry(d).Node)] = d.fileSystem
-		}
-	}
-	return found
-}
-
 // GrowthFile returns a place on a disk for the notes of the console's forecast.
 func (m *Machine) GrowthFile() string { return m.disks[0].file(GrowthFileName) }
 

@@ -88,7 +88,7 @@ func (m *Machine) open() error {
 	slices.SortFunc(m.disks, func(a, b *disk) int { return m.entry(a).Slot - m.entry(b).Slot })
 	// The first disk gets the key for HTTPS, and its login is the one in use. So it must not be one that will be erased.
 	m.disks = slices.Concat(slices.DeleteFunc(slices.Clone(m.disks), m.isOutdated), slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !m.isOutdated(d) }))
-	m.findFileSystems()
+	m.warnOfSharedFileSystems()
 	return m.save(true, func(r *record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
@@ -178,8 +178,7 @@ func (m *Machine) addDisk(f folder) error {
 	return d.writeMarker(m.record)
 }
 
-// findFileSystems notes the file system of each disk, and warns of those that are shared.
-func (m *Machine) findFileSystems() {
+func (m *Machine) warnOfSharedFileSystems() {
 	first := map[uint64]string{}
 	var shared []string
 	for _, d := range m.disks {
@@ -187,7 +186,6 @@ func (m *Machine) findFileSystems() {
 		if err != nil {
 			continue
 		}
-		d.fileSystem = device
 		if other, seen := first[device]; seen {
 			shared = union(shared, []string{other, d.path})
 		} else {

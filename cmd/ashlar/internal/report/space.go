@@ -1,0 +1,106 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Savings lead from the size of the objects to one stored copy of them.
+type Savings struct {
+	// LogicalBytes counts all objects: current and noncurrent ones, the trash, and what only snapshots keep.
+	LogicalBytes uint64 `json:"logical_bytes"`
+	// These two are saved.
+	DeduplicatedBytes uint64 `json:"deduplicated_bytes"`
+	CompressedBytes   uint64 `json:"compressed_bytes"`
+	// StoredBytes is without further copies and parity.
+	StoredBytes uint64 `json:"stored_bytes"`
+}
+
+func savingsOf(n *pb.Counters) Savings {
+	inline := n.GetInlineBytes() + n.GetTrashInlineBytes() + n.GetNoncurrentInlineBytes() + n.GetSnapshotInlineBytes()
+	logical := n.GetLogicalBytes() + n.GetNoncurrentLogicalBytes() + n.GetTrashLogicalBytes() + n.GetSnapshotLogicalBytes()
+	unique, stored := n.GetLivePlainBytes()+inline, n.GetLiveStoredBytes()+inline
+	// Parity and spent blocks are live too. Only their stored size is known.
+	others := n.GetParityStoredBytes() + n.GetSpentStoredBytes()
+	unique, stored = unique-min(others, unique), stored-min(others, stored)
+	// Blocks of unfinished uploads are live, but belong to no object yet.
+	return Savings{LogicalBytes: logical, DeduplicatedBytes: logical - min(unique, logical), CompressedBytes: unique - min(stored, unique), StoredBytes: stored}
+}
+
+// Sum returns the bytes that deduplication and compression save.
+func (s Savings) Sum() uint64 { return s.DeduplicatedBytes + s.CompressedBytes }
+
+// Text continues "saved".
+func (s Savings) Text() string {
+	return fmt.Sprintf("%s by deduplication and %s by compression, of %s", text.Size(s.DeduplicatedBytes), text.Size(s.CompressedBytes), text.Size(s.LogicalBytes))
+}
+
+// FreeSpace says how much more the blockservers can store.
+type FreeSpace struct {
+	// RawBytes are free on the disks of the nodes that respond. Each file system counts once.
+	RawBytes uint64 `json:"raw_bytes"`
+	// Fits has one entry for each replication factor and erasure code in use. That of new buckets is first.
+	Fits []Fit `json:"fits"`
+}
+
+// Fit says how much more data fits until a node is full, if none of it is compressed or deduplicated.
+type Fit struct {
+	// Either Copies or Code is set.
+	Copies uint32        `json:"copies,omitempty"`
+	Code   protocol.Code `json:"code,omitempty"`
+	Bytes  uint64        `json:"bytes"`
+	// FirstFullNode is absent if the metaservers are full.
+	FirstFullNode uint32 `json:"first_full_node,omitempty"`
+}
+
+// freeSpaceOf returns nil if nothing is known.
+func freeSpaceOf(wire *pb.FreeSpace) *FreeSpace {
+	if len(wire.GetFits()) == 0 {
+		return nil
+	}
+	space := &FreeSpace{RawBytes: wire.GetFreeBytes()}
+	for _, f := range wire.GetFits() {
+		fit := Fit{Copies: f.GetRedundancy(), Bytes: f.GetBytes(), FirstFullNode: f.GetNode()}
+		if fit.Copies > protocol.MaxRedundancy {
+			fit.Copies, fit.Code = 0, protocol.Code(fit.Copies)
+		}
+		space.Fits = append(space.Fits, fit)
+	}
+	return space
+}
+
+// Text continues "fits".
+func (s *FreeSpace) Text() string {
+	first := s.Fits[0]
+	if first.FirstFullNode == 0 {
+		return "nothing more, because the metaservers are full"
+	}
+	parts := []string{fmt.Sprintf("%s more %s, until node %d is full", text.Size(first.Bytes), first.HowText(), first.FirstFullNode)}
+	for _, f := range s.Fits[1:] {
+		parts = append(parts, fmt.Sprintf("or %s %s", text.Size(f.Bytes), f.HowText()))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// HowText names the replication factor or the code.
+func (f Fit) HowText() string {
+	switch {
+	case f.Code != 0:
+		return "with the code " + f.Code.String()
+	case f.Copies == 1:
+		return "with 1 copy"
+	}
+	return fmt.Sprintf("with %d copies", f.Copies)
+}
+
+// DiskBytes returns what Bytes take on the disks.
+func (f Fit) DiskBytes() uint64 {
+	if f.Code != 0 {
+		return f.Bytes / uint64(f.Code.Data()) * uint64(f.Code.Pieces())
+	}
+	return f.Bytes * uint64(f.Copies)
+}

@@ -1,0 +1,182 @@
+package api
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The layout gives each node a fixed share of all new blocks. So the node that is full first limits how much more fits,
+// whatever the others have free. Spares take blocks after that, but not with the spread that the layout promises.
+
+// formerReservePercent is what blockservers that do not report their room keep free by default.
+const formerReservePercent = 7
+
+// readFreeSpace works out how much more data fits, by what the nodes have told this leader.
+func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
+	placing, err := state.ReadPlacing(r)
+	if err != nil {
+		return nil, err
+	}
+	redundancies, err := listRedundancies(r, placing)
+	if err != nil {
+		return nil, err
+	}
+	var known, responding disksOfNodes
+	for i, n := range placing.Nodes {
+		if seen := a.cfg.Observed(protocol.NodeID(i + 1)); state.IsMember(n) {
+			if known.add(uint32(i+1), seen.Disks); seen.Reachable {
+				responding.add(uint32(i+1), seen.Disks)
+			}
+		}
+	}
+	space := &pb.FreeSpace{FreeBytes: responding.sumFree()}
+	for _, redundancy := range redundancies {
+		if fit := known.findFit(sharesOfNodes(placing, redundancy)); fit != nil {
+			if fit.Redundancy = redundancy; a.cfg.Group().Refused != "" {
+				fit.Bytes, fit.Node = 0, 0
+			}
+			space.Fits = append(space.Fits, fit)
+		}
+	}
+	return space, nil
+}
+
+// listRedundancies returns the replication factors and codes in use. That of new buckets is first.
+func listRedundancies(r state.Reader, p *state.Placing) ([]uint32, error) {
+	status, err := state.Status(r)
+	if err != nil {
+		return nil, err
+	}
+	list := []uint32{p.Redundancy}
+	for copies, references := range status.GetCounters().GetReferencesByRedundancy() {
+		if references > 0 && copies > 0 && uint32(copies) != p.Redundancy {
+			list = append(list, uint32(copies))
+		}
+	}
+	ofNewBuckets := protocol.Code(status.GetNewBuckets().GetCode())
+	if status.GetNewBuckets().GetAutoCode() {
+		ofNewBuckets, _ = p.CheapestWriteCode(p.Redundancy) // If no code fits, they get copies.
+	}
+	codes, err := state.PresentCodes(r)
+	for _, use := range codes {
+		at := len(list)
+		if use.GetCode() == uint32(ofNewBuckets) {
+			at = 0
+		}
+		list = slices.Insert(list, at, use.GetCode())
+	}
+	return list, err
+}
+
+// sharesOfNodes returns how many bytes each node gets for one byte of new data. It returns nil for a code that lacks nodes.
+func sharesOfNodes(p *state.Placing, redundancy uint32) map[uint32]float64 {
+	shares, code := map[uint32]float64{}, protocol.Code(redundancy)
+	for partition := range uint32(protocol.Partitions) {
+		if redundancy <= protocol.MaxRedundancy {
+			for _, node := range p.WantedFor([]byte{byte(partition >> 4), byte(partition << 4)}, redundancy) {
+				shares[node] += 1.0 / protocol.Partitions
+			}
+			continue
+		}
+		nodes := p.WantedForStripe(code, partition)
+		if len(nodes) < code.Pieces() {
+			return nil
+		}
+		for _, node := range nodes {
+			shares[node] += 1 / float64(protocol.Partitions*code.Data())
+		}
+	}
+	return shares
+}
+
+// disksOfNodes has the working data folders of some nodes, by file system.
+type disksOfNodes struct {
+	all  []*fileSystem
+	byID map[uint64]*fileSystem
+}
+
+type fileSystem struct {
+	// free is its own free space, and freeInFolders the sum of what its folders report.
+	free, freeInFolders uint64
+	// room is what it takes until the first of its folders is full. That one belongs to the node first.
+	room  uint64
+	first uint32
+	// roomOfNode is what the folders of each node would take if they were alone.
+	roomOfNode map[uint32]uint64
+}
+
+func (d *disksOfNodes) add(node uint32, disks []*pb.DiskStatus) {
+	if d.byID == nil {
+		d.byID = map[uint64]*fileSystem{}
+	}
+	for _, disk := range disks {
+		room := disk.GetRoom()
+		if room == nil {
+			room = guessRoom(disk)
+		}
+		f := d.byID[room.GetFileSystem()]
+		if f == nil || room.GetFileSystem() == 0 {
+			f = &fileSystem{free: math.MaxUint64, room: math.MaxUint64, roomOfNode: map[uint32]uint64{}}
+			d.all, d.byID[room.GetFileSystem()] = append(d.all, f), f
+		}
+		free := room.GetFileSystemFreeBytes()
+		f.free, f.freeInFolders = min(f.free, free), f.freeInFolders+disk.GetFreeBytes()
+		if left := free - min(room.GetReserveBytes(), free); left < f.room {
+			f.room, f.first = left, node
+		}
+		f.roomOfNode[node] += room.GetBytes()
+	}
+}
+
+// guessRoom stands in for the report of a blockserver of an earlier release.
+func guessRoom(disk *pb.DiskStatus) *pb.DiskRoom {
+	free := disk.GetFreeBytes()
+	room := &pb.DiskRoom{FileSystemFreeBytes: free, ReserveBytes: disk.GetCapacityBytes() / 100 * formerReservePercent}
+	if !disk.GetFull() {
+		room.Bytes = free - min(room.ReserveBytes, free)
+	}
+	return room
+}
+
+func (d *disksOfNodes) sumFree() (sum uint64) {
+	for _, f := range d.all {
+		sum += min(f.free, f.freeInFolders)
+	}
+	return sum
+}
+
+// findFit returns the bytes that fit until a node or a file system is full. It returns nil if it knows no node with a share.
+func (d *disksOfNodes) findFit(shares map[uint32]float64) (fit *pb.Fit) {
+	limit := func(node uint32, room uint64, share float64) {
+		if bytes := uint64(min(float64(room)/share, math.MaxInt64)); share > 0 && (fit == nil || bytes < fit.Bytes) {
+			fit = &pb.Fit{Bytes: bytes, Node: node}
+		}
+	}
+	roomOfNode := map[uint32]uint64{}
+	for _, f := range d.all {
+		for node, room := range f.roomOfNode {
+			roomOfNode[node] += min(room, f.room)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(roomOfNode)) {
+		limit(node, roomOfNode[node], shares[node])
+	}
+	for _, f := range d.all {
+		if len(f.roomOfNode) == 1 {
+			continue
+		}
+		// A node fills its folders so that they are all full at the same time.
+		share := 0.0
+		for node, room := range f.roomOfNode {
+			share += shares[node] * float64(min(room, f.room)) / float64(cmp.Or(roomOfNode[node], 1))
+		}
+		limit(f.first, f.room, share)
+	}
+	return fit
+}
