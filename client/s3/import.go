@@ -108,10 +108,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if m.Parallel = cmp.Or(m.Parallel, DefaultImportParallel); m.Parallel < 1 || m.Parallel > MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "an import copies 1 to %d names at the same time, not %d", MaxImportParallel, m.Parallel)
 	}
-	from := m.Source
-	store, err := remote.New(remote.Config{
-		Endpoint: from.Endpoint, KeyID: from.Key.ID, Secret: from.Key.Secret, Token: from.Token, Region: cmp.Or(from.Region, DefaultRegion), TLS: from.TLS, Backoff: from.Backoff,
-	})
+	store, err := m.Source.open()
 	if err != nil {
 		return err
 	}
@@ -132,16 +129,8 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	for _, w := range registered.GetWebhooks() {
 		webhooks[w.GetWebhook().GetName()] = true
 	}
-	if len(places) == 0 {
-		names, err := store.Buckets(ctx)
-		if status := remote.StatusOf(err); status == http.StatusForbidden || status == http.StatusUnauthorized {
-			return protocol.Errorf(protocol.Unauthorized, "%w; check the source's key, or name the buckets", err)
-		} else if err != nil {
-			return err
-		}
-		for _, name := range names {
-			places = append(places, ImportPlace{Bucket: name})
-		}
+	if places, err = placesOrAll(ctx, store, places); err != nil {
+		return err
 	}
 	usage := sync.OnceValue(func() remote.Usage { return store.Usage(ctx) })
 	for _, place := range places {

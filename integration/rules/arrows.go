@@ -31,6 +31,7 @@ var rooms = []room{
 	{program + "app", withSDK(program+"config", program+"keyfile", program+"terminal")},
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
 	{program + "convert", withSDK("metaserver/state")},
+	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
 	{program + "heal", withSDK("blockserver/store/...")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},

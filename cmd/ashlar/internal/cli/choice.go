@@ -26,9 +26,13 @@ type choiceFlags struct {
 }
 
 func (f *choiceFlags) bind(cmd *cobra.Command, when string) {
+	f.bindFilter(cmd, when)
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, when+"change nothing, and print what would be done")
+}
+
+func (f *choiceFlags) bindFilter(cmd *cobra.Command, when string) {
 	cmd.Flags().Var(&patternsValue{filter: &f.filter, includes: true}, "include", when+"take names that match this `pattern`; may be repeated")
 	cmd.Flags().Var(&patternsValue{filter: &f.filter}, "exclude", when+"leave out names that match this `pattern`; may be repeated")
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, when+"change nothing, and print what would be done")
 }
 
 // isUsed reports whether the command has to go through the names itself, because no job of the cluster can.

@@ -43,7 +43,7 @@ func commandGroups(a *app.App) []commandGroup {
 		{
 			title: "Buckets",
 			daily: list{bucketCommand(a), duCommand(a), snapshotCommand(a), importCommand(a)},
-			rare:  list{trashCommand(a), lifecycleCommand(a), replicateCommand(a), applyCommand(a), feedCommand(a), webhookCommand(a), websiteCommand(a)},
+			rare:  list{estimateCommand(a), trashCommand(a), lifecycleCommand(a), replicateCommand(a), applyCommand(a), feedCommand(a), webhookCommand(a), websiteCommand(a)},
 		},
 		{
 			title: "Access",

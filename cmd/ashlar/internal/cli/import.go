@@ -84,10 +84,7 @@ func importCommand(a *app.App) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.keyFile, "source-key", "", "`file` with the source's access key; - is standard input")
-	flags.BoolVar(&f.fromEnv, "from-env", false, "take the source's key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	flags.StringVar(&f.caFile, "source-ca", "", "`file` with the certificate authority (CA) of the source, if the system does not trust it")
-	flags.StringVar(&m.Source.Region, "source-region", s3.DefaultRegion, "`name` of the source's region; most stores tell theirs")
+	f.bindSource(cmd, &m.Source)
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would stay behind")
@@ -103,8 +100,17 @@ func importCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
+// bindSource adds the flags that say how to reach another store.
+func (f *importFlags) bindSource(cmd *cobra.Command, source *s3.ImportSource) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.keyFile, "source-key", "", "`file` with the source's access key; - is standard input")
+	flags.BoolVar(&f.fromEnv, "from-env", false, "take the source's key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	flags.StringVar(&f.caFile, "source-ca", "", "`file` with the certificate authority (CA) of the source, if the system does not trust it")
+	flags.StringVar(&source.Region, "source-region", s3.DefaultRegion, "`name` of the source's region; most stores tell theirs")
+}
+
 // parsePlaces does not check the names: another store may allow more than this one.
-func (f importFlags) parsePlaces(args []string) (places []s3.ImportPlace, err error) {
+func (f *importFlags) parsePlaces(args []string) (places []s3.ImportPlace, err error) {
 	if f.into != "" && len(args) != 1 {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--into renames one bucket; name exactly one source bucket after the URL")
 	}
@@ -118,7 +124,7 @@ func (f importFlags) parsePlaces(args []string) (places []s3.ImportPlace, err er
 	return places, nil
 }
 
-func (f importFlags) readSource(a *app.App, source *s3.ImportSource) error {
+func (f *importFlags) readSource(a *app.App, source *s3.ImportSource) error {
 	if f.fromEnv == (f.keyFile != "") {
 		return protocol.Errorf(protocol.InvalidArgument, "give the source's key with either --source-key FILE or --from-env")
 	}

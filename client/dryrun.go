@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+	"io"
+	"math"
+
+	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// DryRun cuts and compresses content as a put does. It needs no cluster, and stores nothing. It is safe for concurrent use.
+type DryRun struct {
+	codec   *blocks.Codec
+	buffers blocks.Buffers
+}
+
+// NewDryRun returns a DryRun. It needs no Close.
+func NewDryRun() (*DryRun, error) {
+	codec, err := blocks.NewCodec()
+	return &DryRun{codec: codec}, err
+}
+
+// Cut calls block with the bytes of each block of r, which are valid until it returns. The blocks are those of a bucket
+// with the default block size. Errors of r are returned wrapped.
+func (d *DryRun) Cut(ctx context.Context, r io.Reader, byContent bool, block func(plain []byte)) error {
+	budget := cut.NewBudget(math.MaxInt32, 1)
+	k, err := cut.New(cut.Config{Source: r, Size: protocol.DefaultBlockSize, ByContent: byContent, Budget: budget, Pool: &d.buffers})
+	if err != nil {
+		return err
+	}
+	for {
+		piece, err := k.Next(ctx)
+		if err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		block(piece.Plain)
+		d.buffers.Put(piece.Plain)
+		budget.Release(piece.Cost)
+	}
+}
+
+// StoredSize returns the length of a block after compression.
+func (d *DryRun) StoredSize(plain []byte) int {
+	buffer := d.buffers.Get(blocks.MaxEncoded(len(plain)))
+	defer d.buffers.Put(buffer)
+	return len(d.codec.Encode(buffer[:0], plain))
+}

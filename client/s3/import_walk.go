@@ -1,0 +1,106 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+
+	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// SourceVersion is an object version or a delete marker of another store.
+type SourceVersion struct {
+	Place ImportPlace
+	// Name includes the prefix of Place. ID is empty in a bucket without versioning.
+	Name, ID string
+	Size     int64
+
+	store  *remote.Store
+	listed remote.Version
+}
+
+// Walk calls visit for every version that an import of these places would copy, or of all buckets if there are none.
+// It only reads. If a place cannot be listed to its end, Walk calls failed and goes on. An error of visit ends it.
+func (from ImportSource) Walk(ctx context.Context, places []ImportPlace, visit func(SourceVersion) error, failed func(ImportPlace, error)) error {
+	store, err := from.open()
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if places, err = placesOrAll(ctx, store, places); err != nil {
+		return err
+	}
+	for _, place := range places {
+		versioned, err := hasVersions(ctx, store, place.Bucket)
+		if err != nil {
+			failed(place, err)
+			continue
+		}
+		for versions, err := range store.Names(ctx, remote.Listing{Bucket: place.Bucket, Prefix: place.Prefix, Versions: versioned}) {
+			if err != nil {
+				failed(place, err)
+			}
+			for _, v := range versions {
+				if err := visit(SourceVersion{Place: place, Name: v.Name, ID: v.ID, Size: v.Size, store: store, listed: v}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func hasVersions(ctx context.Context, store *remote.Store, bucket string) (bool, error) {
+	var versioning versioningConfiguration
+	text, err := store.Document(ctx, remote.Version{Bucket: bucket}, "versioning")
+	if err == nil && text != nil {
+		err = xml.Unmarshal(text, &versioning)
+	}
+	if err != nil {
+		return false, fmt.Errorf("reading its versioning: %w", err)
+	}
+	return versioning.Status != "", nil
+}
+
+// Read calls use with the content. The error is fs.ErrNotExist if the version was deleted since it was listed.
+func (v SourceVersion) Read(ctx context.Context, use func(io.Reader) error) error {
+	if v.listed.Marker || v.Size == 0 {
+		return use(strings.NewReader(""))
+	}
+	content, err := v.store.Open(ctx, v.listed)
+	if errors.Is(err, remote.ErrGone) {
+		return fs.ErrNotExist
+	} else if err != nil {
+		return err
+	}
+	defer content.Close()
+	return use(content)
+}
+
+func (from ImportSource) open() (*remote.Store, error) {
+	return remote.New(remote.Config{
+		Endpoint: from.Endpoint, KeyID: from.Key.ID, Secret: from.Key.Secret, Token: from.Token, Region: cmp.Or(from.Region, DefaultRegion), TLS: from.TLS, Backoff: from.Backoff,
+	})
+}
+
+// placesOrAll returns places, or all buckets of the store if there are none.
+func placesOrAll(ctx context.Context, store *remote.Store, places []ImportPlace) ([]ImportPlace, error) {
+	if len(places) > 0 {
+		return places, nil
+	}
+	names, err := store.Buckets(ctx)
+	if status := remote.StatusOf(err); status == http.StatusForbidden || status == http.StatusUnauthorized {
+		return nil, protocol.Errorf(protocol.Unauthorized, "%w; check the source's key, or name the buckets", err)
+	}
+	for _, name := range names {
+		places = append(places, ImportPlace{Bucket: name})
+	}
+	return places, err
+}

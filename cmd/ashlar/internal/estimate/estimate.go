@@ -1,0 +1,214 @@
+// Package estimate works out the space that files or objects would take in a cluster, for `ashlar estimate`. It reads
+// each of them once, and cuts it in every [Way] with the SDK's own cutter and encoder. It keeps the sizes of a sample of
+// the distinct blocks (sample.go), and adds copies, parity, files and metadata by the store's rules (space.go).
+//
+// Invariants, by name:
+//
+//   - Every byte is read. A sample of the files would miss the duplicates between them, which are what the ways differ in.
+//   - Bounded. Memory depends on Config.Parallel and Config.MaxBlocks, not on the source.
+//   - Any order. The result does not depend on the order in which blocks arrive.
+//   - Nothing is left out silently. Whatever cannot be read goes to Config.Failed, and counts in Result.Unread.
+package estimate
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// DefaultParallel and MaxParallel are the default and the limit of Config.Parallel.
+	DefaultParallel = 8
+	MaxParallel     = 256
+	// defaultMaxBlocks takes about 10 MiB for each way.
+	defaultMaxBlocks = 200_000
+	// partSize is that of the AWS CLI and of most other S3 clients.
+	partSize = 8 << 20
+	// readSize is how much is read from the source at once.
+	readSize = 256 << 10
+)
+
+// Way is a way of cutting content into blocks.
+type Way string
+
+// The ways. In parts, each part of 8 MiB is cut by itself.
+const (
+	Fixed            Way = "fixed"
+	ByContentInParts Way = "by-content-in-parts"
+	ByContent        Way = "by-content"
+)
+
+var ways = [...]Way{Fixed, ByContentInParts, ByContent}
+
+// Config describes an estimate.
+type Config struct {
+	// Copies and Code are the two kinds of protection that are compared.
+	Copies int
+	Code   protocol.Code
+	// Parallel is how many items are read at once.
+	Parallel int
+	// MaxBlocks bounds the sample of each way; 0 means the default.
+	MaxBlocks int
+	Progress  *terminal.Progress
+	// Failed gets what could not be read, and Vanished what was deleted since it was listed. Their calls do not overlap.
+	Failed   func(name string, err error)
+	Vanished func(name string)
+}
+
+// Item is what would become one object.
+type Item struct {
+	// Shown is its name in messages, and Name that of the object.
+	Shown, Name string
+	// Read calls use with the content. It returns fs.ErrNotExist if the item was deleted.
+	Read func(ctx context.Context, use func(io.Reader) error) error
+}
+
+// Source calls visit for each item, and unread for what it cannot list. An error of visit ends it.
+type Source func(ctx context.Context, visit func(Item) error, unread func(name string, err error)) error
+
+// run is one running estimate.
+type run struct {
+	Config
+	dry     *client.DryRun
+	samples [len(ways)]*sample
+
+	// inlineBytes are counted after compression, because the table compresses its files.
+	objects, bytes, nameBytes, inlineBytes atomic.Uint64
+
+	mu     sync.Mutex
+	unread int
+}
+
+// Run reads the whole source. It returns an error only if that cannot begin, or if ctx is done.
+func Run(ctx context.Context, cfg Config, source Source) (Result, error) {
+	if err := cfg.check(); err != nil {
+		return Result{}, err
+	}
+	dry, err := client.NewDryRun()
+	if err != nil {
+		return Result{}, err
+	}
+	r := &run{Config: cfg, dry: dry}
+	for i := range r.samples {
+		r.samples[i] = newSample(cmp.Or(cfg.MaxBlocks, defaultMaxBlocks))
+	}
+	items := make(chan Item)
+	var readers sync.WaitGroup
+	for range cfg.Parallel {
+		readers.Go(func() { r.readItems(ctx, items) })
+	}
+	noteUnread := func(name string, err error) { r.noteUnread(ctx, name, err) }
+	err = source(ctx, func(it Item) error { items <- it; return ctx.Err() }, noteUnread)
+	close(items)
+	readers.Wait()
+	if ctx.Err() != nil {
+		err = protocol.Errorf(protocol.Canceled, "%w", context.Cause(ctx))
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return r.sumUp(), nil
+}
+
+func (cfg Config) check() error {
+	switch {
+	case cfg.Copies < 1 || cfg.Copies > protocol.MaxRedundancy:
+		return protocol.Errorf(protocol.InvalidArgument, "a block has 1 to %d copies, not %d", protocol.MaxRedundancy, cfg.Copies)
+	case cfg.Parallel < 1 || cfg.Parallel > MaxParallel:
+		return protocol.Errorf(protocol.InvalidArgument, "an estimate reads 1 to %d files at the same time, not %d", MaxParallel, cfg.Parallel)
+	}
+	return cfg.Code.Check()
+}
+
+func (r *run) noteUnread(ctx context.Context, name string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case errors.Is(err, fs.ErrNotExist):
+		r.Vanished(name)
+	default:
+		r.unread++
+		r.Failed(name, err)
+	}
+}
+
+func (r *run) readItems(ctx context.Context, items <-chan Item) {
+	in := bufio.NewReaderSize(nil, readSize)
+	for it := range items {
+		err := it.Read(ctx, func(content io.Reader) error {
+			in.Reset(r.Progress.CountReads(content))
+			return r.addContent(ctx, in)
+		})
+		if err != nil {
+			r.noteUnread(ctx, it.Shown, err)
+			continue
+		}
+		r.objects.Add(1)
+		r.nameBytes.Add(uint64(len(it.Name)))
+	}
+}
+
+// addContent reads in once, for all ways. What it has read before an error stays counted.
+func (r *run) addContent(ctx context.Context, in *bufio.Reader) error {
+	head, err := in.Peek(protocol.MaxInlineSizeLevel2 + 1)
+	if err == io.EOF {
+		r.bytes.Add(uint64(len(head)))
+		r.inlineBytes.Add(uint64(min(len(head), r.dry.StoredSize(head))))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var cutters sync.WaitGroup
+	var pipes [len(ways)]*io.PipeWriter
+	var writers []io.Writer
+	for i, way := range ways {
+		from, to := io.Pipe()
+		pipes[i], writers = to, append(writers, to)
+		cutters.Go(func() { from.CloseWithError(r.cutContent(ctx, from, way, r.samples[i])) })
+	}
+	n, err := in.WriteTo(io.MultiWriter(writers...))
+	r.bytes.Add(uint64(n))
+	for _, to := range pipes {
+		to.Close()
+	}
+	cutters.Wait()
+	return err
+}
+
+func (r *run) cutContent(ctx context.Context, content io.Reader, way Way, into *sample) error {
+	add := func(plain []byte) {
+		key := keyOf(plain)
+		if into.countAndWants(key, len(plain)) {
+			into.add(key, block{uint32(len(plain)), r.findStoredSize(key, plain)})
+		}
+	}
+	if way != ByContentInParts {
+		return r.dry.Cut(ctx, content, way == ByContent, add)
+	}
+	for {
+		part := &io.LimitedReader{R: content, N: partSize}
+		if err := r.dry.Cut(ctx, part, true, add); err != nil || part.N > 0 {
+			return err
+		}
+	}
+}
+
+// findStoredSize compresses a block, unless another way has done that.
+func (r *run) findStoredSize(key uint64, plain []byte) uint32 {
+	for _, s := range r.samples {
+		if b, found := s.find(key); found {
+			return b.stored
+		}
+	}
+	return uint32(r.dry.StoredSize(plain))
+}

@@ -1,0 +1,97 @@
+package estimate
+
+import (
+	"encoding/binary"
+	"maps"
+	"math"
+	"sync"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// sample keeps the sizes of distinct blocks. A block's hash decides whether it is kept, so all its duplicates share
+// its fate. Its chance is in proportion to its size, so that a few large blocks among many small ones are not missed.
+// Each kept block stands for 1/chance blocks (the estimator of Horvitz and Thompson). It is safe for concurrent use.
+type sample struct {
+	maxBlocks int
+
+	mu sync.Mutex
+	// Blocks of this weight and more are all kept. It doubles whenever there are too many.
+	sureWeight float64
+	blocks     map[uint64]block
+	// references counts all blocks, with duplicates.
+	references uint64
+}
+
+// block has the sizes before and after compression.
+type block struct{ plain, stored uint32 }
+
+func newSample(maxBlocks int) *sample {
+	return &sample{maxBlocks: maxBlocks, sureWeight: fileSystemBlock, blocks: map[uint64]block{}}
+}
+
+// keyOf returns the beginning of a block's hash. Two blocks with one key cost the estimate one block.
+func keyOf(plain []byte) uint64 {
+	hash := protocol.HashOf(plain)
+	return binary.BigEndian.Uint64(hash[:])
+}
+
+// chanceOf returns the probability that a block of this size is kept. Its weight is about the most that its file takes.
+func (s *sample) chanceOf(plain uint32) float64 {
+	return min(1, float64(plain+fileSystemBlock)/s.sureWeight)
+}
+
+func (s *sample) keeps(key uint64, plain uint32) bool {
+	return float64(key) <= s.chanceOf(plain)*math.MaxUint64
+}
+
+// countAndWants counts a reference to a block, and reports whether add would keep it as a new one.
+func (s *sample) countAndWants(key uint64, plain int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.references++
+	_, found := s.blocks[key]
+	return !found && s.keeps(key, uint32(plain))
+}
+
+func (s *sample) add(key uint64, b block) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.keeps(key, b.plain) {
+		s.blocks[key] = b
+	}
+	for len(s.blocks) > s.maxBlocks {
+		s.sureWeight *= 2
+		maps.DeleteFunc(s.blocks, func(key uint64, b block) bool { return !s.keeps(key, b.plain) })
+	}
+}
+
+func (s *sample) find(key uint64) (b block, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b, found = s.blocks[key]
+	return b, found
+}
+
+// isComplete reports whether every distinct block is kept.
+func (s *sample) isComplete() bool { return s.sureWeight <= fileSystemBlock }
+
+// total is a sum over all distinct blocks, as the sample shows it.
+type total struct{ sum, variance float64 }
+
+func (t *total) add(value, chance float64) {
+	t.sum += value / chance
+	t.variance += value * value * (1 - chance) / (chance * chance)
+}
+
+// deviations is how many standard deviations a margin has. A normal error is larger once in 16,000 times.
+const deviations = 4
+
+// marginOf bounds the error of a total in which no block counts for more than factor times its weight. The second
+// term is for a kind of blocks that is too rare to be in the sample, so that the variance does not know of it.
+func (s *sample) marginOf(t total, factor float64) float64 {
+	if s.isComplete() {
+		return 0
+	}
+	return deviations * (math.Sqrt(t.variance) + 2*factor*s.sureWeight)
+}
