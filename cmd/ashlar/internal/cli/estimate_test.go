@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"encoding/json"
@@ -27,9 +27,17 @@ func writeEstimatedFolder(t *testing.T) string {
 	return dir
 }
 
+func runAlone(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	var out, err strings.Builder
+	cmd := command(t, args...)
+	cmd.Stdout, cmd.Stderr = &out, &err
+	_ = cmd.Run() // The exit code tells.
+	return cmd.ProcessState.ExitCode(), out.String(), err.String()
+}
+
 func runEstimate(t *testing.T, wantCode int, args ...string) (r estimate.Result, stderr string) {
 	t.Helper()
-	code, stdout, stderr := runCommand(t, nil, append([]string{"estimate", "--json"}, args...)...)
+	code, stdout, stderr := runAlone(t, append([]string{"estimate", "--json"}, args...)...)
 	if err := json.Unmarshal([]byte(stdout), &r); err != nil || code != wantCode {
 		t.Fatalf("exit %d, %v: %s%s", code, err, stdout, stderr)
 	}
@@ -39,7 +47,7 @@ func runEstimate(t *testing.T, wantCode int, args ...string) (r estimate.Result,
 func TestEstimateOfAFolder(t *testing.T) {
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
-	code, stdout, stderr := runCommand(t, nil, "estimate", dir, "--exclude", "*.tmp")
+	code, stdout, stderr := runAlone(t, "estimate", dir, "--exclude", "*.tmp")
 	if t.Log(stdout); code != 0 || !strings.HasPrefix(stdout, "4 objects, 12 MiB\n") || !strings.Contains(stdout, "Every block was counted") ||
 		!strings.Contains(stdout, "\n  ashlar bucket set BUCKET --cut by-content --co") {
 		t.Errorf("exit %d: %s", code, stderr)
@@ -51,7 +59,7 @@ func TestEstimateOfAFolder(t *testing.T) {
 		dir + " " + dir + "/none": "none", dir + " --copies 0": "copies", dir + " --code 1+1": "data blocks", dir + " --parallel 0": "same time",
 		"s3://photos": "URL first", "http://127.0.0.1:1": "--source-key",
 	} {
-		if code, stdout, stderr := runCommand(t, nil, strings.Fields("estimate "+line)...); code == 0 || stdout != "" || !strings.Contains(stderr, want) {
+		if code, stdout, stderr := runAlone(t, strings.Fields("estimate "+line)...); code == 0 || stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit %d, %s%s", line, code, stdout, stderr)
 		}
 	}

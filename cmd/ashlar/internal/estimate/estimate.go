@@ -20,6 +20,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/klauspost/compress/snappy"
+
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
@@ -81,7 +83,7 @@ type run struct {
 	dry     *client.DryRun
 	samples [len(ways)]*sample
 
-	// inlineBytes are counted after compression, because the table compresses its files.
+	// inlineBytes are counted after compression, because Pebble compresses its files with Snappy.
 	objects, bytes, nameBytes, inlineBytes atomic.Uint64
 
 	mu     sync.Mutex
@@ -163,7 +165,7 @@ func (r *run) addContent(ctx context.Context, in *bufio.Reader) error {
 	head, err := in.Peek(protocol.MaxInlineSizeLevel2 + 1)
 	if err == io.EOF {
 		r.bytes.Add(uint64(len(head)))
-		r.inlineBytes.Add(uint64(min(len(head), r.dry.StoredSize(head))))
+		r.inlineBytes.Add(uint64(min(len(head), len(snappy.Encode(nil, head)))))
 		return nil
 	} else if err != nil {
 		return err
