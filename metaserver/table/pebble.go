@@ -63,6 +63,7 @@ type Pebble struct {
 	// lookups reads the rows for Get.
 	lookups lookups
 	dead    *deadRows
+	deletes *massDeletes
 }
 
 // OpenPebble opens the database in cfg.Dir. With Create, it makes a new one.
@@ -92,6 +93,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	}
 	guard.runs.Store(true)
 	p.dead = &deadRows{db: p.db, health: p.health}
+	p.deletes = newMassDeletes(p.dead)
 	if err := p.health.failure(); err != nil {
 		_ = p.Close()
 		return nil, openError(cfg.Dir, err)
@@ -196,6 +198,7 @@ func (p *Pebble) Write(sorted []state.Mutation) error {
 	if err := p.lookups.end(); err != nil {
 		return p.health.recordFailure("read", err)
 	}
+	p.deletes.noteWrite(sorted)
 	return p.health.failure()
 }
 
@@ -263,6 +266,7 @@ func (p *Pebble) Close() (err error) {
 		}
 		err = errors.Join(err, p.releaseResources())
 	}()
+	p.deletes.stop()
 	p.dead.stop()
 	return errors.Join(p.lookups.end(), p.db.Close(), p.health.failure())
 }

@@ -1,0 +1,147 @@
+package table
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/state"
+)
+
+const (
+	// burstGap is the time without a delete that ends a burst.
+	burstGap = 2 * time.Second
+	// maxBursts bounds the bursts that are followed at once. Others are left to deadRows.
+	maxBursts = 256
+	// maxBytesPerDelete bounds what a compaction rewrites for each deleted row, so that a few thousand deletes
+	// all over a large bucket cause none.
+	maxBytesPerDelete = 8 << 10
+)
+
+// massDeletes compacts the keys of a bucket after many were deleted in a short time. So the first listing does not have
+// to pass over them.
+type massDeletes struct {
+	dead *deadRows
+	gap  time.Duration
+	life context.Context
+	end  context.CancelFunc
+
+	mu sync.Mutex
+	// bursts are found by the table and the bucket of their keys.
+	bursts map[string]*burst
+	// watched says that watch runs.
+	watched bool
+	running sync.WaitGroup
+}
+
+// burst is the deletes in one table and bucket that have followed each other closely.
+type burst struct {
+	first, last []byte
+	rows        uint64
+	latest      time.Time
+}
+
+func newMassDeletes(dead *deadRows) *massDeletes {
+	d := &massDeletes{dead: dead, gap: burstGap, bursts: map[string]*burst{}}
+	d.life, d.end = context.WithCancel(context.Background())
+	return d
+}
+
+// noteWrite looks at a batch that is committed.
+func (d *massDeletes) noteWrite(sorted []state.Mutation) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var now time.Time
+	for _, m := range sorted {
+		if !m.Delete || !state.IsListed(m.Key) {
+			continue
+		}
+		if now.IsZero() {
+			now = time.Now()
+		}
+		b := d.findBurst(m.Key, now)
+		if b == nil {
+			return
+		}
+		if b.add(m.Key, now); b.rows > maxDeadRows && !d.watched && d.life.Err() == nil {
+			d.watched = true
+			d.running.Go(d.watch)
+		}
+	}
+}
+
+// findBurst returns the burst of a key, which may be a new one, or nil if there are too many.
+func (d *massDeletes) findBurst(key []byte, now time.Time) *burst {
+	group, _, _ := bytes.Cut(key, []byte{0})
+	isTrifle := func(_ string, b *burst) bool { return b.rows <= maxDeadRows && now.Sub(b.latest) > d.gap }
+	if b := d.bursts[string(group)]; b != nil {
+		if isTrifle("", b) {
+			b.rows = 0
+		}
+		return b
+	}
+	if len(d.bursts) == maxBursts {
+		if maps.DeleteFunc(d.bursts, isTrifle); len(d.bursts) == maxBursts {
+			return nil
+		}
+	}
+	b := &burst{}
+	d.bursts[string(group)] = b
+	return b
+}
+
+func (b *burst) add(key []byte, now time.Time) {
+	if b.rows == 0 || bytes.Compare(key, b.first) < 0 {
+		b.first = append(b.first[:0], key...)
+	}
+	if b.rows == 0 || bytes.Compare(key, b.last) > 0 {
+		b.last = append(b.last[:0], key...)
+	}
+	b.rows, b.latest = b.rows+1, now
+}
+
+// watch compacts each large burst when it has ended, until there is none.
+func (d *massDeletes) watch() {
+	for pause := d.gap / 2; sleep.For(d.life, pause); {
+		ended, goesOn := d.takeEnded()
+		if !goesOn {
+			return
+		}
+		begun := time.Now()
+		for _, b := range ended {
+			upper := append(b.last, 0)
+			if size, err := d.dead.db.EstimateDiskUsage(b.first, upper); err == nil && size <= b.rows*maxBytesPerDelete {
+				d.dead.compact(d.life, b.first, upper)
+			}
+		}
+		pause = max(d.gap/2, pauseFactor*time.Since(begun))
+	}
+}
+
+// takeEnded removes the large bursts that have ended. If there is no large burst at all, watch must end.
+func (d *massDeletes) takeEnded() (ended []*burst, goesOn bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.watched = false
+	for group, b := range d.bursts {
+		if b.rows <= maxDeadRows {
+			continue
+		}
+		if d.watched = true; time.Since(b.latest) > d.gap {
+			ended = append(ended, b)
+			delete(d.bursts, group)
+		}
+	}
+	return ended, d.watched
+}
+
+// stop must be called before the database is closed.
+func (d *massDeletes) stop() {
+	d.mu.Lock()
+	d.end()
+	d.mu.Unlock()
+	d.running.Wait()
+}
