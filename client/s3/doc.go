@@ -38,6 +38,7 @@
 //
 // [Import] copies the buckets of another S3 store. It is in this package because it stores what a gateway would have
 // stored, and reads S3's documents with the gateway's code. internal/remote talks to the other store.
+// [ImportSource.Walk] only reads it.
 //
 // # Files
 //
