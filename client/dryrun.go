@@ -26,7 +26,7 @@ func NewDryRun() (*DryRun, error) {
 // with the default block size. Errors of r are returned wrapped.
 func (d *DryRun) Cut(ctx context.Context, r io.Reader, byContent bool, block func(plain []byte)) error {
 	budget := cut.NewBudget(math.MaxInt32, 1)
-	k, err := cut.New(cut.Config{Source: r, Size: protocol.DefaultBlockSize, ByContent: byContent, Budget: budget, Pool: &d.buffers})
+	k, err := cut.New(cut.Config{Source: r, Size: protocol.DefaultBlockSize, Resync: byContent, Budget: budget, Pool: &d.buffers})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,7 +56,11 @@ func TestCutByContentSavesSpace(t *testing.T) {
 					}
 					b.awaitAllPlaced()
 					copies := b.bytesOnDisks()
+					want := b.estimate(dir, strings.Replace(way, "content", "content-in-parts", 1), sixThree)
+					allocated := b.sumAllocated()
 					n := b.settle()
+					checkEstimate(t, "block files with copies", want.WithCopies.inBlockFiles(), allocated, 0.1)
+					checkEstimate(t, "block files with the code", want.WithCode.inBlockFiles(), b.sumAllocated(), 0.1)
 					b.checkReads()
 					space[way] = float64(copies)
 					t.Logf("three copies: %d; 6+3: %d; %d blocks", copies, b.bytesOnDisks(), n.GetLiveBlocks()-n.GetParityBlocks())

@@ -1,5 +1,3 @@
-//go:build unix
-
 package integration_test
 
 import (
@@ -21,24 +19,34 @@ import (
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
-	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
-	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// estimated is a part of what `ashlar estimate` prints.
+// estimated is what `ashlar estimate` prints for one way of cutting.
 type estimated struct {
-	Metaservers int64
-	Ways        []struct {
-		Cut        string
-		WithCopies estimatedSpace `json:"with_copies"`
-		WithCode   estimatedSpace `json:"with_code"`
-	}
+	Cut        string
+	WithCopies estimatedSpace `json:"with_copies"`
+	WithCode   estimatedSpace `json:"with_code"`
 }
 
 type estimatedSpace struct {
 	Bytes    int64
 	Metadata int64 `json:"metadata_bytes"`
+}
+
+func (s estimatedSpace) inBlockFiles() int64 { return s.Bytes - s.Metadata }
+
+// estimate counts with three copies, and so with three metaservers.
+func (o *operator) estimate(dir, cut string, code protocol.Code) estimated {
+	o.t.Helper()
+	var all struct{ Ways []estimated }
+	err := json.Unmarshal([]byte(o.runCommand("estimate", dir, "--code", code.String(), "--json")), &all)
+	at := slices.IndexFunc(all.Ways, func(e estimated) bool { return e.Cut == cut })
+	if err != nil || at < 0 {
+		o.t.Fatalf("%v: %+v", err, all)
+	}
+	return all.Ways[at]
 }
 
 // TestEstimateMeetsTheCluster estimates a folder, and then stores it through a gateway in each way.
@@ -51,22 +59,14 @@ func TestEstimateMeetsTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var want estimated
-	for i, way := range []struct {
+	for _, way := range []struct {
 		name, cut string
 		inParts   bool
 	}{{"fixed", "fixed", true}, {"by-content-in-parts", "by-content", true}, {"by-content", "by-content", false}} {
 		t.Run(way.name, func(t *testing.T) {
-			c, ctx := startCluster(t, cluster.Config{Metaservers: 1, Blockservers: fourTwo.Pieces()})
-			b := &writesBed{codedBed: &codedBed{}}
-			b.connect(t, ctx, c)
-			if want.Ways == nil {
-				if err := json.Unmarshal([]byte(b.runCommand("estimate", dir, "--json")), &want); err != nil || want.Ways[i].Cut != way.name {
-					t.Fatal(err, want)
-				}
-			}
-			b.runCommand("bucket", "set", codedBucket, "--cut", way.cut)
-			b.startGateway()
+			b := newCutBed(t, fourTwo.Pieces(), way.cut)
+			setCode(t, b.ctx, b.sdk, codedBucket, fourTwo)
+			want := b.estimate(dir, way.name, fourTwo)
 			var sending errgroup.Group
 			sending.SetLimit(8)
 			for name, content := range files {
@@ -81,17 +81,12 @@ func TestEstimateMeetsTheCluster(t *testing.T) {
 			}
 			_ = sending.Wait()
 			b.awaitAllPlaced()
-			copies, code := want.Ways[i].WithCopies, want.Ways[i].WithCode
-			checkEstimate(t, "block files with copies", copies.Bytes-copies.Metadata, b.sumAllocated(), 0.1)
-
-			b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})
-			setCode(t, ctx, b.sdk, codedBucket, fourTwo)
-			b.awaitCounters("the conversion", func(*pb.Counters) bool { return !strings.Contains(b.runCommand("status"), "being converted") })
+			checkEstimate(t, "block files with copies", want.WithCopies.inBlockFiles(), b.sumAllocated(), 0.1)
 			b.settle()
-			checkEstimate(t, "block files with the code", code.Bytes-code.Metadata, b.sumAllocated(), 0.1)
-			c.Stop()
+			checkEstimate(t, "block files with the code", want.WithCode.inBlockFiles(), b.sumAllocated(), 0.1)
+			b.c.Stop()
 			// The table's size also depends on how far it is compacted.
-			checkEstimate(t, "metadata", code.Metadata/want.Metaservers, sizeOfTable(t, c.Meta[0]), 0.3)
+			checkEstimate(t, "metadata", want.WithCode.Metadata/3, sizeOfTable(t, b.c.Meta[0]), 0.3)
 		})
 	}
 }
