@@ -79,7 +79,7 @@ func TestEstimateOfAFolder(t *testing.T) {
 func TestEstimateOfAStore(plain *testing.T) {
 	plain.Parallel()
 	t, dir := newImportTest(plain), writeEstimatedFolder(plain)
-	t.expect(0, "", "bucket", "set", "docs", "--versioning", "enabled")
+	t.expect(0, "", "bucket", "create", "docs", "--versioning", "enabled")
 	t.expect(0, "", "cp", "-r", dir, "ashlar://docs/a")
 	t.expect(0, "", "rm", "docs/a/monday")
 	source := []string{t.gateway.URL, "--source-key", t.keyFile, "--exclude", "/x.tmp"}
