@@ -143,7 +143,7 @@ func writeStripes(w *world) bool {
 	if b == nil || len(s.disks) < 3 {
 		return false
 	}
-	s.run("bucket", "set", b.name, "--code", "2+1", "--code-writes", "on", "--cut", "fixed")
+	s.run("bucket", "set", b.name, "--code", "2+1", "--code-writes", "on", "--cut", "fixed", "--block-size", "1MiB")
 	s.run("resync", "pause", "code") // So a stripe can only be from the put.
 
 	// For a moment after a restart, the gateway may avoid a node and write copies.
