@@ -21,7 +21,7 @@ func TestStatusKeepsItsFieldNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `{"cluster":"0102","version":"1.9","applied_index":0,"term":3,"watermark":"0.0","redundancy":3,"quorum":2,` +
-		`"feature_level":0,"auto_redundancy":false,"auto_quorum":false,"quorum_zones":0,"digest":"","answered_by":"","paused":[],"at_risk_blocks":0,"unreadable_blocks":0,"at_risk_at_most":false,"last_backup_version":"","last_backup_unix_ms":0,"findings":null,"counters":{"objects":4,"logical_bytes":5,"stored_bytes":6,"plain_bytes":0,` +
+		`"feature_level":0,"auto_redundancy":false,"auto_quorum":false,"quorum_zones":0,"digest":"","answered_by":"","paused":[],"at_risk_blocks":0,"unreadable_blocks":0,"at_risk_at_most":false,"last_backup_version":"","last_backup_unix_ms":0,"savings":{"logical_bytes":5,"deduplicated_bytes":5,"compressed_bytes":0,"stored_bytes":6},"findings":null,"counters":{"objects":4,"logical_bytes":5,"stored_bytes":6,"plain_bytes":0,` +
 		`"inline_bytes":0,"live_blocks":0,"references":0,"counted_copies":0,"copies_stored_bytes":0,"unreferenced_blocks":0,` +
 		`"unreferenced_stored_bytes":0,"condemned_blocks":0,"condemned_stored_bytes":0,"under_replicated_blocks":0,"sessions":0,` +
 		`"uploads":0,"unreference_jobs":0,"unreference_left":0,"trash_objects":0,"trash_logical_bytes":0,"trash_inline_bytes":0,"snapshot_objects":0,"snapshot_logical_bytes":0,"noncurrent_objects":0,"noncurrent_logical_bytes":0,"delete_markers":0,"snapshot_inline_bytes":0,"noncurrent_inline_bytes":0,"prefix_jobs":0,"audit_rows":0,"audit_bytes":0,"moving_blocks":0,"moving_stored_bytes":0,"references_by_redundancy":[8,9]},"metaservers":[` +
