@@ -38,7 +38,10 @@ func (f *Fetcher) compute(ctx context.Context, q Request, recipe *pb.Recipe) (*P
 	}
 	piece, err := c.takeShortcut(ctx)
 	if err != nil {
-		piece, err = c.decode(ctx)
+		piece, err = c.decode(ctx, c.listOthers())
+	}
+	if protocol.KindOf(err) == protocol.Corrupt && c.position < stripe.Code.Data() {
+		piece, err = c.decodeAroundWrongParity(ctx, err)
 	}
 	if err != nil {
 		release()
@@ -93,14 +96,35 @@ func (c computation) takeShortcut(ctx context.Context) (*Piece, error) {
 	return c.checkResult(ctx, content)
 }
 
-// decode uses any k good pieces, and reports the bad ones that it meets.
-func (c computation) decode(ctx context.Context) (*Piece, error) {
+// decodeAroundWrongParity leaves each set of parity blocks out in turn. A gateway may have computed some of them wrongly,
+// and their hashes do not show that. If nothing helps, it returns cause, unless a node that might help was silent.
+func (c computation) decodeAroundWrongParity(ctx context.Context, cause error) (*Piece, error) {
+	k := c.stripe.Code.Data()
+	for leftOut := 1; leftOut < 1<<c.stripe.Code.Parity(); leftOut++ {
+		others := slices.DeleteFunc(c.listOthers(), func(w *wanted) bool {
+			return len(w.sources) == 0 || w.position >= k && leftOut>>(w.position-k)&1 == 1
+		})
+		if len(others) < k {
+			continue
+		}
+		switch piece, err := c.decode(ctx, others); protocol.KindOf(err) {
+		case protocol.Corrupt, protocol.NotFound:
+		case protocol.Unavailable:
+			cause = err
+		default:
+			return piece, err
+		}
+	}
+	return nil, cause
+}
+
+// decode uses any k good ones of these pieces, and reports the bad ones that it meets.
+func (c computation) decode(ctx context.Context, others []*wanted) (*Piece, error) {
 	decoder, err := parity.NewDecoder(c.stripe)
 	if err != nil {
 		return nil, err
 	}
 	var adding sync.Mutex
-	others := c.listOthers()
 	for _, w := range others {
 		w.reportsFirst = true
 		w.take = func(content []byte) error {

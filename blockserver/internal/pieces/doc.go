@@ -6,7 +6,7 @@
 // read, not all, and a node that is only slow fails none.
 //
 // A block is first computed from k pieces that are not verified, because the result's form or hash proves them. Only
-// if that fails are they fetched again, and verified one by one.
+// if that fails are they fetched again, and verified one by one. If good pieces give a wrong block, other parity is tried.
 //
 // Invariants, by name:
 //   - Only own files: each request has protocol.HeaderOwnFile, so no request between servers starts a decode.

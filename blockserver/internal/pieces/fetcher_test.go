@@ -94,14 +94,16 @@ func listen(t *testing.T) net.Listener {
 }
 
 // serveStone returns the address of a node that has the block stone, and says busy so often first.
-func serveStone(t *testing.T, busy int32) string {
+func serveStone(t *testing.T, busy int32) string { return serve(t, stone, busy) }
+
+func serve(t *testing.T, block []byte, busy int32) string {
 	var asked atomic.Int32
 	server, ln := rpc.NewServer(rpc.ServerConfig{Name: "node"}), listen(t)
-	server.HandleRaw(protocol.PathBlocks+"/"+protocol.HashOf(stone).String(), func(ctx *fasthttp.RequestCtx) error {
+	server.HandleRaw(protocol.PathBlocks+"/"+protocol.HashOf(block).String(), func(ctx *fasthttp.RequestCtx) error {
 		if asked.Add(1) <= busy {
 			return protocol.Errorf(protocol.Busy, "no memory")
 		}
-		ctx.SetBody(stone)
+		ctx.SetBody(block)
 		return nil
 	})
 	served := make(chan error, 1)
