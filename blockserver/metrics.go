@@ -53,7 +53,10 @@ func newMetrics(s *Server) *metrics {
 	for _, result := range []string{"computed", "fetched", "busy", "absent"} {
 		m.standIns.WithLabelValues(result)
 	}
-	m.registry.MustRegister(m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, m.standIns, m.directCalls, state{s},
+	yielded := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "ashlar_blockserver_yield_seconds_total", Help: "Time that repairs, moves and coding have waited for users, summed over the orders.",
+	}, func() float64 { return s.users.Waited().Seconds() })
+	m.registry.MustRegister(yielded, m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, m.standIns, m.directCalls, state{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -138,6 +138,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		s.devices[d.Path], s.fileSystems[d.Path] = device.Of(d.Path), device.FileSystemOf(d.Path)
 	}
 	s.life, s.end = context.WithCancel(context.WithoutCancel(ctx))
+	s.users = yield.NewGate(len(s.store.Disks()))
 	s.metrics = newMetrics(s)
 	s.rpc = rpc.NewServer(rpc.ServerConfig{
 		Name: "blockserver", Cluster: s.store.Cluster, Logger: cfg.Logger, MaxBody: protocol.MaxStoredSize,
@@ -146,7 +147,6 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})
 	s.peers = rpc.NewClient(rpc.ClientConfig{Cluster: s.store.Cluster(), MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta})
-	s.users = yield.NewGate(len(s.store.Disks()))
 	s.orders = orders.New(orders.Config{Store: s.store, Users: s.users, Client: s.peers, Pieces: s.newFetcher(cfg.MaxMemory/4, orderPatience), Charge: s.charge, Logger: cfg.Logger})
 	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})

@@ -274,22 +274,13 @@ func (f *facts) whyStripeNotQuiet(s stripe) string {
 		switch i := f.w.indexOfBlock(p.Hash); {
 		case !f.isTrustedPiece(p) || f.pieceOnDisk(p) == nil:
 			return "lacks " + f.w.blockLabel(i)
-		case p.Use != pb.PieceUse_PIECE_USE_NEEDED && !(f.w.opt.Born && f.awaitsBrokenStripe(s)):
+		case p.Use != pb.PieceUse_PIECE_USE_NEEDED:
 			return "has spent " + f.w.blockLabel(i)
 		case len(f.rows[i].Copies) > len(f.rows[i].Stripes):
 			return "has surplus copies of " + f.w.blockLabel(i)
 		}
 	}
 	return ""
-}
-
-// awaitsBrokenStripe reports whether a block of s is in a forming stripe that has a block beyond repair. That stripe is
-// neither sealed nor dissolved, so s is not replaced (stripes.md, Known gaps). s must still be whole.
-func (f *facts) awaitsBrokenStripe(s stripe) bool {
-	return slices.ContainsFunc(f.stripes, func(next stripe) bool {
-		return !next.protects() && slices.ContainsFunc(next.Pieces, func(p *record.Piece) bool { return s.hasBlock(protocol.Hash(p.Hash)) }) &&
-			slices.ContainsFunc(next.Pieces, func(p *record.Piece) bool { return f.isBeyondRepair(next, p) })
-	})
 }
 
 // isBeyondRepair reports whether objects use a block that has no copy, and too few neighbours or wrong parity. Its stripe stays,

@@ -40,6 +40,9 @@ type Gate struct {
 	// requests counts those since the time since.
 	requests         int
 	since, busyUntil time.Time
+	isOff            bool
+	// waited is how long work has waited for its turns.
+	waited time.Duration
 }
 
 // NewGate returns a gate that lets this many pieces of work in at once while the server is busy.
@@ -61,6 +64,26 @@ func (g *Gate) NoteRequest() {
 	}
 }
 
+// SetOff makes the gate never busy, or ends that.
+func (g *Gate) SetOff(off bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.isOff = off
+}
+
+// Waited returns the sum of all waits for a turn.
+func (g *Gate) Waited() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.waited
+}
+
+func (g *Gate) noteWait(since time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.waited += time.Since(since)
+}
+
 // IsBusy reports whether users have sent many requests recently.
 func (g *Gate) IsBusy() bool {
 	if g == nil {
@@ -68,7 +91,7 @@ func (g *Gate) IsBusy() bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return time.Now().Before(g.busyUntil)
+	return !g.isOff && time.Now().Before(g.busyUntil)
 }
 
 // Enter waits for a turn if the server is busy, but not beyond MaxWait or the end of ctx. The caller then does one piece
@@ -77,6 +100,7 @@ func (g *Gate) Enter(ctx context.Context) (leave func()) {
 	if !g.IsBusy() {
 		return func() {}
 	}
+	defer g.noteWait(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, MaxWait)
 	defer cancel()
 	select {

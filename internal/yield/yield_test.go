@@ -36,6 +36,18 @@ func TestOnlyManyRequestsMakeBusy(t *testing.T) {
 	})
 }
 
+func TestWaitsAreCountedUntilTheGateIsOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newBusyGate(1)
+		g.Enter(t.Context())
+		g.Enter(t.Context())
+		g.SetOff(true)
+		if g.Enter(t.Context()); g.Waited() != yield.MaxWait {
+			t.Errorf("work has waited for %v", g.Waited())
+		}
+	})
+}
+
 func TestWorkTakesTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const work = 10 * time.Millisecond

@@ -104,6 +104,7 @@ func workSettings(s *record.Settings) *pb.WorkSettings {
 		GraceMs: s.GetGraceMs(), OrdersPerNode: s.GetOrdersPerNode(), AutoLayout: s.GetAutoLayout(), AuditKeepRows: state.AuditRowsKept(s),
 		DownAfterMs: uint64(health.DownAfter(s).Milliseconds()), AwayAfterMs: uint64(health.AwayAfter(s).Milliseconds()),
 		CodeAfterMs: cmp.Or(s.GetCodeAfterMs(), state.DefaultCodeAfterMs), RecodeWithinMs: cmp.Or(s.GetRecodeWithinMs(), state.DefaultRecodeWithinMs),
+		NeverYields: s.GetNeverYields(),
 	}
 }
 
@@ -157,6 +158,12 @@ func (a *API) workSet(ctx context.Context, q *pb.WorkSetRequest) (*pb.WorkSetAns
 	}
 	if q.RecodeWithinMs != nil {
 		s.RecodeWithinMs = q.GetRecodeWithinMs()
+	}
+	if q.NeverYields != nil {
+		s.NeverYields = q.GetNeverYields()
+	}
+	if s.FeatureLevel < 4 && (s.NeverYields || s.PausedClasses>>state.PausedConvert&1 == 1) {
+		return nil, protocol.Errorf(protocol.Unsupported, "yielding and conversions can be stopped from feature level 4 on, and the cluster is at %d; upgrade all metaservers", s.FeatureLevel)
 	}
 	if q.GetCodeAfterMs() != 0 || q.GetRecodeWithinMs() != 0 {
 		if err := a.requireCodes(ctx); err != nil {

@@ -17,7 +17,7 @@ func (l *leading) convertObjects(ctx context.Context) {
 		var list []state.Converting
 		err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 			cluster, err := state.ClusterRow(r)
-			if err != nil || len(cluster.GetCodes()) == 0 {
+			if err != nil || len(cluster.GetCodes()) == 0 || state.IsPaused(cluster, state.PausedConvert) {
 				return err
 			}
 			pace = l.yieldingPace(int(cluster.GetSettings().GetTranquilityPercent()))

@@ -236,6 +236,7 @@ func New(cfg Config) *Dispatcher {
 	cfg.Timing = cfg.Timing.withDefaults()
 	d := &Dispatcher{cfg: cfg, metrics: newMetrics(cfg.Registry), wake: make(chan struct{}, 1), bulk: make(chan struct{}, 1), copies: make(chan struct{}, 1), nudge: make(chan struct{}, 1)}
 	d.relieved, d.users = make(chan struct{}, 1), yield.NewGate(1)
+	cfg.Registry.MustRegister(newYieldingGauge(d.users))
 	d.notifier = notify.New(notify.Config{
 		Look: d.readUnlessRolledBack, Propose: d.propose, OpenToken: cfg.OpenToken, Registry: cfg.Registry, Logger: cfg.Logger,
 		Idle: cfg.Timing.TrashTick, Rest: cfg.Timing.Rest, MaxRest: cfg.Timing.MaxRest,

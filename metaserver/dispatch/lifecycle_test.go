@@ -74,7 +74,7 @@ func (b expiryBed) update(bucket string, change *pb.BucketChange) {
 	b.mustApply(&record.Command{NowUnixMs: time.Now().UnixMilli(), Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{Bucket: bucket, Change: change}}})
 }
 
-func (b expiryBed) clusterRow() *record.Cluster {
+func (b *bed) clusterRow() *record.Cluster {
 	c, err := state.ClusterRow(b.rows.View())
 	if err != nil {
 		b.t.Fatal(err)

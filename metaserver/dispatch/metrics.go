@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -66,6 +67,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return m
 }
 
+func newYieldingGauge(users *yield.Gate) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "ashlar_meta_yielding", Help: "1 while users keep this server so busy that lifecycle rules, conversions and backups give way to them, else 0.",
+	}, func() float64 {
+		if users.IsBusy() {
+			return 1
+		}
+		return 0
+	})
+}
+
 // countBatch counts one batch and its responses.
 func (m *metrics) countBatch(q *pb.OrdersRequest, ans *pb.OrdersAnswer, err error) {
 	m.batches.WithLabelValues(protocol.KindOf(err).String()).Inc()
@@ -80,7 +92,7 @@ func (m *metrics) countBatch(q *pb.OrdersRequest, ans *pb.OrdersAnswer, err erro
 // countedCommands have their own names in the metric. All others count as "other".
 var countedCommands = []string{
 	"condemn", "drop", "deleted", "copied", "lost", "reap", "postpone", "clean-node", "reindex",
-	"add-stripes", "place-pieces", "seal-stripes", "end-stripes", "dissolve-stripes", "leave-over",
+	"add-stripes", "place-pieces", "seal-stripes", "check-stripes", "end-stripes", "dissolve-stripes", "leave-over",
 }
 
 // countCommand counts one applied command.

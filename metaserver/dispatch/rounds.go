@@ -58,6 +58,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 			return err
 		}
 		pace = int(cluster.GetSettings().GetTranquilityPercent())
+		l.users.SetOff(cluster.GetSettings().GetNeverYields())
 		if err := l.verifyDoubts(r, obs); err != nil {
 			return err
 		}

@@ -13,10 +13,10 @@ import (
 // manyBornStripes is from when on surveys keep up with the puts that cause them. Otherwise gateways would soon write copies.
 const manyBornStripes = state.MaxBornStripes / 16
 
-// mayOrdersYield reports whether few stripes wait for their survey, and no block or stripe that lacks copies is one more
-// loss from being lost. In doubt, it returns false.
+// mayOrdersYield reports whether the settings allow it, few stripes wait for their survey, and no block or stripe that
+// lacks copies is one more loss from being lost. In doubt, it returns false.
 func (l *leading) mayOrdersYield(r state.Reader, obs *schedule.Observation) bool {
-	if cluster, err := state.ClusterRow(r); err != nil || cluster.GetCounters().GetBornStripes() >= manyBornStripes {
+	if cluster, err := state.ClusterRow(r); err != nil || cluster.GetSettings().GetNeverYields() || cluster.GetCounters().GetBornStripes() >= manyBornStripes {
 		return false
 	}
 	for _, class := range []uint32{state.ClassRedundancy, state.ClassRebuild} {

@@ -1,12 +1,18 @@
 package dispatch_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -19,6 +25,7 @@ func TestRepairOfALastCopyDoesNotYield(t *testing.T) {
 		mayYield bool
 	}{
 		{"both copies answer", func(*bed, *silence) {}, true},
+		{"yielding is off", func(b *bed, _ *silence) { b.stopYielding() }, false},
 		{"one is silent", func(_ *bed, s *silence) { s.setSilent(2, true) }, false},
 		{"one is lost", func(b *bed, _ *silence) {
 			b.nodes[1].withLock(func() { clear(b.nodes[1].files) }) // The inventory finds that.
@@ -79,4 +86,50 @@ func TestLifecycleYields(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (b *bed) stopYielding() {
+	c := b.clusterRow()
+	c.Settings.NeverYields = true
+	b.mustApply(&record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{Settings: c.Settings, IfVersion: c.SettingsVersion}}})
+}
+
+func TestMetricShowsThatTheLeaderYields(t *testing.T) {
+	for want, yields := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := expiryBed{bed: newBed(t, 0), registry: prometheus.NewRegistry()}
+			b.d = dispatch.New(dispatch.Config{Log: b.bed, Nodes: b.bed, Registry: b.registry, Timing: quickTiming, Ping: func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil }})
+			if !yields {
+				b.stopYielding()
+			}
+			b.runDispatcher(b.d, 1)
+			synctest.Wait()
+			for range yield.BusyRequests {
+				b.d.Users().NoteRequest()
+			}
+			families, _ := b.registry.Gather()
+			for _, f := range families {
+				if f.GetName() == "ashlar_meta_yielding" && f.Metric[0].Gauge.GetValue() == float64(want) {
+					return
+				}
+			}
+			t.Errorf("ashlar_meta_yielding is not %d", want)
+		})
+	}
+}
+
+func TestConversionPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := expiryBed{bed: newBed(t, 3)}
+		b.commitObject("a", 1, 2, 3)
+		b.pause(1 << state.PausedConvert)
+		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "bucket", Code: 2<<8 | 1, Convert: true, AcceptZoneLoss: true}}})
+		b.runDispatcher(b.newDispatcher(), 1)
+		isConverted := func() bool { return state.BlockCode(b.blockRow("a")) != 0 }
+		if time.Sleep(5 * time.Second); isConverted() {
+			t.Error("the object is converted during the pause")
+		}
+		b.pause(0)
+		wait.Until(t, "the conversion", isConverted)
+	})
 }

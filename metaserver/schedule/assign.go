@@ -34,7 +34,43 @@ func (p *planner) assignNodes(s *stripe) []uint32 {
 	for _, at := range open {
 		takeFirst(at, func(node uint32) bool { return node != s.Surveyor || at < s.code.Data() || len(blocks[at].Copies) > 0 })
 	}
+	p.avoidFullNodes(s, to)
 	return to
+}
+
+// avoidFullNodes sends a lost piece to a spare node instead of a full one. It moves when the wanted node has room again.
+func (p *planner) avoidFullNodes(s *stripe, to []uint32) {
+	for at, node := range to {
+		b := s.blocks[at]
+		if !p.isFull(node) || copyOn(b, node) != nil || p.isOrdered(s.hashAt(at), node) {
+			continue
+		}
+		// A copy that the spare has may be in another form, and no response would end the attempts.
+		spares := slices.DeleteFunc(p.sparesFor(&p.obs, seat{s, at}), func(spare uint32) bool {
+			return !p.makesPieces(spare) || p.isFull(spare) || slices.Contains(to, spare) || copyOn(b, spare) != nil
+		})
+		if len(spares) > 0 {
+			to[at] = spares[max(slices.IndexFunc(spares, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) }), 0)]
+		}
+	}
+}
+
+// sparesFor returns the other nodes of the partition that may take a piece: one that is lost or whose node is away and
+// silent, while a wanted node that could take it is full. A piece that can be read gains nothing there.
+func (p *picture) sparesFor(obs *Observation, s seat) []uint32 {
+	isFull := func(node uint32) bool {
+		n := obs.node(node)
+		return n != nil && n.Full
+	}
+	own := obs.node(s.piece().Node)
+	isLost := s.piece().Node == 0 || p.isAway(s.piece().Node) && (own == nil || !own.Reachable)
+	if !isLost || !s.replacesCopies() || !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), isFull) {
+		return nil
+	}
+	wanted := p.placing.WantedForStripe(s.code, s.Partition)
+	return slices.DeleteFunc(p.placing.StripeNodes(s.code, s.Partition), func(node uint32) bool {
+		return p.isAway(node) || slices.Contains(wanted, node) || slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return piece.Node == node })
+	})
 }
 
 // openPositions lists the pieces that need a node: the missing ones, then those that cannot be read, then the rest.

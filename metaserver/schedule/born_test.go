@@ -2,8 +2,10 @@ package schedule_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -91,6 +93,65 @@ func TestBornStripeEndsAfterFailedRebuilds(t *testing.T) {
 	}
 	if _, s := b.stripeOf(texts[1]); !s.Unchecked || len(b.holdersOf(hashBytes(texts[1]))) < 4 {
 		t.Errorf("the neighbour of a lost block has files on %v, in %v", b.holdersOf(hashBytes(texts[1])), s)
+	}
+}
+
+// wantLost checks what status and the list of damaged objects say.
+func (b *stripeBed) wantLost(when string, blocks int) {
+	b.tb.Helper()
+	var risk schedule.Risk
+	_, _, err := risk.AddBlocks(b.table, new(b.sight()), protocol.Hash{}, 100)
+	b.require(err)
+	damage, err := state.FindDamage(b.table, &pb.DamagedRequest{Blocks: true}, state.Outage{}, 100)
+	if b.require(err); int(risk.Lost) != blocks || len(damage.Blocks) != blocks {
+		b.tb.Errorf("%s: want %d lost blocks; counted %+v, and listed %v", when, blocks, risk, damage.Blocks)
+	}
+}
+
+func TestBlockThatWrongParityDoesNotGiveIsReportedLost(t *testing.T) {
+	b, texts := bornBed(t, 8, "wrong ")
+	b.refuse = func(o *pb.Order) protocol.Kind {
+		if o.Kind == pb.OrderKind_ORDER_KIND_MAKE && protocol.Hash(o.Hash) == hashOf(texts[0]) {
+			return protocol.Corrupt
+		}
+		return 0
+	}
+	b.losePieces(texts[0], 0)
+	b.wantLost("before a repair has tried", 0)
+	for i := range 8 {
+		b.pass(10 * 60_000)
+		b.wantLost(fmt.Sprint("after attempt ", i+1), 1)
+	}
+}
+
+// Each small put into a coded bucket asks for a fourth copy.
+func TestSurveysTakeTurnsWithSafeBlocksAndMoves(t *testing.T) {
+	for cause, drains := range map[string]bool{"fourth copies": false, "and a drain": true} {
+		b, _ := bornBed(t, 9, "parity ")
+		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "small", Redundancy: 4}}})
+		for i := range 100 {
+			text := fmt.Sprint("small", i)
+			nodes := b.partitionNodes(text)
+			b.commitTo("small", text, b.storeFiles(text, protocol.NodeID(nodes[0]), protocol.NodeID(nodes[1]), protocol.NodeID(nodes[2])))
+		}
+		if drains {
+			b.changeLayout(pb.NodeChange_DRAIN, 2)
+			b.markBlocks()
+		}
+		surveys := 0
+		for chance := range uint64(16) {
+			obs := b.sight()
+			obs.Chance = chance
+			for i := range obs.Nodes {
+				obs.Nodes[i].FreeSlots = 1
+			}
+			if slices.ContainsFunc(b.plan(obs).Orders, func(n schedule.NodeOrders) bool { return n.Orders[0].Kind == pb.OrderKind_ORDER_KIND_SURVEY }) {
+				surveys++
+			}
+		}
+		if surveys < 4 || surveys > 12 {
+			t.Errorf("%s: %d of 16 plans have the survey", cause, surveys)
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ func NextPlan(r state.Reader, obs Observation) (Plan, error) {
 	p := &planner{picture: pic, obs: obs}
 	p.openBatches()
 	for _, class := range []func(*planner) error{
-		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planRepairsAndMoves, (*planner).planCoding,
+		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planTransfers,
 		(*planner).planCondemn, (*planner).planReap, (*planner).planCleaning,
 	} {
 		if err := class(p); err != nil {

@@ -36,7 +36,7 @@ type Observation struct {
 	InFlight []Ref
 	// Surveyed lists the blocks of the surveys in flight, sorted.
 	Surveyed []protocol.Hash
-	// SkipsCoding leaves the classes code, recode and seal to a later plan. They are never urgent, and
+	// SkipsCoding leaves the classes code, recode and seal to a later plan. They can wait that long, and
 	// rows that wait in them are read again by each plan.
 	SkipsCoding bool
 	// StrayAbove is the highest version of a stray file that can be deleted only once the

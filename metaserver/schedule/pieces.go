@@ -38,7 +38,7 @@ func (p *planner) isAboutToGo(s *stripe) bool {
 }
 
 // orderMissingPieces orders the pieces that have no node. A stripe whose nodes are busy counts as blocked, which
-// bounds the rows that a plan reads.
+// bounds the rows that a plan reads. A forming stripe that can never get its pieces is dissolved.
 func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
 	if p.areFreeNodesBusy(s) {
 		return blocked
@@ -56,6 +56,9 @@ func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
 		}
 	}
 	if stuck {
+		if p.isBrokenForming(s) {
+			return addStripe(&p.dissolves, s.id)
+		}
 		p.addWaiting(w.Class, w.Lane, 1, p.whyNoPiece(s))
 	}
 	return result

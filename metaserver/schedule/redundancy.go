@@ -14,29 +14,49 @@ import (
 // safeLane is the first lane of blocks that have the usual three counted copies, although they lack more.
 const safeLane = 3
 
-// planRepairsAndMoves gives the nodes' slots to repairs first. But in every other plan, safe blocks come after the moves.
-// Each small put into a coded bucket makes such a block, so they could keep a drain from ever ending.
-// The turns go on while nodes are silent: moves replace the copies of away nodes, the fewest first.
-func (p *planner) planRepairsAndMoves() error {
+// planTransfers gives the nodes' slots to repairs first. Then the repairs of safe blocks, the moves and coding take turns.
+// Each small put into a coded bucket makes a safe block, so those could keep a drain from ever ending, and both could
+// keep born stripes from their surveys. The turns go on while nodes are silent: moves replace the copies of away nodes,
+// the fewest first.
+func (p *planner) planTransfers() error {
 	blocks, err := state.ListLanes(p.r, state.ClassRedundancy)
-	var stripes, later []uint32
+	var stripes, moves []uint32
 	if err == nil && len(p.cluster.GetCodes()) > 0 {
-		stripes, err = state.ListLanes(p.r, state.ClassRebuild)
+		if stripes, err = state.ListLanes(p.r, state.ClassRebuild); err == nil {
+			moves, err = state.ListLanes(p.r, state.ClassMove)
+		}
 	}
 	if err != nil {
 		return err
 	}
-	if p.obs.Chance&2 == 0 { // copySlots uses the lowest bit.
-		safe, _ := slices.BinarySearch(blocks, safeLane)
-		blocks, later = blocks[:safe], blocks[safe:]
+	// copySlots uses the lowest bit of the chance.
+	safeWaits, codingLeads := p.obs.Chance&2 == 0, p.obs.Chance&8 != 0 && len(p.cluster.GetCodes()) > 0
+	var safe []uint32
+	if safeWaits || codingLeads {
+		at, _ := slices.BinarySearch(blocks, safeLane)
+		blocks, safe = blocks[:at], blocks[at:]
 	}
 	if err := p.planRepairs(blocks, stripes); err != nil {
 		return err
 	}
-	if err := p.planMoves(); err != nil {
-		return err
+	repairSafe := func() error { return p.planRepairs(safe, nil) }
+	var steps []func() error
+	switch movesLastCopy := len(moves) > 0 && moves[0] <= 1; {
+	case !codingLeads:
+		steps = append(steps, p.planMoves, repairSafe, p.planCoding)
+	case movesLastCopy:
+		steps = append(steps, p.planMoves, p.planCoding, repairSafe)
+	case safeWaits:
+		steps = append(steps, p.planCoding, p.planMoves, repairSafe)
+	default:
+		steps = append(steps, p.planCoding, repairSafe, p.planMoves)
 	}
-	return p.planRepairs(later, nil)
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // planRepairs orders more copies of live blocks that have too few, and the pieces that stripes

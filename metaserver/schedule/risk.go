@@ -40,7 +40,7 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 		}
 		responding, wanted := p.readableStrength(obs, b)
 		fate := state.Readable
-		if responding == 0 {
+		if responding == 0 || state.IsBornIn(b) {
 			fate, failed = outage.Judge(r, p.cluster, b)
 		}
 		k.add(fate, responding, wanted)
@@ -77,16 +77,13 @@ func (p *picture) readableStrength(obs *Observation, b *record.Block) (strength,
 	strength, wanted = p.countReadableCopies(obs, b), p.redundancy(b)
 	weakest := math.MaxInt
 	for _, s := range p.seatsOf(b.Stripes) {
-		if s.isForming() {
+		if s.isForming() || s.Unchecked {
 			continue
 		}
 		worth := s.strengthBy(func(piece *record.Piece) bool {
 			n := obs.node(piece.Node)
 			return n != nil && n.Reachable && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
 		})
-		if s.Unchecked {
-			worth = min(worth, 1)
-		}
 		if strength = max(strength, worth); s.replacesCopies() {
 			weakest = min(weakest, int(state.CopiesLike(s.code)))
 		}

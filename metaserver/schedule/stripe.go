@@ -104,6 +104,12 @@ func (p *picture) mayDissolve(s *stripe) bool {
 	return may
 }
 
+func (p *picture) isBrokenForming(s *stripe) bool {
+	broken, err := state.IsBrokenForming(p.r, p.cluster, s.Stripe)
+	p.noteError(err)
+	return broken
+}
+
 // whyStripeKeepsCopies says why a block's stripes do not let its surplus copies go, or returns "" if they do.
 func (p *picture) whyStripeKeepsCopies(obs *Observation, b *record.Block) (why string) {
 	if len(b.GetStripes()) == 0 {

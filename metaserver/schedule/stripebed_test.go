@@ -36,8 +36,10 @@ type stripeBed struct {
 	refuse func(*pb.Order) protocol.Kind
 }
 
-func newStripeBed(t *testing.T, nodes int) *stripeBed {
-	b := &stripeBed{bed: newBed(t, nodes, func(s *record.Settings) { s.FeatureLevel = 3 }), otherForm: map[schedule.Ref]bool{}}
+func newStripeBed(t *testing.T, nodes int) *stripeBed { return newStripeBedAt(t, 3, nodes) }
+
+func newStripeBedAt(t *testing.T, level uint32, nodes int) *stripeBed {
+	b := &stripeBed{bed: newBed(t, nodes, func(s *record.Settings) { s.FeatureLevel = level }), otherForm: map[schedule.Ref]bool{}}
 	b.changeSettings(func(s *record.Settings) { s.CodeAfterMs = codeAfterMs })
 	b.setCode("bucket", fourThree)
 	return b

@@ -213,6 +213,53 @@ func TestUnreadableBlockDoesNotHoldUpItsPartners(t *testing.T) {
 	b.wantExplanation(texts[1], "it failed 1 times")
 }
 
+// The stripe has no parity yet, so it cannot give the block back.
+func TestLostBlockDoesNotKeepItsPartnersInAFormingStripe(t *testing.T) {
+	b := newStripeBedAt(t, 4, 8)
+	texts := b.commitBlocks(4)
+	b.elapsed += 2 * codeAfterMs
+	b.step()
+	b.stripeOf(texts[0])
+	for _, node := range b.holdersOf(hashBytes(texts[0])) {
+		delete(b.files[node-1], hashOf(texts[0]))
+		b.takeInventory(protocol.NodeID(node))
+	}
+	b.pass(0)
+	b.pass(2 * codeAfterMs)
+	b.wantCopies(4, texts[1:]...)
+	texts = append(texts, b.commitBlocks(1)...)
+	b.pass(2 * codeAfterMs)
+	b.wantCoded(texts[1:]...)
+}
+
+func TestLostPieceDoesNotWaitForAFullNode(t *testing.T) {
+	for cause, lose := range map[string]func(*stripeBed, string){
+		"a lost file": func(b *stripeBed, text string) {
+			b.full[b.nodeOfPiece(text)] = true
+			b.losePieces(text, 0)
+		},
+		"an away node": func(b *stripeBed, text string) {
+			_, s := b.stripeOf(text)
+			b.setAway(true, s.Pieces[0].Node)
+			placing, err := state.ReadPlacing(b.table)
+			b.require(err)
+			b.full[protocol.NodeID(placing.FreeNodes(s)[0])] = true
+			b.markBlocks()
+		},
+	} {
+		b, texts := codedBed(t, 10, 4)
+		b.full = map[protocol.NodeID]bool{}
+		lose(b, texts[0])
+		b.pass(0)
+		if node := b.nodeOfPiece(texts[0]); node == 0 || b.full[node] || b.down[node] {
+			t.Errorf("%s: the piece is on node %d, while %v are full", cause, node, b.full)
+		}
+		clear(b.full)
+		b.pass(0)
+		b.wantCoded(texts...)
+	}
+}
+
 func TestStripeWithWrongParityIsDissolved(t *testing.T) {
 	b := newStripeBed(t, 8)
 	texts := b.commitBlocks(4)

@@ -66,6 +66,11 @@ func (o Outage) judgeWithout(r Reader, c *record.Cluster, b *record.Block, witho
 		if err != nil {
 			return fate, err
 		}
+		if fails, err := failsToCompute(r, s, l.Position); err != nil {
+			return fate, err
+		} else if fails || s.Unchecked && len(without) > 0 {
+			continue
+		}
 		var pieces [Lost + 1]int
 		for _, piece := range s.Pieces {
 			pieces[fateOfFile(piece.Node, PieceVersion(piece))]++
@@ -80,12 +85,24 @@ func (o Outage) judgeWithout(r Reader, c *record.Cluster, b *record.Block, witho
 	return fate, nil
 }
 
+// failsToCompute reports whether the parity of a stripe that no survey has confirmed has turned out not to give a block.
+// Until a repair has tried, it counts: most such stripes are right.
+func failsToCompute(r Reader, s *record.Stripe, position uint32) (bool, error) {
+	if s.State != pb.StripeState_STRIPE_STATE_BORN && !s.Unchecked {
+		return false, nil
+	}
+	rows, err := ListBlockWork(r, protocol.Hash(s.Pieces[position].Hash))
+	return slices.ContainsFunc(rows, func(w DueWork) bool { return w.Attempts > 0 && protocol.Kind(w.Cause) == protocol.Corrupt }), err
+}
+
 // MayHaveDamage reports whether the counters allow that a block cannot be read without so many nodes.
 func MayHaveDamage(c *pb.Counters, nodes int) bool {
 	someAreWeak := func(byStrength []uint64) bool {
 		return slices.ContainsFunc(byStrength[:min(len(byStrength), nodes+1)], func(n uint64) bool { return n > 0 })
 	}
-	return someAreWeak(c.GetReferencedByCopies()) || someAreWeak(c.GetStripesByStrength())
+	lack := c.GetStripesByLack()
+	mayBeWrong := c.GetBornStripes() > 0 && (nodes > 0 || len(lack) > 1)
+	return someAreWeak(c.GetReferencedByCopies()) || someAreWeak(c.GetStripesByStrength()) || mayBeWrong
 }
 
 // FindDamage returns the objects or blocks that cannot be read. It reads up to limit rows, and none if the

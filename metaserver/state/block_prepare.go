@@ -7,8 +7,8 @@ import (
 )
 
 // Prepare tells a client which blocks it need not upload: a commit without claims would
-// find a quorum of trusted copies for them now. A block of a born stripe is never among them (BornIsPrivate). It takes at most protocol.MaxTouchBatch
-// hashes.
+// find a quorum of trusted copies for them now. A block of a born stripe is never among them (BornIsPrivate). Where
+// writes are coded, nor is one whose copies survive less than the code. It takes at most protocol.MaxTouchBatch hashes.
 func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 	if len(q.Hashes)%protocol.HashSize != 0 || len(q.Hashes) > protocol.MaxTouchBatch*protocol.HashSize {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "a request packs up to %d hashes of %d bytes, not %d bytes", protocol.MaxTouchBatch, protocol.HashSize, len(q.Hashes))
@@ -37,6 +37,9 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		}
 		if ans.Live[i], err = canReference(cluster, zones, b, askedByBucket(bucket)); err != nil {
 			return nil, err
+		}
+		if bucket.CodeWrites && !isSealedIn(b) && len(trustedNodes(cluster, b)) < int(CopiesLike(protocol.Code(bucket.Code))) {
+			ans.Live[i] = false
 		}
 		if ans.Known != nil {
 			ans.Known[i] = b.Phase != record.Block_NONE

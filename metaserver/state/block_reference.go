@@ -141,7 +141,7 @@ func (a *applier) readMentions(groups []mention) {
 	}
 }
 
-// written is what the sender of a commit or a page has stored. It is empty for blocks that are taken from objects.
+// written is what the sender of a commit or a page has stored. It is empty for a hold, and for the copy of a prefix.
 type written struct {
 	claims  []*pb.Claim
 	stripes []*pb.BornStripe

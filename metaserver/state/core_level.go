@@ -55,6 +55,7 @@ import (
 //	   the rows of members say whether their folders are encrypted, and a cluster can require it (encryption_require.go)
 //	   users, groups, roles, named policies and providers (identity_put.go), their keys (identity_keys.go) and sessions (identity_revoke.go)
 //	   stripes are born with a commit (stripe_born.go), in buckets that ask for it, and new buckets can get a code (bucket_codewrites.go)
+//	   a forming stripe that has lost too much is dissolved (stripe_placing.go), and conversions and yielding can be turned off (work_settings.go)
 const FeatureLevel = 4
 
 // Level returns the current feature level; 0 before Bootstrap.

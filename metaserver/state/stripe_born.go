@@ -157,12 +157,11 @@ func (a *applier) storeBirths(births []birth) {
 	}
 }
 
-// askForCopies leaves a block over that a client has just stored, if it needs more copies than its references ask for: its
-// born stripe may be wrong (SharedKeepsCopies), or its bucket promises the strength of the code at once.
+// askForCopies leaves a block over if it needs more copies than its references ask for: a client has stored it beside a
+// born stripe, which may be wrong (SharedKeepsCopies), or its bucket promises the strength of the code at once.
 func (a *applier) askForCopies(m *mention, atOnce bool) {
 	switch code, _ := askedCode(m.row); {
-	case !m.claimed:
-	case IsBornIn(m.row):
+	case IsBornIn(m.row) && m.claimed:
 		m.row.LeftOver = a.m.enforces(SharedKeepsCopies)
 	case atOnce && !isSealedIn(m.row) && CopiesLike(code) > a.cluster.Settings.GetRedundancy():
 		m.row.LeftOver = true

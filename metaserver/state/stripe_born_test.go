@@ -271,6 +271,9 @@ func TestOtherSurveyEndsABornStripe(t *testing.T) {
 		if n := b.counters(); err != nil || strength != 1 || n.EndingStripes != 1 || n.UnderReplicatedBlocks != 4 || b.cluster().WrongParity.GetStripes() != c.wrong {
 			t.Errorf("%s: the strength is %d (%v), with %v and %v", what, strength, err, n, b.cluster().WrongParity)
 		}
+		if lost, _ := b.damage(state.Outage{}, b.stripe(recipe.Stripe).Pieces[0].Node); lost != 1 {
+			t.Errorf("%s: %d blocks would be lost with the node of one", what, lost)
+		}
 		b.wantRefused(what+", and a copy", commitOfBlocks("coded", "copy", blocks), blocks.Hashes)
 		if b.applies(dissolveStripesCommand(recipe.Stripe)) {
 			t.Errorf("%s: the stripe is dissolved before its blocks have copies", what)
@@ -305,6 +308,59 @@ func TestTailSurvivesWhatItsCodePromises(t *testing.T) {
 		t.Errorf("a client is told of %d copies, and the block wants %d", told, wanted)
 	}
 	b.expectLanes("with a tail", state.ClassCode, state.CodeLane(sixThree, pieceSize))
+}
+
+func TestDuplicateSurvivesWhatItsCodePromises(t *testing.T) {
+	b, blocks := newBornBed(t, 10, sixThree), madeUpBlocks("shared", 1)
+	b.putOn("copies", blocks, []uint32{1, 2, 3})
+	if b.prepare(blocks.Hashes).Live[0] {
+		t.Error("a block with three copies need not be sent")
+	}
+	if b.reuse("coded", "copy", blocks); b.placing().RedundancyOf(b.block(blocks.Hashes)) != 4 {
+		t.Errorf("after a copy of its object, the block does not ask for four copies: %v", b.block(blocks.Hashes))
+	}
+	if b.putOn("coded", blocks, []uint32{4}); !b.prepare(blocks.Hashes).Live[0] {
+		t.Error("a block with four copies must be sent")
+	}
+}
+
+func TestBrokenFormingStripeIsDissolved(t *testing.T) {
+	for _, c := range []struct {
+		level       uint32
+		hasParity   bool
+		mayDissolve bool
+	}{{3, false, false}, {4, false, true}, {4, true, false}} {
+		b, blocks := &stripeBed{machine: newMachine(t)}, madeUpBlocks("a", 2)
+		b.bootstrapAt(c.level, 5)
+		b.mustApply(bucketCodeCommand("coded", twoOne))
+		b.put("a", blocks)
+		parity, wanted := madeUpBlocks("parity", 1).Hashes, b.placing().WantedForStripe(twoOne, 1)
+		b.mustApply(addStripeCommand(1, twoOne, wanted[0], slices.Concat(blocks.Hashes, parity)))
+		if c.hasParity {
+			b.mustApply(placePiecesCommand(pieceClaimOf(1, parity, wanted[2], b.Version())))
+		}
+		lost := blocks.Hashes[:protocol.HashSize]
+		for _, held := range b.block(lost).Copies {
+			b.lose(&record.Piece{Hash: lost, Node: held.Node, Generation: held.Generation, Counter: held.Counter})
+		}
+		if b.applies(dissolveStripesCommand(1)) != c.mayDissolve {
+			t.Errorf("%+v has left %v", c, b.stripe(1))
+		}
+	}
+}
+
+func TestSwitchesOfBackgroundWorkNeedLevel4(t *testing.T) {
+	for level, works := range map[uint32]bool{3: false, 4: true} {
+		b := &stripeBed{machine: newMachine(t)}
+		b.bootstrapAt(level, 3)
+		for _, change := range []*record.Settings{{NeverYields: true}, {PausedClasses: 1 << state.PausedConvert}} {
+			proto.Merge(change, b.cluster().Settings)
+			b.applyOne(&record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{Settings: change, IfVersion: b.cluster().SettingsVersion}}})
+		}
+		if c := b.cluster(); c.Settings.NeverYields != works || state.IsPaused(c, state.PausedConvert) != works {
+			t.Errorf("level %d has the settings %v", level, c.Settings)
+		}
+	}
 }
 
 func TestPartHasTheCodeOfItsUpload(t *testing.T) {

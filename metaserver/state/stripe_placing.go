@@ -132,8 +132,11 @@ func (p *Placing) isUp(node uint32) bool {
 }
 
 // MayDissolve reports whether each block that objects use can do without the stripe (DissolveGuard): it has the
-// trusted copies that a drop would have to leave.
+// trusted copies that a drop would have to leave. No block needs a forming stripe that is broken.
 func (p *Placing) MayDissolve(r Reader, c *record.Cluster, id uint64, s *record.Stripe) (bool, error) {
+	if broken, err := IsBrokenForming(r, c, s); broken || err != nil {
+		return broken, err
+	}
 	for _, piece := range s.Pieces {
 		b := &record.Block{}
 		if _, err := load(r, keyBlock(piece.Hash), b); err != nil {
@@ -153,4 +156,24 @@ func (p *Placing) MayDissolve(r Reader, c *record.Cluster, id uint64, s *record.
 		}
 	}
 	return true, nil
+}
+
+// IsBrokenForming reports whether fewer than k blocks of a forming stripe have a copy. Then it can neither be completed,
+// nor give a lost block back, and only keeps the others from joining a stripe. It is false below feature level 4.
+func IsBrokenForming(r Reader, c *record.Cluster, s *record.Stripe) (bool, error) {
+	if s.State != pb.StripeState_STRIPE_STATE_FORMING || c.Settings.GetFeatureLevel() < 4 {
+		return false, nil
+	}
+	lacks := protocol.Code(s.Code).Data()
+	isOnMember := func(held *record.Held) bool { return !isRemoved(c, held.Node) }
+	for at := 0; at < len(s.Pieces) && lacks > 0; at++ {
+		b := &record.Block{}
+		if _, err := load(r, keyBlock(s.Pieces[at].Hash), b); err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(b.Copies, isOnMember) {
+			lacks--
+		}
+	}
+	return lacks > 0, nil
 }

@@ -61,7 +61,7 @@ func (a *applier) copyPage(q *pb.UploadCopyRequest) *record.Result {
 		blocks.PlainSizes = append(blocks.PlainSizes, run.PlainSizes...)
 		blocks.StoredSizes = append(blocks.StoredSizes, run.StoredSizes...)
 	}
-	return a.appendPage(q.Upload, upload, blocks, written{})
+	return a.appendPage(q.Upload, upload, blocks, a.writtenTo(upload.Bucket, upload.Redundancy, nil, nil))
 }
 
 // findRun returns the blocks that a source names.

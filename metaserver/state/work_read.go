@@ -55,6 +55,9 @@ const (
 	ClassSeal uint32 = 12
 
 	classEnd uint32 = 13
+
+	// PausedConvert is a bit among the paused classes that stops the conversion of buckets. It needs feature level 4.
+	PausedConvert uint32 = 13
 )
 
 // HeldByRestore are the classes that stay paused after the metadata was restored, until an

@@ -15,8 +15,12 @@ func validateSettings(s *record.Settings) error {
 	if q < 1 || q > r || r > protocol.MaxRedundancy {
 		return protocol.Errorf(protocol.InvalidArgument, "the write quorum (%d) must be at least 1 and at most the replication factor (%d), which is at most %d", q, r, protocol.MaxRedundancy)
 	}
-	if s.TranquilityPercent > MaxTranquilityPercent || s.OrdersPerNode > MaxOrdersPerNode || s.PausedClasses>>classEnd != 0 {
-		return protocol.Errorf(protocol.InvalidArgument, "tranquility is at most %d percent, orders for one node at most %d, and paused classes are bits below %d", MaxTranquilityPercent, MaxOrdersPerNode, classEnd)
+	bits := classEnd
+	if s.FeatureLevel >= 4 {
+		bits = PausedConvert + 1
+	}
+	if s.TranquilityPercent > MaxTranquilityPercent || s.OrdersPerNode > MaxOrdersPerNode || s.PausedClasses>>bits != 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "tranquility is at most %d percent, orders for one node at most %d, and paused classes are bits below %d", MaxTranquilityPercent, MaxOrdersPerNode, bits)
 	}
 	if s.AuditKeepRows > protocol.MaxAuditRows {
 		return protocol.Errorf(protocol.InvalidArgument, "the audit keeps at most %d rows, not %d", protocol.MaxAuditRows, s.AuditKeepRows)
@@ -55,7 +59,7 @@ func knownSettingsFields(s *record.Settings) *record.Settings {
 		AuditKeepRows: s.AuditKeepRows,
 		DownAfterMs:   s.DownAfterMs, AwayAfterMs: s.AwayAfterMs, AutoLayout: s.AutoLayout,
 		AutoRedundancy: s.AutoRedundancy, AutoQuorum: s.AutoQuorum, AlwaysByZones: s.AlwaysByZones, QuorumZones: s.QuorumZones,
-		CodeAfterMs: s.CodeAfterMs, RecodeWithinMs: s.RecodeWithinMs,
+		CodeAfterMs: s.CodeAfterMs, RecodeWithinMs: s.RecodeWithinMs, NeverYields: s.NeverYields,
 	}
 }
 
@@ -128,6 +132,7 @@ func (a *applier) auditSettings(before, after *record.Settings) {
 		{Name: "quorum_zones", Before: uint64(before.QuorumZones), After: uint64(after.QuorumZones)},
 		{Name: "code_after_ms", Before: before.CodeAfterMs, After: after.CodeAfterMs},
 		{Name: "recode_within_ms", Before: before.RecodeWithinMs, After: after.RecodeWithinMs},
+		{Name: "never_yields", Before: numberOf(before.NeverYields), After: numberOf(after.NeverYields)},
 	})
 }
 

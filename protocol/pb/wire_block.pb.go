@@ -1228,8 +1228,10 @@ type StripeInfo struct {
 	// The block's place among the pieces.
 	Position uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	// The nodes where its pieces belong, and whether each has a trusted one. Not in a list of blocks.
-	Wanted        []uint32 `protobuf:"varint,7,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
-	Whole         bool     `protobuf:"varint,8,opt,name=whole,proto3" json:"whole,omitempty"`
+	Wanted []uint32 `protobuf:"varint,7,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	Whole  bool     `protobuf:"varint,8,opt,name=whole,proto3" json:"whole,omitempty"`
+	// It is ending, and no survey has confirmed the parity that it was born with. So it is worth no copy.
+	Unchecked     bool `protobuf:"varint,420,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1316,6 +1318,13 @@ func (x *StripeInfo) GetWanted() []uint32 {
 func (x *StripeInfo) GetWhole() bool {
 	if x != nil {
 		return x.Whole
+	}
+	return false
+}
+
+func (x *StripeInfo) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
 	}
 	return false
 }
@@ -1502,7 +1511,7 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x04work\x18\x05 \x03(\v2\x12.ashlar.v1.WorkRowR\x04work\x12\x1b\n" +
 	"\tin_flight\x18\x06 \x03(\rR\binFlight\x12\x1b\n" +
 	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12!\n" +
-	"\fsilent_nodes\x18\b \x03(\rR\vsilentNodes\"\xfc\x01\n" +
+	"\fsilent_nodes\x18\b \x03(\rR\vsilentNodes\"\x9b\x02\n" +
 	"\n" +
 	"StripeInfo\x12\x16\n" +
 	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12\x12\n" +
@@ -1512,7 +1521,8 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x06pieces\x18\x05 \x03(\v2\x14.ashlar.v1.PieceInfoR\x06pieces\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\rR\bposition\x12\x16\n" +
 	"\x06wanted\x18\a \x03(\rR\x06wanted\x12\x14\n" +
-	"\x05whole\x18\b \x01(\bR\x05whole\"\x98\x01\n" +
+	"\x05whole\x18\b \x01(\bR\x05whole\x12\x1d\n" +
+	"\tunchecked\x18\xa4\x03 \x01(\bR\tunchecked\"\x98\x01\n" +
 	"\tPieceInfo\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +

@@ -381,7 +381,7 @@ func (x *WorkBackupAnswer) GetFailure() string {
 type WorkSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bit i pauses class i. Bit 7 pauses the emptying of the trash, and prefix jobs
-	// that began before the metadata was restored.
+	// that began before the metadata was restored. Bit 13 pauses the conversion of buckets, and needs feature level 4.
 	PausedClasses      uint32 `protobuf:"varint,1,opt,name=paused_classes,json=pausedClasses,proto3" json:"paused_classes,omitempty"`
 	TranquilityPercent uint32 `protobuf:"varint,2,opt,name=tranquility_percent,json=tranquilityPercent,proto3" json:"tranquility_percent,omitempty"`
 	GraceMs            uint64 `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
@@ -396,8 +396,10 @@ type WorkSettings struct {
 	// How long a block waits before it is coded, and how long a stripe with few spent blocks stays.
 	CodeAfterMs    uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3" json:"code_after_ms,omitempty"`
 	RecodeWithinMs uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3" json:"recode_within_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Background work does not give way to users.
+	NeverYields   bool `protobuf:"varint,420,opt,name=never_yields,json=neverYields,proto3" json:"never_yields,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkSettings) Reset() {
@@ -498,6 +500,13 @@ func (x *WorkSettings) GetRecodeWithinMs() uint64 {
 		return x.RecodeWithinMs
 	}
 	return 0
+}
+
+func (x *WorkSettings) GetNeverYields() bool {
+	if x != nil {
+		return x.NeverYields
+	}
+	return false
 }
 
 type WorkRetryRequest struct {
@@ -621,8 +630,10 @@ type WorkSetRequest struct {
 	// 0: the default.
 	CodeAfterMs    *uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3,oneof" json:"code_after_ms,omitempty"`
 	RecodeWithinMs *uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3,oneof" json:"recode_within_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// It needs feature level 4.
+	NeverYields   *bool `protobuf:"varint,420,opt,name=never_yields,json=neverYields,proto3,oneof" json:"never_yields,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkSetRequest) Reset() {
@@ -730,6 +741,13 @@ func (x *WorkSetRequest) GetRecodeWithinMs() uint64 {
 		return *x.RecodeWithinMs
 	}
 	return 0
+}
+
+func (x *WorkSetRequest) GetNeverYields() bool {
+	if x != nil && x.NeverYields != nil {
+		return *x.NeverYields
+	}
+	return false
 }
 
 type WorkSetAnswer struct {
@@ -1018,7 +1036,7 @@ const file_wire_work_proto_rawDesc = "" +
 	"\x10WorkBackupAnswer\x12(\n" +
 	"\x05asked\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05asked\x12*\n" +
 	"\x06backup\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06backup\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\x88\x03\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xac\x03\n" +
 	"\fWorkSettings\x12%\n" +
 	"\x0epaused_classes\x18\x01 \x01(\rR\rpausedClasses\x12/\n" +
 	"\x13tranquility_percent\x18\x02 \x01(\rR\x12tranquilityPercent\x12\x19\n" +
@@ -1030,13 +1048,14 @@ const file_wire_work_proto_rawDesc = "" +
 	"\vauto_layout\x18\x16 \x01(\bR\n" +
 	"autoLayout\x12\"\n" +
 	"\rcode_after_ms\x18d \x01(\x04R\vcodeAfterMs\x12(\n" +
-	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\"R\n" +
+	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\x12\"\n" +
+	"\fnever_yields\x18\xa4\x03 \x01(\bR\vneverYields\"R\n" +
 	"\x10WorkRetryRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"?\n" +
 	"\x0fWorkRetryAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe6\x04\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa0\x05\n" +
 	"\x0eWorkSetRequest\x12\x14\n" +
 	"\x05pause\x18\x01 \x01(\rR\x05pause\x12\x16\n" +
 	"\x06resume\x18\x02 \x01(\rR\x06resume\x124\n" +
@@ -1049,7 +1068,8 @@ const file_wire_work_proto_rawDesc = "" +
 	"\vauto_layout\x18\x16 \x01(\bH\x06R\n" +
 	"autoLayout\x88\x01\x01\x12'\n" +
 	"\rcode_after_ms\x18d \x01(\x04H\aR\vcodeAfterMs\x88\x01\x01\x12-\n" +
-	"\x10recode_within_ms\x18e \x01(\x04H\bR\x0erecodeWithinMs\x88\x01\x01B\x16\n" +
+	"\x10recode_within_ms\x18e \x01(\x04H\bR\x0erecodeWithinMs\x88\x01\x01\x12'\n" +
+	"\fnever_yields\x18\xa4\x03 \x01(\bH\tR\vneverYields\x88\x01\x01B\x16\n" +
 	"\x14_tranquility_percentB\v\n" +
 	"\t_grace_msB\x12\n" +
 	"\x10_orders_per_nodeB\x12\n" +
@@ -1058,7 +1078,8 @@ const file_wire_work_proto_rawDesc = "" +
 	"\x0e_away_after_msB\x0e\n" +
 	"\f_auto_layoutB\x10\n" +
 	"\x0e_code_after_msB\x13\n" +
-	"\x11_recode_within_ms\"r\n" +
+	"\x11_recode_within_msB\x0f\n" +
+	"\r_never_yields\"r\n" +
 	"\rWorkSetAnswer\x123\n" +
 	"\bsettings\x18\x01 \x01(\v2\x17.ashlar.v1.WorkSettingsR\bsettings\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"=\n" +

@@ -371,6 +371,18 @@ func (m *WorkSettings) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NeverYields {
+		i--
+		if m.NeverYields {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1a
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.RecodeWithinMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RecodeWithinMs))
 		i--
@@ -561,6 +573,18 @@ func (m *WorkSetRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.NeverYields != nil {
+		i--
+		if *m.NeverYields {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1a
+		i--
+		dAtA[i] = 0xa0
 	}
 	if m.RecodeWithinMs != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.RecodeWithinMs))
@@ -1019,6 +1043,9 @@ func (m *WorkSettings) SizeVT() (n int) {
 	if m.RecodeWithinMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.RecodeWithinMs))
 	}
+	if m.NeverYields {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1095,6 +1122,9 @@ func (m *WorkSetRequest) SizeVT() (n int) {
 	}
 	if m.RecodeWithinMs != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.RecodeWithinMs))
+	}
+	if m.NeverYields != nil {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2220,6 +2250,26 @@ func (m *WorkSettings) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 420:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeverYields", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NeverYields = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2700,6 +2750,27 @@ func (m *WorkSetRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.RecodeWithinMs = &v
+		case 420:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeverYields", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.NeverYields = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -357,7 +357,7 @@ const (
 )
 
 // classes are the names of the classes by number. Lifecycle rules are left out.
-var classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "", "code", "rebuild", "recode", "seal"}
+var classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "", "code", "rebuild", "recode", "seal", "convert"}
 
 func (j *judge) notePauses() {
 	var paused []string

@@ -119,12 +119,15 @@ type Converting struct {
 }
 
 func (j *judge) noteConversions() {
+	next := "nothing: the leader goes on, and the bucket can be used meanwhile"
+	if j.Status.GetPausedClasses()&(1<<state.PausedConvert) != 0 {
+		next = "conversions are paused: `ashlar resync resume convert` continues them"
+	}
 	for _, c := range j.Converting {
 		target := "copies"
 		if c.Code != 0 {
 			target = "the code " + c.Code.String()
 		}
-		j.add(note, "converting", "nothing: the leader goes on, and the bucket can be used meanwhile",
-			"the objects of bucket %s are being converted to %s: %d of %d so far", c.Bucket, target, c.Converted, max(c.Converted, c.Objects))
+		j.add(note, "converting", next, "the objects of bucket %s are being converted to %s: %d of %d so far", c.Bucket, target, c.Converted, max(c.Converted, c.Objects))
 	}
 }

@@ -75,3 +75,12 @@ func TestStripes(t *testing.T) {
 		}
 	}
 }
+
+func TestPausedConversionSaysHowItGoesOn(t *testing.T) {
+	f := healthyFacts()
+	f.Converting, f.Status.PausedClasses = []Converting{{Bucket: "photos", Objects: 7}}, 1<<state.PausedConvert
+	found := List(f)
+	if len(found) != 2 || found[0].Code != "paused" || found[1].Code != "converting" || !strings.Contains(found[1].Next, "`ashlar resync resume convert`") {
+		t.Error(found)
+	}
+}

@@ -108,8 +108,10 @@ type Settings struct {
 	// From feature level 3 on, as in WorkSettings; 0 means the defaults.
 	CodeAfterMs    uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3" json:"code_after_ms,omitempty"`
 	RecodeWithinMs uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3" json:"recode_within_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// From feature level 4 on, as in WorkSettings.
+	NeverYields   bool `protobuf:"varint,420,opt,name=never_yields,json=neverYields,proto3" json:"never_yields,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -259,6 +261,13 @@ func (x *Settings) GetRecodeWithinMs() uint64 {
 		return x.RecodeWithinMs
 	}
 	return 0
+}
+
+func (x *Settings) GetNeverYields() bool {
+	if x != nil {
+		return x.NeverYields
+	}
+	return false
 }
 
 // SetRedundancy changes the replication factor, the quorum or both.
@@ -879,7 +888,7 @@ const file_record_cluster_proto_rawDesc = "" +
 	"wire.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_node.proto\"]\n" +
 	"\tBootstrap\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x126\n" +
-	"\bsettings\x18\x02 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\"\xf6\x04\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\"\x9a\x05\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -901,7 +910,8 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\x0falways_by_zones\x18  \x01(\bR\ralwaysByZones\x12!\n" +
 	"\fquorum_zones\x18! \x01(\rR\vquorumZones\x12\"\n" +
 	"\rcode_after_ms\x18d \x01(\x04R\vcodeAfterMs\x12(\n" +
-	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\"\x9e\x01\n" +
+	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\x12\"\n" +
+	"\fnever_yields\x18\xa4\x03 \x01(\bR\vneverYields\"\x9e\x01\n" +
 	"\rSetRedundancy\x121\n" +
 	"\n" +
 	"if_version\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x122\n" +

@@ -100,6 +100,18 @@ func (m *Settings) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NeverYields {
+		i--
+		if m.NeverYields {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1a
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.RecodeWithinMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RecodeWithinMs))
 		i--
@@ -936,6 +948,9 @@ func (m *Settings) SizeVT() (n int) {
 	if m.RecodeWithinMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.RecodeWithinMs))
 	}
+	if m.NeverYields {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1657,6 +1672,26 @@ func (m *Settings) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 420:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeverYields", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NeverYields = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

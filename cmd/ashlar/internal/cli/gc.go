@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/pbversion"
@@ -86,6 +87,9 @@ func workSettingsRows(s report.WorkSettings) [][]string {
 		{"tranquility", fmt.Sprintf("%d %%", s.TranquilityPercent)},
 		{"audit rows", fmt.Sprint(s.AuditKeepRows)},
 	}
+	if s.NeverYields {
+		rows = append(rows, []string{"yield", "off"})
+	}
 	if s.CodeAfterMs == 0 {
 		return rows
 	}
@@ -108,6 +112,7 @@ func parseCodeWait(cmd *cobra.Command, name string) (*uint64, error) {
 
 func gcSetCommand(a *app.App) *cobra.Command {
 	var grace time.Duration
+	var yields string
 	var tranquility, orders, audit uint32
 	cmd := &cobra.Command{
 		Use: "set", Short: "Change the grace period, the delays of erasure coding and the speed of background work", Args: cobra.NoArgs,
@@ -130,6 +135,13 @@ func gcSetCommand(a *app.App) *cobra.Command {
 			if config.IsGiven(cmd, "tranquility") {
 				q.TranquilityPercent = &tranquility
 			}
+			if config.IsGiven(cmd, "yield") {
+				on, err := bucketsetting.ParseSwitch(yields)
+				if err != nil {
+					return protocol.Errorf(protocol.InvalidArgument, "--yield must be on or off, not %s", protocol.Quote(yields))
+				}
+				q.NeverYields = new(!on)
+			}
 			if config.IsGiven(cmd, "orders-per-node") {
 				q.OrdersPerNode = &orders
 			}
@@ -144,6 +156,7 @@ func gcSetCommand(a *app.App) *cobra.Command {
 	cmd.Flags().String("code-after", "", "in a bucket with an erasure code, new blocks stay replicated for this `time`; initially 1d")
 	cmd.Flags().String("recode-within", "", "replace a stripe with few deleted blocks after this `time`; initially 30d")
 	cmd.Flags().Uint32Var(&tranquility, "tranquility", 0, "pause between two steps for this `percent` of the time that the last step took")
+	cmd.Flags().StringVar(&yields, "yield", "", "whether repair, drains and coding give way to users, `on|off`; initially on")
 	cmd.Flags().Uint32Var(&orders, "orders-per-node", 0, "send at most this many `orders` to a node at once; 0 means the default")
 	return cmd
 }

@@ -23,7 +23,7 @@ func resyncCommand(a *app.App) *cobra.Command {
 			"redundancy (makes missing copies), move, delete, condemn, reap and scrub. Erasure coding adds code\n" +
 			"(begins stripes), seal (completes them), rebuild (computes lost pieces) and recode. If work fails, the\n" +
 			"cluster tries it again after a while. resync shows why it has failed, and can start the next\n" +
-			"attempt at once.",
+			"attempt at once. pause and resume also take convert, which gives existing objects their bucket's code.",
 	}
 	cmd.AddCommand(resyncListCommand(a), resyncRetryCommand(a), resyncPauseCommand(a, "pause", "Pause a class of work; redundancy by default"),
 		resyncPauseCommand(a, "resume", "Continue a class of work; redundancy by default"))

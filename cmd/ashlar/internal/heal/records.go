@@ -198,7 +198,7 @@ func (f fleet) strength(info *pb.BlockInfoAnswer) (strength int) {
 				pieces++
 			}
 		}
-		if s.GetState() != pb.StripeState_STRIPE_STATE_FORMING {
+		if s.GetState() != pb.StripeState_STRIPE_STATE_FORMING && !s.GetUnchecked() {
 			strength = max(strength, protocol.Code(s.GetCode()).Strength(pieces))
 		}
 	}

@@ -130,12 +130,14 @@ type WorkSettings struct {
 	// blocks stays. Metaservers of earlier releases leave both 0.
 	CodeAfterMs    uint64 `json:"code_after_ms"`
 	RecodeWithinMs uint64 `json:"recode_within_ms"`
+	// NeverYields says that background work does not give way to users.
+	NeverYields bool `json:"never_yields,omitempty"`
 }
 
 // Classes are the names of the classes of background work, by number. Number 0 is not
-// used. "names" and "lifecycle" can only be paused. "names" means emptying the trash, lifecycle rules, and those
+// used. "names", "lifecycle" and "convert" can only be paused. "names" means emptying the trash, lifecycle rules, and those
 // jobs on prefixes that began before the metadata was restored.
-var Classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "lifecycle", "code", "rebuild", "recode", "seal"}
+var Classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "lifecycle", "code", "rebuild", "recode", "seal", "convert"}
 
 // ClassName returns the name of class n.
 func ClassName(n uint32) string {
@@ -215,7 +217,7 @@ func WorkSettingsOf(s *pb.WorkSettings) WorkSettings {
 		Paused: pausedClasses(s.GetPausedClasses()), TranquilityPercent: s.GetTranquilityPercent(), GraceMs: s.GetGraceMs(), OrdersPerNode: s.GetOrdersPerNode(),
 		AuditKeepRows: s.GetAuditKeepRows(),
 		DownAfterMs:   s.GetDownAfterMs(), AwayAfterMs: s.GetAwayAfterMs(), AutoLayout: s.GetAutoLayout(),
-		CodeAfterMs: s.GetCodeAfterMs(), RecodeWithinMs: s.GetRecodeWithinMs(),
+		CodeAfterMs: s.GetCodeAfterMs(), RecodeWithinMs: s.GetRecodeWithinMs(), NeverYields: s.GetNeverYields(),
 	}
 }
 
