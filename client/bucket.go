@@ -55,6 +55,8 @@ type Bucket struct {
 	FeedKeep time.Duration
 	// Shows is set if the bucket is a published snapshot.
 	Shows SnapshotRef
+	// UnfinishedFork is set while the bucket is a fork that lacks objects (ForkBucket).
+	UnfinishedFork UnfinishedFork
 	// SnapshotSchedule is zero if the bucket has none.
 	SnapshotSchedule SnapshotSchedule
 	// WebsiteSnapshot is the snapshot from which its website is served, and WebsiteAt the version of that. Both are zero
@@ -273,6 +275,7 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		Versioning: Versioning(b.GetVersioning()), FeedKeep: time.Duration(b.GetFeedKeepMs()) * time.Millisecond,
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
+		UnfinishedFork:  unfinishedForkFromWire(b.GetUnfinishedFork()),
 		WebsiteSnapshot: b.GetWebsiteSnapshot().GetName(), WebsiteAt: pbversion.From(b.GetWebsiteSnapshot().GetAt()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: pbversion.From(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
 		BlockSize: int(b.GetBlockSize()), CutByContent: b.GetCutByContent(), Code: Code(b.GetCode()), CodeWrites: b.GetCodeWrites(),

@@ -34,6 +34,8 @@ type PrefixCopy struct {
 	Deleted uint64   `json:"deleted,omitempty"`
 	// BucketReturn is set if the job restores a moment before its bucket was deleted.
 	BucketReturn *BucketReturn `json:"bucket_return,omitempty"`
+	// Fork is set for a job of ForkBucket.
+	Fork *ForkJob `json:"fork,omitempty"`
 	// LeftOut counts the objects whose copies lack something.
 	LeftOut LeftOut `json:"left_out,omitzero"`
 }
@@ -112,6 +114,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: pbversion.From(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
 		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
 		LeftOut:      leftOutFromWire(c.GetLeftOut()),
+		Fork:         forkJobFromWire(c.GetFork()),
 	}
 	if r := c.GetRestore(); r != nil {
 		out.Restore = &Restore{KeepNew: r.GetKeepsNew(), Undo: r.GetUndo()}

@@ -38,7 +38,7 @@ var (
 	ErrCursorExpired = errorOfKind(protocol.CursorExpired)
 	// ErrNoFeed: the bucket has no change feed; see BucketChange.FeedKeep.
 	ErrNoFeed = errorOfKind(protocol.NoFeed)
-	// ErrReadOnly: the bucket is a published snapshot, which cannot change.
+	// ErrReadOnly: the bucket is a published snapshot or an unfinished fork, which cannot change.
 	ErrReadOnly = errorOfKind(protocol.ReadOnly)
 	// ErrConflict: an import would replace or hide an object that was written in this cluster.
 	ErrConflict = errorOfKind(protocol.Conflict)

@@ -9,6 +9,8 @@ const (
 	JobMove   = "move"
 	// JobRestore makes the objects of an earlier version current.
 	JobRestore = "restore"
+	// JobFork fills a new bucket with the objects of another.
+	JobFork = "fork"
 )
 
 // JobLifecycle is the kind of the leader's walk over a bucket for its lifecycle rules. Its id goes on with the bucket.
@@ -16,7 +18,7 @@ const JobLifecycle = "lifecycle"
 
 // IsPrefixJob reports whether jobs of this kind work on the objects of a prefix.
 func IsPrefixJob(kind string) bool {
-	return kind == JobDelete || kind == JobCopy || kind == JobMove || kind == JobRestore
+	return kind == JobDelete || kind == JobCopy || kind == JobMove || kind == JobRestore || kind == JobFork
 }
 
 // CopyJobKind returns JobMove or JobCopy.

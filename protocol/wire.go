@@ -109,6 +109,7 @@ const (
 	PathBucketSet        = "/v1/bucket/set"
 	PathBucketGet        = "/v1/bucket/get"
 	PathBucketCreate     = "/v1/bucket/create"
+	PathBucketFork       = "/v1/bucket/fork"
 	PathBucketUpdate     = "/v1/bucket/update"
 	PathBucketDelete     = "/v1/bucket/delete"
 	PathBucketList       = "/v1/bucket/list"

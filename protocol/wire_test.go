@@ -45,6 +45,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathSnapshotList, "/v1/snapshot/list"},
 		{PathPastVersion, "/v1/past/version"},
 		{PathPastCopy, "/v1/past/copy"},
+		{PathBucketFork, "/v1/bucket/fork"},
 		{PathImport, "/v1/import"},
 		{PathCursorList, "/v1/import/cursors"},
 		{PathLastResort, "/v1/cluster/last-resort"},

@@ -61,7 +61,8 @@ var notProperties = map[string]string{
 		"client.Bucket.Version client.Bucket.Created client.Bucket.CreatedAt client.Bucket.Lifecycle",
 	"it says when something happened to a version in this cluster": "record.Object.version record.Object.attributes_changed record.Object.stored_elapsed_ms " +
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
-	"it says where a bucket has its code from": "record.Bucket.code_by_default",
+	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",
+	"it belongs to the job of a fork":          "record.Bucket.unfinished_fork client.Bucket.UnfinishedFork",
 	"it belongs to an adoption":                "record.Bucket.frozen record.Bucket.adoption_cursor client.Bucket.State client.Bucket.AdoptionCursor",
 	"it belongs to a delete": "record.Bucket.former_owner record.Bucket.former_trashed record.Bucket.returned record.Trashed.cause record.Trashed.ended record.Trashed.deleted_unix_ms " +
 		"record.Trashed.due_unix_ms record.Trashed.due_elapsed_ms",

@@ -354,7 +354,8 @@ func needsOfPrefixCopy(d *decider, _ access.Action, q *pb.CopyPrefixRequest) err
 // lists too: its new names show the old ones. Tags go along, and within a bucket ACLs too. A job may meet conditions
 // that are the same for all its objects. Otherwise a Deny of plain HTTP would forbid `rm -r`.
 func requestsOfJob(bucket, prefix string, to *pb.PrefixCopy) (requests []access.Request) {
-	if to.GetAt() != nil && to.GetPastBucket() == bucket {
+	isForkOfPresent := to.GetFork() != nil && !to.GetFork().GetOfPast()
+	if to.GetAt() != nil && to.GetPastBucket() == bucket && !isForkOfPresent {
 		return requestsOfCopyPast(bucket, prefix, to)
 	}
 	if to != nil {

@@ -49,6 +49,7 @@ var endpoints = []endpoint{
 	forClients(protocol.PathBucketGet, (*API).bucketGet, access.ListBucket, effects{Reveals: access.Settings}, needsOfBucketGet),
 	forOperators(protocol.PathBucketSet, (*API).bucketSet, operates, checkNoDelegate),
 	forClients(protocol.PathBucketCreate, (*API).bucketCreate, access.CreateBucket, effects{Changes: access.Buckets, MayChange: access.Settings}, needsOfBucketCreate),
+	forClients(protocol.PathBucketFork, (*API).bucketFork, access.CreateBucket, effects{Changes: access.Buckets, MayReveal: access.Names, MayChange: access.Content | access.Snapshots}, needsOfBucketFork),
 	forClients(protocol.PathBucketUpdate, (*API).bucketUpdate, access.PutBucketTagging, effects{Reveals: access.Settings, MayChange: access.Settings}, needsOfBucketUpdate),
 	forClients(protocol.PathBucketDelete, (*API).bucketDelete, access.DeleteBucket, effects{Changes: access.Buckets}, needsOfBucketDelete),
 	forClients(protocol.PathBucketList, (*API).bucketList, access.ListAllMyBuckets, effects{MayReveal: access.Buckets}, onAllBuckets),

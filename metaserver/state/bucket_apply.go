@@ -40,30 +40,41 @@ func (f *request) addDeleteBucket(q *pb.BucketDeleteRequest) {
 
 // createBucket makes a bucket with its first settings, so nobody sees it without them.
 func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
-	row := a.bucketRow(q.Bucket)
-	if a.checkBucketExists(q.Bucket, row, nil) == nil {
-		return a.refuse(protocol.BucketExists, "bucket %s exists already", q.Bucket)
-	}
-	if err := a.guardLeftUploads(q.Bucket); err != nil {
-		return a.refuseWith(err)
-	}
-	former := row.FormerOwner
-	a.markCreated(row)
-	changed, err := a.changeFields(q.Bucket, row, q.Change)
+	row, changed, err := a.draftBucket(q.Bucket, q.Change)
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	// The name stays with the owner who may want to restore them, and whose quota they use.
-	if row.Owner != former && a.hasRows(keyTrashName(q.Bucket, "")) {
-		return a.refuse(protocol.BucketExists, "the trash of a deleted bucket %s still has objects of another owner; choose another name, or run `ashlar trash empty %s`", q.Bucket, a.argumentsToEmpty(q.Bucket))
-	}
-	if row.Owner != "" && row.FormerTrashed > 0 {
-		a.keepDeleted(q.Bucket, row, implicitBucket())
-	}
-	changed = append(changed, a.giveDefaultCode(q.Bucket, row)...)
-	a.storeChange(q.Bucket, row, q.Change)
-	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: q.Bucket, Changed: changed})
+	a.storeNewBucket(q.Bucket, row, q.Change, append(changed, a.giveDefaultCode(q.Bucket, row)...))
 	return a.resultWithBucket(q.Bucket, false)
+}
+
+// draftBucket returns the row of a bucket that is created at the next version, and stores nothing.
+func (a *applier) draftBucket(bucket string, c *pb.BucketChange) (row *record.Bucket, changed []string, err error) {
+	row = a.bucketRow(bucket)
+	if a.checkBucketExists(bucket, row, nil) == nil {
+		return nil, nil, protocol.Errorf(protocol.BucketExists, "bucket %s exists already", bucket)
+	}
+	if err := a.guardLeftUploads(bucket); err != nil {
+		return nil, nil, err
+	}
+	former := row.FormerOwner
+	a.markCreated(row)
+	if changed, err = a.changeFields(bucket, row, c); err != nil {
+		return nil, nil, err
+	}
+	// The name stays with the owner who may want to restore them, and whose quota they use.
+	if row.Owner != former && a.hasRows(keyTrashName(bucket, "")) {
+		return nil, nil, protocol.Errorf(protocol.BucketExists, "the trash of a deleted bucket %s still has objects of another owner; choose another name, or run `ashlar trash empty %s`", bucket, a.argumentsToEmpty(bucket))
+	}
+	return row, changed, nil
+}
+
+func (a *applier) storeNewBucket(bucket string, row *record.Bucket, c *pb.BucketChange, changed []string) {
+	if row.Owner != "" && row.FormerTrashed > 0 {
+		a.keepDeleted(bucket, row, implicitBucket())
+	}
+	a.storeChange(bucket, row, c)
+	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: bucket, Changed: changed})
 }
 
 // updateBucket changes fields and settings of a created bucket: all of them, or none.
@@ -137,7 +148,7 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 		}
 	}
 	a.thaw(row)
-	row.Adopted, row.Created, row.CreatedUnixMs, row.Returned = nil, nil, 0, nil
+	row.Adopted, row.Created, row.CreatedUnixMs, row.Returned, row.UnfinishedFork = nil, nil, 0, nil, nil
 	a.keepDeleted(q.Bucket, row, deleted)
 	a.storeBucket(q.Bucket, row)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_DELETED, Bucket: q.Bucket, Changed: dropped})

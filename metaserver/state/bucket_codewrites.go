@@ -84,9 +84,9 @@ func (a *applier) giveDefaultCode(bucket string, row *record.Bucket) (changed []
 	return []string{"erasure code " + code.String() + " at write time"}
 }
 
-// dropDefaultCode takes back what giveDefaultCode has given, so that the name of a deleted bucket needs no row.
+// dropDefaultCode takes back what giveDefaultCode or inheritStorage has given, so that the name of a deleted bucket needs no row.
 func dropDefaultCode(row *record.Bucket) {
-	if row.CodeByDefault {
-		row.Code, row.CodeWrites, row.CodeByDefault = 0, false, false
+	if row.CodeByDefault || row.RedundancyInherited {
+		row.Redundancy, row.Code, row.CodeWrites, row.CodeByDefault, row.RedundancyInherited = 0, 0, false, false, false
 	}
 }

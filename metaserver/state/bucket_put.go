@@ -53,6 +53,7 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 		a.beginConversion(q.Bucket)
 	}
 	row.CodeByDefault = row.CodeByDefault && q.Code == row.Code && q.CodeWrites && !q.Convert
+	row.RedundancyInherited = row.RedundancyInherited && q.Redundancy == row.Redundancy && q.Code == row.Code && q.CodeWrites == row.CodeWrites && !q.Convert
 	row.TrashKeepMs, row.Redundancy, row.Code, row.CodeWrites = q.TrashKeepMs, q.Redundancy, q.Code, q.CodeWrites
 	if row.Version == nil && !needsRow(row) {
 		return a.success()

@@ -58,7 +58,7 @@ func (a *applier) bringBucketBack(bucket string, d *record.DeletedBucket) {
 	row.TrashKeepMs, row.Redundancy, row.Code, row.FormerTrashed = name.TrashKeepMs, name.Redundancy, name.Code, name.FormerTrashed
 	row.QuotaBytes, row.QuotaObjects, row.CodeWrites, row.CodeByDefault = name.QuotaBytes, name.QuotaObjects, name.CodeWrites, name.CodeByDefault
 	row.Adopted, row.Created, row.CreatedUnixMs = cmp.Or(row.Adopted, a.nextVersion()), a.nextVersion(), cmp.Or(row.CreatedUnixMs, a.nowUnixMs)
-	row.SettingKinds, row.Shows, row.WebsiteHistory = 0, nil, nil
+	row.SettingKinds, row.Shows, row.WebsiteHistory, row.RedundancyInherited = 0, nil, nil, name.RedundancyInherited
 	tenures := tenuresOf(d)
 	row.Returned = &record.Returned{Tenures: tenures[max(len(tenures)-maxTenures, 0):], LacksOldSettings: d.HadOldSettings}
 	a.markAccessChanged(row)

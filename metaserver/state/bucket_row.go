@@ -61,6 +61,7 @@ func (a *applier) storeBucket(bucket string, row *record.Bucket) {
 	a.countLockBucket(bucket, row)
 	a.followFeedSetting(bucket, row)
 	a.followSnapshotSettings(bucket, row)
+	a.countUnfinishedFork(bucket, row)
 	if !needsRow(row) {
 		a.cluster.BucketsCleared = row.Version
 		a.delete(keyBucket(bucket))
@@ -113,6 +114,7 @@ func describeBucket(r Reader, c *record.Cluster, bucket string, row *record.Buck
 	info := &pb.BucketInfo{
 		Bucket: bucket, TrashKeepMs: row.TrashKeepMs, Redundancy: row.Redundancy, Code: row.Code, Version: VersionToPB(bucketVersion(c, row)),
 		State: pb.BucketState_BUCKET_STATE_CREATED, Created: row.Created, CreatedUnixMs: row.CreatedUnixMs, AdoptionCursor: row.AdoptionCursor, CodeWrites: row.CodeWrites,
+		UnfinishedFork: row.UnfinishedFork,
 	}
 	for _, f := range bucketFields {
 		if f.show != nil {

@@ -141,7 +141,7 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	if err := a.guardAccessCheck(c); err != nil {
 		return a.refuseWith(err)
 	}
-	if err := a.guardPublished(c); err != nil {
+	if err := cmp.Or(a.guardPublished(c), a.guardUnfinishedFork(c)); err != nil {
 		return a.refuseWith(err)
 	}
 	if a.countRows()+len(a.dirty)+k.estimateRows(c)+a.rowsOfVersions()+protocol.SessionWindow > protocol.MaxEntryRows {

@@ -22,7 +22,7 @@ func Check(r Reader) error {
 		checkPhases, checkFloors, checkDrops, checkNodes, checkReferences, checkStripes, checkSchedule, checkCritical, checkLayout, checkKeptLayouts, checkSweeps,
 		checkMarks, checkObjects, checkUploads, checkPages, checkJobs, checkSessions, checkTrash, checkVersions, checkImports, checkBuckets, checkDeletedBuckets, checkSettings, checkLifecycles, checkAttributes, checkPrefixJobs, checkPendingCopies,
 		checkUsage, checkTagIndex, checkFeeds, checkWebhooks, checkAuditRows, checkJoinTokens, checkKeys, checkIdentities, checkHolds, checkLocks, checkAutoSettings, checkEncryption,
-		checkSnapshots, checkPublished, checkSpans, checkShadows, checkDates, checkCodes, checkStripeCounts, checkConversions,
+		checkSnapshots, checkPublished, checkForks, checkSpans, checkShadows, checkDates, checkCodes, checkStripeCounts, checkConversions,
 	}
 	for _, invariant := range invariants {
 		if err := invariant(w); err != nil {

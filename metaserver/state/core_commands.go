@@ -114,6 +114,10 @@ var commands = []command{
 		name: "copy-past", level: 3, body: (*record.Command).GetCopyPast, validate: validateCopyPast, apply: (*applier).copyPast,
 		call: (*pb.CopyPastRequest).GetCall, request: (*request).addCopyPast, rows: func(*pb.CopyPastRequest) int { return 3*fewRows + rowsOfSnapshot },
 	},
+	&kind[pb.BucketForkRequest]{
+		name: "fork-bucket", level: 4, body: (*record.Command).GetForkBucket, validate: validateForkBucket, apply: (*applier).forkBucket,
+		call: (*pb.BucketForkRequest).GetCall, request: (*request).addForkBucket, rows: rowsOfForkBucket,
+	},
 	&kind[record.RunSchedule]{
 		name: "run-schedule", level: 3, body: (*record.Command).GetRunSchedule, validate: validateRunSchedule, apply: (*applier).runSchedule,
 		rows: func(*record.RunSchedule) int { return rowsOfRunSchedule },

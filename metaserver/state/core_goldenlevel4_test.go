@@ -24,6 +24,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, &record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{
 		Settings: &record.Settings{Redundancy: 3, Quorum: 2, FeatureLevel: 4, NeverYields: true},
 	}}})
+	all = append(all, sampleForks()...)
 	return all
 }
 
@@ -35,6 +36,7 @@ func sampleRowsLevel4() []sample {
 	all = append(all, sampleRowOfCut())
 	all = append(all, sampleRowOfWebsite())
 	all = append(all, sampleRowsOfDeletedBuckets()...)
+	all = append(all, sampleRowsOfForks()...)
 	all = append(all, sampleRefusedZone())
 	all = append(all, sampleRowsOfEncryption()...)
 	all = append(all, sampleRowsLeftOut()...)

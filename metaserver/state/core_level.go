@@ -49,6 +49,7 @@ import (
 //	   a bucket has a website, which can be served from one of its snapshots (website_switch.go)
 //	   events tell copies from puts and keep metadata for webhooks (feed_write.go); a webhook has a format, and its rules their ARN
 //	   a deleted bucket keeps its trash to itself (bucket_deleted.go), and comes back whole (bucket_restore.go, version_restore.go)
+//	   a bucket can be forked (bucket_fork.go)
 //	   a change of a bucket's trash, replication factor or erasure code can belong to a session (bucket_put.go)
 //	   a change of zones that ends zone survival has to be accepted (layout_zoneloss.go)
 //	   copies keep long tables of parts (object_parttable.go), keep to BlockPublicAcls, and count what they leave out (prefix_leftout.go)

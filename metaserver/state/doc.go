@@ -127,6 +127,7 @@
 //     has at most one null version. Only buckets with versioning have a history.
 //   - snapshots: only created buckets have them, and the index and the counts follow them.
 //   - published: a published snapshot and its bucket name each other, and that bucket has no objects of its own.
+//   - forks: a running fork, its bucket and its snapshot name each other.
 //   - spans: each waits for its time, for a snapshot, or for the visit after a snapshot's end. Some row has the
 //     references of every shadow that can be read.
 //   - dates: each resolution has exactly its last rows, and their versions ascend.

@@ -120,7 +120,7 @@ func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 func (s *copyStep) run() *record.PrefixStepResult {
 	budget, objects := s.budget, s.job.Objects
 	s.continuePending()
-	done := s.beginNextObjects() && s.job.Copy.Pending == 0
+	done := s.beginNextObjects() && s.job.Copy.Pending == 0 && (s.job.Copy.Fork == nil || s.hasRoom(rowsOfForkEnd))
 	worked := s.budget < budget
 	waits := !worked && s.lacking
 	if !worked && !done && waits == s.job.Copy.Waits {

@@ -86,6 +86,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		ModifiedUnixMs: s.nowUnixMs, Inline: source.Inline, BlockCount: source.BlockCount,
 		Attributes: attributes,
 	}
+	if to.Fork != nil {
+		keepDateAndETag(object, source)
+	}
 	handedOver := s.canHandOver(p, source)
 	if handedOver {
 		object.Blocks, object.Upload, object.Redundancy = source.Blocks, source.Upload, source.Redundancy

@@ -43,6 +43,10 @@ func (a *applier) guardNewJob(job *record.PrefixJob) error {
 	if !a.hasSources(job) {
 		return protocol.Errorf(protocol.NotFound, "no object begins with %s", protocol.Quote(job.Bucket+"/"+job.Prefix))
 	}
+	return a.guardJobLimits(job)
+}
+
+func (a *applier) guardJobLimits(job *record.PrefixJob) error {
 	if a.cluster.FrozenBuckets > 0 && mayChangeOld(job) {
 		return protocol.Errorf(protocol.Busy, "the settings in %s cannot change while a bucket is adopted; try again, or finish that with `ashlar s3 adopt --all`", protocol.GatewayBucket)
 	}
@@ -161,6 +165,9 @@ func (a *applier) readNextObjects(job *record.PrefixJob, count int) (page []name
 
 // endPrefixJob marks a running job as ended at the current version.
 func (a *applier) endPrefixJob(key []byte, job *record.PrefixJob, state record.PrefixJob_State) {
+	if job.Copy.GetFork() != nil {
+		a.endFork(job, state == record.PrefixJob_DONE)
+	}
 	a.cluster.Counters.PrefixJobs--
 	job.State, job.Ended, job.EndedUnixMs = state, VersionToPB(a.version()), a.nowUnixMs
 	a.store(key, job)
@@ -202,7 +209,7 @@ func (a *applier) cancelPrefixJob(q *record.CancelPrefixJob) *record.Result {
 
 func (a *applier) cancelRunningJob(job *record.PrefixJob) *record.Result {
 	if job.Copy != nil {
-		if !a.hasRoom(rowsOfAbandon * int(job.Copy.Pending)) {
+		if !a.hasRoom(rowsOfAbandon*int(job.Copy.Pending) + rowsToEndJob(job)) {
 			return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 		}
 		a.abandonPendingCopies(job)

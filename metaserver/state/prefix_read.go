@@ -32,6 +32,8 @@ func PrefixJobKind(j *record.PrefixJob) string {
 		return protocol.JobDelete
 	case j.Copy.Restore != nil:
 		return protocol.JobRestore
+	case j.Copy.Fork != nil:
+		return protocol.JobFork
 	}
 	return protocol.CopyJobKind(j.Copy.Moves)
 }

@@ -214,13 +214,8 @@ func (a *applier) guardPublished(c *record.Command) error {
 	if a.cluster.PublishedBuckets == 0 {
 		return nil
 	}
-	changed := [...]string{
-		c.GetCommit().GetBucket(), c.GetCommit().GetRemoves().GetBucket(), c.GetCreateUpload().GetBucket(), c.GetDelete().GetBucket(),
-		c.GetDeleteVersions().GetBucket(), c.GetUndelete().GetBucket(), c.GetSetAttributes().GetBucket(), c.GetSetLock().GetBucket(),
-		c.GetImport().GetBucket(), c.GetDeletePrefix().GetBucket(), c.GetCopyPrefix().GetToBucket(), movedFrom(c.GetCopyPrefix()),
-		c.GetCopyPast().GetToBucket(), c.GetCreateSnapshot().GetBucket(),
-	}
-	for _, bucket := range changed {
+	adds, changes := changedBuckets(c)
+	for _, bucket := range append(adds, changes...) {
 		if bucket == "" {
 			continue
 		}
@@ -229,6 +224,19 @@ func (a *applier) guardPublished(c *record.Command) error {
 		}
 	}
 	return nil
+}
+
+// changedBuckets returns the buckets to which a command adds objects or snapshots, and those in which it deletes, brings back
+// or changes objects. Most names are empty.
+func changedBuckets(c *record.Command) (adds, changes []string) {
+	adds = []string{
+		c.GetCommit().GetBucket(), c.GetCreateUpload().GetBucket(), c.GetImport().GetBucket(), c.GetCopyPrefix().GetToBucket(),
+		c.GetCopyPast().GetToBucket(), c.GetCreateSnapshot().GetBucket(),
+	}
+	return adds, []string{
+		c.GetCommit().GetRemoves().GetBucket(), c.GetDelete().GetBucket(), c.GetDeleteVersions().GetBucket(), c.GetUndelete().GetBucket(),
+		c.GetSetAttributes().GetBucket(), c.GetSetLock().GetBucket(), c.GetDeletePrefix().GetBucket(), movedFrom(c.GetCopyPrefix()),
+	}
 }
 
 func movedFrom(q *pb.CopyPrefixRequest) string {

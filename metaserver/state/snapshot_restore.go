@@ -82,6 +82,9 @@ func overlaps(x, y []byte) bool { return bytes.HasPrefix(x, y) || bytes.HasPrefi
 func findJobOfSnapshot(r Reader, bucket string, s *pb.Snapshot) (*record.PrefixJob, error) {
 	jobs, err := PrefixJobs(r, false)
 	for _, j := range jobs {
+		if j.Copy.GetFork() != nil && PrefixJobName(j) != s.Name {
+			continue // A fork has a snapshot of its own.
+		}
 		if j.Copy.GetPastBucket() == bucket && VersionFromPB(j.Copy.At) == VersionFromPB(s.At) {
 			return j, nil
 		}

@@ -289,7 +289,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{10, 0}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // BucketInfo holds the settings of a bucket. The version is zero if no bucket ever had
@@ -336,9 +336,11 @@ type BucketInfo struct {
 	// Clients should let the content decide where blocks end. block_size is then the size of the largest.
 	CutByContent bool `protobuf:"varint,450,opt,name=cut_by_content,json=cutByContent,proto3" json:"cut_by_content,omitempty"`
 	// Gateways write large objects as stripes of code, without copies.
-	CodeWrites    bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CodeWrites bool `protobuf:"varint,340,opt,name=code_writes,json=codeWrites,proto3" json:"code_writes,omitempty"`
+	// Set if the bucket is a fork that lacks objects of its source.
+	UnfinishedFork *UnfinishedFork `protobuf:"bytes,470,opt,name=unfinished_fork,json=unfinishedFork,proto3" json:"unfinished_fork,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BucketInfo) Reset() {
@@ -532,6 +534,75 @@ func (x *BucketInfo) GetCodeWrites() bool {
 	return false
 }
 
+func (x *BucketInfo) GetUnfinishedFork() *UnfinishedFork {
+	if x != nil {
+		return x.UnfinishedFork
+	}
+	return nil
+}
+
+// UnfinishedFork marks a fork until it has all objects of its source.
+type UnfinishedFork struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Job    *Version               `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	// The job was canceled, or could not copy some objects. The mark then stays until the bucket is deleted.
+	Failed        bool `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnfinishedFork) Reset() {
+	*x = UnfinishedFork{}
+	mi := &file_wire_bucket_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnfinishedFork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnfinishedFork) ProtoMessage() {}
+
+func (x *UnfinishedFork) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_bucket_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnfinishedFork.ProtoReflect.Descriptor instead.
+func (*UnfinishedFork) Descriptor() ([]byte, []int) {
+	return file_wire_bucket_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *UnfinishedFork) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *UnfinishedFork) GetJob() *Version {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *UnfinishedFork) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 // PublicAccessBlock has the four switches of S3 that keep a bucket private.
 type PublicAccessBlock struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
@@ -545,7 +616,7 @@ type PublicAccessBlock struct {
 
 func (x *PublicAccessBlock) Reset() {
 	*x = PublicAccessBlock{}
-	mi := &file_wire_bucket_proto_msgTypes[1]
+	mi := &file_wire_bucket_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +628,7 @@ func (x *PublicAccessBlock) String() string {
 func (*PublicAccessBlock) ProtoMessage() {}
 
 func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[1]
+	mi := &file_wire_bucket_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +641,7 @@ func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAccessBlock.ProtoReflect.Descriptor instead.
 func (*PublicAccessBlock) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{1}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PublicAccessBlock) GetBlockPublicAcls() bool {
@@ -612,7 +683,7 @@ type BucketEncryption struct {
 
 func (x *BucketEncryption) Reset() {
 	*x = BucketEncryption{}
-	mi := &file_wire_bucket_proto_msgTypes[2]
+	mi := &file_wire_bucket_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +695,7 @@ func (x *BucketEncryption) String() string {
 func (*BucketEncryption) ProtoMessage() {}
 
 func (x *BucketEncryption) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[2]
+	mi := &file_wire_bucket_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +708,7 @@ func (x *BucketEncryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketEncryption.ProtoReflect.Descriptor instead.
 func (*BucketEncryption) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{2}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BucketEncryption) GetAlgorithm() string {
@@ -667,7 +738,7 @@ type WebsiteSwitch struct {
 
 func (x *WebsiteSwitch) Reset() {
 	*x = WebsiteSwitch{}
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +750,7 @@ func (x *WebsiteSwitch) String() string {
 func (*WebsiteSwitch) ProtoMessage() {}
 
 func (x *WebsiteSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +763,7 @@ func (x *WebsiteSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebsiteSwitch.ProtoReflect.Descriptor instead.
 func (*WebsiteSwitch) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WebsiteSwitch) GetSnapshot() string {
@@ -725,7 +796,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +808,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +821,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -822,7 +893,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +905,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +918,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -954,7 +1025,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1037,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1050,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -1003,6 +1074,86 @@ func (x *BucketCreateRequest) GetChange() *BucketChange {
 	return nil
 }
 
+// BucketForkRequest creates to_bucket, and starts a job that gives it the objects of bucket. It needs feature
+// level 4. Its response is CopyPrefixAnswer.
+type BucketForkRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
+	Bucket string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// As in LookupRequest. Not set: now.
+	At       *Version `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	ToBucket string   `protobuf:"bytes,4,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	// Empty: that of the caller.
+	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BucketForkRequest) Reset() {
+	*x = BucketForkRequest{}
+	mi := &file_wire_bucket_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketForkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketForkRequest) ProtoMessage() {}
+
+func (x *BucketForkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_bucket_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketForkRequest.ProtoReflect.Descriptor instead.
+func (*BucketForkRequest) Descriptor() ([]byte, []int) {
+	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BucketForkRequest) GetCall() *Call {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+func (x *BucketForkRequest) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *BucketForkRequest) GetAt() *Version {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *BucketForkRequest) GetToBucket() string {
+	if x != nil {
+		return x.ToBucket
+	}
+	return ""
+}
+
+func (x *BucketForkRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // BucketUpdateRequest changes a created bucket. An implicit bucket is adopted by it, unless a
 // gateway keeps settings of its objects.
 type BucketUpdateRequest struct {
@@ -1018,7 +1169,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1181,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1194,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -1088,7 +1239,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1251,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1264,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -1150,7 +1301,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1313,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1326,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -1213,7 +1364,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1376,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1389,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -1278,7 +1429,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1441,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1454,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -1364,7 +1515,7 @@ type BucketListRequest struct {
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1527,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1540,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -1449,7 +1600,7 @@ type BucketListAnswer struct {
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1612,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1625,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -1530,7 +1681,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1693,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1706,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -1631,7 +1782,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1794,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1807,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -1686,7 +1837,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[16]
+	mi := &file_wire_bucket_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1849,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[16]
+	mi := &file_wire_bucket_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1862,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{16}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -1758,7 +1909,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[17]
+	mi := &file_wire_bucket_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1921,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[17]
+	mi := &file_wire_bucket_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1934,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{17}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -1826,7 +1977,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xe7\a\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xac\b\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -1860,7 +2011,12 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12%\n" +
 	"\x0ecut_by_content\x18\xc2\x03 \x01(\bR\fcutByContent\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xd5\x01\n" +
+	"codeWrites\x12C\n" +
+	"\x0funfinished_fork\x18\xd6\x03 \x01(\v2\x19.ashlar.v1.UnfinishedForkR\x0eunfinishedFork\"f\n" +
+	"\x0eUnfinishedFork\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12$\n" +
+	"\x03job\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
+	"\x06failed\x18\x03 \x01(\bR\x06failed\"\xd5\x01\n" +
 	"\x11PublicAccessBlock\x12*\n" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
@@ -1907,7 +2063,13 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x13BucketCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +
-	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\"\xb6\x01\n" +
+	"\x06change\x18\x03 \x01(\v2\x17.ashlar.v1.BucketChangeR\x06change\"\xa7\x01\n" +
+	"\x11BucketForkRequest\x12#\n" +
+	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\"\n" +
+	"\x02at\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x1b\n" +
+	"\tto_bucket\x18\x04 \x01(\tR\btoBucket\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"\xb6\x01\n" +
 	"\x13BucketUpdateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +
@@ -2032,94 +2194,100 @@ func file_wire_bucket_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_bucket_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wire_bucket_proto_goTypes = []any{
 	(Versioning)(0),              // 0: ashlar.v1.Versioning
 	(BucketState)(0),             // 1: ashlar.v1.BucketState
 	(SettingKind)(0),             // 2: ashlar.v1.SettingKind
 	(BucketAdoptRequest_Step)(0), // 3: ashlar.v1.BucketAdoptRequest.Step
 	(*BucketInfo)(nil),           // 4: ashlar.v1.BucketInfo
-	(*PublicAccessBlock)(nil),    // 5: ashlar.v1.PublicAccessBlock
-	(*BucketEncryption)(nil),     // 6: ashlar.v1.BucketEncryption
-	(*WebsiteSwitch)(nil),        // 7: ashlar.v1.WebsiteSwitch
-	(*BucketSetting)(nil),        // 8: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),         // 9: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),  // 10: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),  // 11: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),  // 12: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),   // 13: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),   // 14: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),            // 15: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),    // 16: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),     // 17: ashlar.v1.BucketListAnswer
-	(*BucketSetRequest)(nil),     // 18: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),      // 19: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),     // 20: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),      // 21: ashlar.v1.BucketGetAnswer
-	(*Version)(nil),              // 22: ashlar.v1.Version
-	(*Amount)(nil),               // 23: ashlar.v1.Amount
-	(*DefaultRetention)(nil),     // 24: ashlar.v1.DefaultRetention
-	(*SnapshotRef)(nil),          // 25: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),     // 26: ashlar.v1.SnapshotSchedule
-	(*Precondition)(nil),         // 27: ashlar.v1.Precondition
-	(*Call)(nil),                 // 28: ashlar.v1.Call
-	(*AttributeChange)(nil),      // 29: ashlar.v1.AttributeChange
-	(Level)(0),                   // 30: ashlar.v1.Level
+	(*UnfinishedFork)(nil),       // 5: ashlar.v1.UnfinishedFork
+	(*PublicAccessBlock)(nil),    // 6: ashlar.v1.PublicAccessBlock
+	(*BucketEncryption)(nil),     // 7: ashlar.v1.BucketEncryption
+	(*WebsiteSwitch)(nil),        // 8: ashlar.v1.WebsiteSwitch
+	(*BucketSetting)(nil),        // 9: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),         // 10: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),  // 11: ashlar.v1.BucketCreateRequest
+	(*BucketForkRequest)(nil),    // 12: ashlar.v1.BucketForkRequest
+	(*BucketUpdateRequest)(nil),  // 13: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),  // 14: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),   // 15: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),   // 16: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),            // 17: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),    // 18: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),     // 19: ashlar.v1.BucketListAnswer
+	(*BucketSetRequest)(nil),     // 20: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),      // 21: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),     // 22: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),      // 23: ashlar.v1.BucketGetAnswer
+	(*Version)(nil),              // 24: ashlar.v1.Version
+	(*Amount)(nil),               // 25: ashlar.v1.Amount
+	(*DefaultRetention)(nil),     // 26: ashlar.v1.DefaultRetention
+	(*SnapshotRef)(nil),          // 27: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),     // 28: ashlar.v1.SnapshotSchedule
+	(*Precondition)(nil),         // 29: ashlar.v1.Precondition
+	(*Call)(nil),                 // 30: ashlar.v1.Call
+	(*AttributeChange)(nil),      // 31: ashlar.v1.AttributeChange
+	(Level)(0),                   // 32: ashlar.v1.Level
 }
 var file_wire_bucket_proto_depIdxs = []int32{
-	22, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	24, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
 	1,  // 1: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	22, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	8,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	22, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	24, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	9,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	24, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
 	0,  // 5: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	23, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	24, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	25, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	26, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	25, // 10: ashlar.v1.BucketInfo.website_snapshot:type_name -> ashlar.v1.SnapshotRef
-	2,  // 11: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	22, // 12: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	27, // 13: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	8,  // 14: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	0,  // 15: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	24, // 16: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	25, // 17: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	26, // 18: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	7,  // 19: ashlar.v1.BucketChange.website_switch:type_name -> ashlar.v1.WebsiteSwitch
-	28, // 20: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	9,  // 21: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	28, // 22: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	9,  // 23: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	22, // 24: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	28, // 25: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	22, // 26: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	4,  // 27: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22, // 28: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	3,  // 29: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	15, // 30: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	22, // 31: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	8,  // 32: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	22, // 33: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	29, // 34: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	30, // 35: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	22, // 36: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	4,  // 37: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	22, // 38: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	22, // 39: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	28, // 40: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
-	4,  // 41: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22, // 42: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	30, // 43: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	22, // 44: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	2,  // 45: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	4,  // 46: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22, // 47: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	25, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	26, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	27, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	28, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	27, // 10: ashlar.v1.BucketInfo.website_snapshot:type_name -> ashlar.v1.SnapshotRef
+	5,  // 11: ashlar.v1.BucketInfo.unfinished_fork:type_name -> ashlar.v1.UnfinishedFork
+	24, // 12: ashlar.v1.UnfinishedFork.job:type_name -> ashlar.v1.Version
+	2,  // 13: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	24, // 14: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	29, // 15: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	9,  // 16: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	0,  // 17: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	26, // 18: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	27, // 19: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	28, // 20: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	8,  // 21: ashlar.v1.BucketChange.website_switch:type_name -> ashlar.v1.WebsiteSwitch
+	30, // 22: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	10, // 23: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	30, // 24: ashlar.v1.BucketForkRequest.call:type_name -> ashlar.v1.Call
+	24, // 25: ashlar.v1.BucketForkRequest.at:type_name -> ashlar.v1.Version
+	30, // 26: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	10, // 27: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	24, // 28: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	30, // 29: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	24, // 30: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	4,  // 31: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24, // 32: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	3,  // 33: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	17, // 34: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	24, // 35: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	9,  // 36: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	24, // 37: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	31, // 38: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	32, // 39: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	24, // 40: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	4,  // 41: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	24, // 42: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	24, // 43: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	30, // 44: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	4,  // 45: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24, // 46: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	32, // 47: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24, // 48: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	2,  // 49: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	4,  // 50: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24, // 51: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_wire_bucket_proto_init() }
@@ -2132,16 +2300,16 @@ func file_wire_bucket_proto_init() {
 	file_wire_lock_proto_init()
 	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
-	file_wire_bucket_proto_msgTypes[5].OneofWrappers = []any{}
-	file_wire_bucket_proto_msgTypes[13].OneofWrappers = []any{}
-	file_wire_bucket_proto_msgTypes[14].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[6].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[15].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_bucket_proto_rawDesc), len(file_wire_bucket_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -288,7 +288,9 @@ type PrefixCopy struct {
 	// From feature level 4 on.
 	LeftOut *LeftOut `protobuf:"bytes,210,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// From feature level 4 on: set if the job restores a moment before its bucket was deleted.
-	BucketReturn  *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
+	BucketReturn *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
+	// From feature level 4 on: set if the job fills a fork.
+	Fork          *ForkJob `protobuf:"bytes,470,opt,name=fork,proto3" json:"fork,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +430,68 @@ func (x *PrefixCopy) GetBucketReturn() *BucketReturn {
 	return nil
 }
 
+func (x *PrefixCopy) GetFork() *ForkJob {
+	if x != nil {
+		return x.Fork
+	}
+	return nil
+}
+
+// ForkJob is what only the job of a fork has.
+type ForkJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The request has named a version, which takes the right to read the past.
+	OfPast bool `protobuf:"varint,1,opt,name=of_past,json=ofPast,proto3" json:"of_past,omitempty"`
+	// How many objects the job has to copy; 0 if that is not known.
+	Total         uint64 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForkJob) Reset() {
+	*x = ForkJob{}
+	mi := &file_wire_prefix_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForkJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForkJob) ProtoMessage() {}
+
+func (x *ForkJob) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_prefix_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForkJob.ProtoReflect.Descriptor instead.
+func (*ForkJob) Descriptor() ([]byte, []int) {
+	return file_wire_prefix_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ForkJob) GetOfPast() bool {
+	if x != nil {
+		return x.OfPast
+	}
+	return false
+}
+
+func (x *ForkJob) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 // LeftOut counts the objects that were copied or brought back without something that they had.
 type LeftOut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -442,7 +506,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_wire_prefix_proto_msgTypes[5]
+	mi := &file_wire_prefix_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +518,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[5]
+	mi := &file_wire_prefix_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +531,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{5}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LeftOut) GetTags() uint64 {
@@ -522,7 +586,7 @@ type BucketReturn struct {
 
 func (x *BucketReturn) Reset() {
 	*x = BucketReturn{}
-	mi := &file_wire_prefix_proto_msgTypes[6]
+	mi := &file_wire_prefix_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +598,7 @@ func (x *BucketReturn) String() string {
 func (*BucketReturn) ProtoMessage() {}
 
 func (x *BucketReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[6]
+	mi := &file_wire_prefix_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +611,7 @@ func (x *BucketReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReturn.ProtoReflect.Descriptor instead.
 func (*BucketReturn) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{6}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BucketReturn) GetNoncurrentVersions() uint64 {
@@ -599,7 +663,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_prefix_proto_msgTypes[7]
+	mi := &file_wire_prefix_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +675,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[7]
+	mi := &file_wire_prefix_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +688,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{7}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -655,7 +719,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_prefix_proto_msgTypes[8]
+	mi := &file_wire_prefix_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +731,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[8]
+	mi := &file_wire_prefix_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +744,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{8}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -734,7 +798,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_prefix_proto_msgTypes[9]
+	mi := &file_wire_prefix_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +810,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[9]
+	mi := &file_wire_prefix_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +823,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{9}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -871,7 +935,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_prefix_proto_msgTypes[10]
+	mi := &file_wire_prefix_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +947,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[10]
+	mi := &file_wire_prefix_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +960,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{10}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -922,7 +986,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_prefix_proto_msgTypes[11]
+	mi := &file_wire_prefix_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +998,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[11]
+	mi := &file_wire_prefix_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1011,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{11}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -966,7 +1030,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_prefix_proto_msgTypes[12]
+	mi := &file_wire_prefix_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1042,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_prefix_proto_msgTypes[12]
+	mi := &file_wire_prefix_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1055,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_prefix_proto_rawDescGZIP(), []int{12}
+	return file_wire_prefix_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -1021,7 +1085,7 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
 	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
 	"\x10CopyPrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\x86\x04\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xaf\x04\n" +
 	"\n" +
 	"PrefixCopy\x12\x1b\n" +
 	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
@@ -1039,7 +1103,11 @@ const file_wire_prefix_proto_rawDesc = "" +
 	"\adeleted\x18X \x01(\x04R\adeleted\x12\x16\n" +
 	"\x06lapsed\x18Y \x01(\bR\x06lapsed\x12.\n" +
 	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12=\n" +
-	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\"\x82\x01\n" +
+	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\x12'\n" +
+	"\x04fork\x18\xd6\x03 \x01(\v2\x12.ashlar.v1.ForkJobR\x04fork\"8\n" +
+	"\aForkJob\x12\x17\n" +
+	"\aof_past\x18\x01 \x01(\bR\x06ofPast\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\"\x82\x01\n" +
 	"\aLeftOut\x12\x12\n" +
 	"\x04tags\x18\x01 \x01(\x04R\x04tags\x12\x10\n" +
 	"\x03acl\x18\x02 \x01(\x04R\x03acl\x12\x14\n" +
@@ -1098,48 +1166,50 @@ func file_wire_prefix_proto_rawDescGZIP() []byte {
 	return file_wire_prefix_proto_rawDescData
 }
 
-var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_wire_prefix_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_wire_prefix_proto_goTypes = []any{
 	(*DeletePrefixRequest)(nil), // 0: ashlar.v1.DeletePrefixRequest
 	(*DeletePrefixAnswer)(nil),  // 1: ashlar.v1.DeletePrefixAnswer
 	(*CopyPrefixRequest)(nil),   // 2: ashlar.v1.CopyPrefixRequest
 	(*CopyPrefixAnswer)(nil),    // 3: ashlar.v1.CopyPrefixAnswer
 	(*PrefixCopy)(nil),          // 4: ashlar.v1.PrefixCopy
-	(*LeftOut)(nil),             // 5: ashlar.v1.LeftOut
-	(*BucketReturn)(nil),        // 6: ashlar.v1.BucketReturn
-	(*CopyFailure)(nil),         // 7: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),   // 8: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),       // 9: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),    // 10: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil), // 11: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),  // 12: ashlar.v1.PrefixCancelAnswer
-	(*Call)(nil),                // 13: ashlar.v1.Call
-	(*Version)(nil),             // 14: ashlar.v1.Version
-	(*Restore)(nil),             // 15: ashlar.v1.Restore
+	(*ForkJob)(nil),             // 5: ashlar.v1.ForkJob
+	(*LeftOut)(nil),             // 6: ashlar.v1.LeftOut
+	(*BucketReturn)(nil),        // 7: ashlar.v1.BucketReturn
+	(*CopyFailure)(nil),         // 8: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),   // 9: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),       // 10: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),    // 11: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil), // 12: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),  // 13: ashlar.v1.PrefixCancelAnswer
+	(*Call)(nil),                // 14: ashlar.v1.Call
+	(*Version)(nil),             // 15: ashlar.v1.Version
+	(*Restore)(nil),             // 16: ashlar.v1.Restore
 }
 var file_wire_prefix_proto_depIdxs = []int32{
-	13, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	14, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	13, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	14, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	7,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	14, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	15, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	5,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
-	6,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
-	14, // 9: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	14, // 10: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	14, // 11: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	4,  // 12: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	9,  // 13: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	14, // 14: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	14, // 15: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	14, // 16: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	14, // 0: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	15, // 1: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	14, // 2: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	15, // 3: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	8,  // 4: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	15, // 5: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	16, // 6: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	6,  // 7: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
+	7,  // 8: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	5,  // 9: ashlar.v1.PrefixCopy.fork:type_name -> ashlar.v1.ForkJob
+	15, // 10: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	15, // 11: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	15, // 12: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	4,  // 13: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	10, // 14: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	15, // 15: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	15, // 16: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	15, // 17: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_prefix_proto_init() }
@@ -1155,7 +1225,7 @@ func file_wire_prefix_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_prefix_proto_rawDesc), len(file_wire_prefix_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -88,6 +88,9 @@ func prefixJob(j *record.PrefixJob) *pb.JobInfo {
 		if c.Restore != nil {
 			out.About = fmt.Sprintf("%s: %d objects restored, %d deleted, %d unchanged, %d kept, %d failed", from, j.Objects, c.Deleted, c.Skipped, j.Kept, c.Failed)
 		}
+		if c.Fork != nil {
+			out.About = describeFork(j)
+		}
 		if b := c.BucketReturn; b.GetLacksVersions() || b.GetLacksNotifications() || b.GetLacksOldSettings() {
 			out.About += "; versions or settings of the deleted bucket are missing, and the same `ashlar snapshot restore` again says which"
 		}
@@ -99,6 +102,18 @@ func prefixJob(j *record.PrefixJob) *pb.JobInfo {
 		}
 	}
 	return out
+}
+
+func describeFork(j *record.PrefixJob) string {
+	c, total := j.Copy, ""
+	if c.Fork.Total > 0 {
+		total = fmt.Sprintf(" of %d", c.Fork.Total)
+	}
+	about := fmt.Sprintf("%s as of version %s into %s: %d%s objects done, %d failed", j.Bucket, state.VersionFromPB(c.At), c.ToBucket, j.Objects, total, c.Failed)
+	if j.State == record.PrefixJob_CANCELED || c.Failed > 0 {
+		about += "; the fork is incomplete"
+	}
+	return about
 }
 
 func sweepJob(s state.NumberedSweep, c *pb.Counters) *pb.JobInfo {

@@ -147,6 +147,7 @@ type Command struct {
 	//	*Command_TrimPast
 	//	*Command_CopyPast
 	//	*Command_RunSchedule
+	//	*Command_ForkBucket
 	//	*Command_CountUsage
 	//	*Command_DeletePrefix
 	//	*Command_DeletePrefixStep
@@ -772,6 +773,15 @@ func (x *Command) GetRunSchedule() *RunSchedule {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RunSchedule); ok {
 			return x.RunSchedule
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetForkBucket() *pb.BucketForkRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ForkBucket); ok {
+			return x.ForkBucket
 		}
 	}
 	return nil
@@ -1466,6 +1476,10 @@ type Command_RunSchedule struct {
 	RunSchedule *RunSchedule `protobuf:"bytes,261,opt,name=run_schedule,json=runSchedule,proto3,oneof"`
 }
 
+type Command_ForkBucket struct {
+	ForkBucket *pb.BucketForkRequest `protobuf:"bytes,470,opt,name=fork_bucket,json=forkBucket,proto3,oneof"` // from feature level 4 on
+}
+
 type Command_CountUsage struct {
 	CountUsage *CountUsage `protobuf:"bytes,165,opt,name=count_usage,json=countUsage,proto3,oneof"` // from feature level 3 on
 }
@@ -1775,6 +1789,8 @@ func (*Command_TrimPast) isCommand_Body() {}
 func (*Command_CopyPast) isCommand_Body() {}
 
 func (*Command_RunSchedule) isCommand_Body() {}
+
+func (*Command_ForkBucket) isCommand_Body() {}
 
 func (*Command_CountUsage) isCommand_Body() {}
 
@@ -2374,6 +2390,8 @@ type Cluster struct {
 	// From feature level 3 on: how many buckets show a snapshot, and how many have a snapshot schedule.
 	PublishedBuckets uint32 `protobuf:"varint,260,opt,name=published_buckets,json=publishedBuckets,proto3" json:"published_buckets,omitempty"`
 	ScheduledBuckets uint32 `protobuf:"varint,261,opt,name=scheduled_buckets,json=scheduledBuckets,proto3" json:"scheduled_buckets,omitempty"`
+	// From feature level 4 on: how many buckets have an UnfinishedFork.
+	UnfinishedForks uint32 `protobuf:"varint,470,opt,name=unfinished_forks,json=unfinishedForks,proto3" json:"unfinished_forks,omitempty"`
 	// From feature level 3 on: the codes that buckets have asked for, ascending.
 	Codes []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
 	// Some bucket has had a block size or cut_by_content.
@@ -2823,6 +2841,13 @@ func (x *Cluster) GetScheduledBuckets() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetUnfinishedForks() uint32 {
+	if x != nil {
+		return x.UnfinishedForks
+	}
+	return 0
+}
+
 func (x *Cluster) GetCodes() []*pb.CodeUse {
 	if x != nil {
 		return x.Codes
@@ -2914,7 +2939,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xf48\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xb69\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -2986,6 +3011,8 @@ const file_record_proto_rawDesc = "" +
 	"\ttrim_past\x18\xfc\x01 \x01(\v2\x1a.ashlar.record.v1.TrimPastH\x00R\btrimPast\x12:\n" +
 	"\tcopy_past\x18\x84\x02 \x01(\v2\x1a.ashlar.v1.CopyPastRequestH\x00R\bcopyPast\x12C\n" +
 	"\frun_schedule\x18\x85\x02 \x01(\v2\x1d.ashlar.record.v1.RunScheduleH\x00R\vrunSchedule\x12@\n" +
+	"\vfork_bucket\x18\xd6\x03 \x01(\v2\x1c.ashlar.v1.BucketForkRequestH\x00R\n" +
+	"forkBucket\x12@\n" +
 	"\vcount_usage\x18\xa5\x01 \x01(\v2\x1c.ashlar.record.v1.CountUsageH\x00R\n" +
 	"countUsage\x12E\n" +
 	"\rdelete_prefix\x18) \x01(\v2\x1e.ashlar.v1.DeletePrefixRequestH\x00R\fdeletePrefix\x12R\n" +
@@ -3077,7 +3104,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xbe\x16\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xea\x16\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3145,7 +3172,8 @@ const file_record_proto_rawDesc = "" +
 	"\x05locks\x182 \x01(\v2\x17.ashlar.record.v1.LocksR\x05locks\x12(\n" +
 	"\x10imported_log_ids\x18I \x01(\bR\x0eimportedLogIds\x12,\n" +
 	"\x11published_buckets\x18\x84\x02 \x01(\rR\x10publishedBuckets\x12,\n" +
-	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12(\n" +
+	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12*\n" +
+	"\x10unfinished_forks\x18\xd6\x03 \x01(\rR\x0funfinishedForks\x12(\n" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
 	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x125\n" +
 	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\x12\"\n" +
@@ -3233,79 +3261,80 @@ var file_record_proto_goTypes = []any{
 	(*TrimPast)(nil),                    // 54: ashlar.record.v1.TrimPast
 	(*pb.CopyPastRequest)(nil),          // 55: ashlar.v1.CopyPastRequest
 	(*RunSchedule)(nil),                 // 56: ashlar.record.v1.RunSchedule
-	(*CountUsage)(nil),                  // 57: ashlar.record.v1.CountUsage
-	(*pb.DeletePrefixRequest)(nil),      // 58: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixStep)(nil),            // 59: ashlar.record.v1.DeletePrefixStep
-	(*CancelPrefixJob)(nil),             // 60: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 61: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 62: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 63: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 64: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 65: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 66: ashlar.record.v1.Tick
-	(*PutJoinToken)(nil),                // 67: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 68: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 69: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 70: ashlar.record.v1.PutKey
-	(*RotateKey)(nil),                   // 71: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 72: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 73: ashlar.record.v1.NoteKeyUses
-	(*pb.UploadCopyRequest)(nil),        // 74: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 75: ashlar.v1.CertificateRevokeRequest
-	(*ReplaceAuthority)(nil),            // 76: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 77: ashlar.record.v1.DropOldAuthority
-	(*RecoveryKey)(nil),                 // 78: ashlar.record.v1.RecoveryKey
-	(*pb.CopyPrefixRequest)(nil),        // 79: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixStep)(nil),              // 80: ashlar.record.v1.CopyPrefixStep
-	(*pb.HoldRequest)(nil),              // 81: ashlar.v1.HoldRequest
-	(*ReleaseHold)(nil),                 // 82: ashlar.record.v1.ReleaseHold
-	(*BeginBackup)(nil),                 // 83: ashlar.record.v1.BeginBackup
-	(*CompleteBackup)(nil),              // 84: ashlar.record.v1.CompleteBackup
-	(*ReleaseBackup)(nil),               // 85: ashlar.record.v1.ReleaseBackup
-	(*ImportKey)(nil),                   // 86: ashlar.record.v1.ImportKey
-	(*PutStandbyKey)(nil),               // 87: ashlar.record.v1.PutStandbyKey
-	(*NoteKeyExport)(nil),               // 88: ashlar.record.v1.NoteKeyExport
-	(*PutIdentity)(nil),                 // 89: ashlar.record.v1.PutIdentity
-	(*RemoveIdentity)(nil),              // 90: ashlar.record.v1.RemoveIdentity
-	(*EndSessions)(nil),                 // 91: ashlar.record.v1.EndSessions
-	(*BeginEpoch)(nil),                  // 92: ashlar.record.v1.BeginEpoch
-	(*SignIn)(nil),                      // 93: ashlar.record.v1.SignIn
-	(*SetIdentitySettings)(nil),         // 94: ashlar.record.v1.SetIdentitySettings
-	(*SetKey)(nil),                      // 95: ashlar.record.v1.SetKey
-	(*SetRedundancy)(nil),               // 96: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),           // 97: ashlar.record.v1.RequireEncryption
-	(*AddStripes)(nil),                  // 98: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 99: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 100: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 101: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 102: ashlar.record.v1.ConvertStep
-	(*CheckStripes)(nil),                // 103: ashlar.record.v1.CheckStripes
-	(*pb.NewBuckets)(nil),               // 104: ashlar.v1.NewBuckets
-	(*AccessCheck)(nil),                 // 105: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 106: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 107: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 108: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 109: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 110: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 111: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 112: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 113: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 114: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 115: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 116: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 117: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 118: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 119: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 120: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 121: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 122: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 123: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 124: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 125: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 126: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 127: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 128: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 129: ashlar.v1.WrongParity
+	(*pb.BucketForkRequest)(nil),        // 57: ashlar.v1.BucketForkRequest
+	(*CountUsage)(nil),                  // 58: ashlar.record.v1.CountUsage
+	(*pb.DeletePrefixRequest)(nil),      // 59: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixStep)(nil),            // 60: ashlar.record.v1.DeletePrefixStep
+	(*CancelPrefixJob)(nil),             // 61: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 62: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 63: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 64: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 65: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 66: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 67: ashlar.record.v1.Tick
+	(*PutJoinToken)(nil),                // 68: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 69: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 70: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 71: ashlar.record.v1.PutKey
+	(*RotateKey)(nil),                   // 72: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 73: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 74: ashlar.record.v1.NoteKeyUses
+	(*pb.UploadCopyRequest)(nil),        // 75: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 76: ashlar.v1.CertificateRevokeRequest
+	(*ReplaceAuthority)(nil),            // 77: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 78: ashlar.record.v1.DropOldAuthority
+	(*RecoveryKey)(nil),                 // 79: ashlar.record.v1.RecoveryKey
+	(*pb.CopyPrefixRequest)(nil),        // 80: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixStep)(nil),              // 81: ashlar.record.v1.CopyPrefixStep
+	(*pb.HoldRequest)(nil),              // 82: ashlar.v1.HoldRequest
+	(*ReleaseHold)(nil),                 // 83: ashlar.record.v1.ReleaseHold
+	(*BeginBackup)(nil),                 // 84: ashlar.record.v1.BeginBackup
+	(*CompleteBackup)(nil),              // 85: ashlar.record.v1.CompleteBackup
+	(*ReleaseBackup)(nil),               // 86: ashlar.record.v1.ReleaseBackup
+	(*ImportKey)(nil),                   // 87: ashlar.record.v1.ImportKey
+	(*PutStandbyKey)(nil),               // 88: ashlar.record.v1.PutStandbyKey
+	(*NoteKeyExport)(nil),               // 89: ashlar.record.v1.NoteKeyExport
+	(*PutIdentity)(nil),                 // 90: ashlar.record.v1.PutIdentity
+	(*RemoveIdentity)(nil),              // 91: ashlar.record.v1.RemoveIdentity
+	(*EndSessions)(nil),                 // 92: ashlar.record.v1.EndSessions
+	(*BeginEpoch)(nil),                  // 93: ashlar.record.v1.BeginEpoch
+	(*SignIn)(nil),                      // 94: ashlar.record.v1.SignIn
+	(*SetIdentitySettings)(nil),         // 95: ashlar.record.v1.SetIdentitySettings
+	(*SetKey)(nil),                      // 96: ashlar.record.v1.SetKey
+	(*SetRedundancy)(nil),               // 97: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),           // 98: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 99: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 100: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 101: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 102: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 103: ashlar.record.v1.ConvertStep
+	(*CheckStripes)(nil),                // 104: ashlar.record.v1.CheckStripes
+	(*pb.NewBuckets)(nil),               // 105: ashlar.v1.NewBuckets
+	(*AccessCheck)(nil),                 // 106: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 107: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 108: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 109: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 110: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 111: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 112: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 113: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 114: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 115: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 116: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 117: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 118: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 119: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 120: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 121: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 122: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 123: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 124: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 125: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 126: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 127: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 128: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 129: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 130: ashlar.v1.WrongParity
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3362,105 +3391,106 @@ var file_record_proto_depIdxs = []int32{
 	54,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
 	55,  // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
 	56,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
-	57,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	58,  // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
-	59,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	60,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	61,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	62,  // 59: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	63,  // 60: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	64,  // 61: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	65,  // 62: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	66,  // 63: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	67,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	68,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	69,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	70,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	71,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	72,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	73,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	74,  // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	75,  // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	76,  // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	77,  // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	78,  // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	79,  // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
-	80,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	81,  // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	82,  // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
-	83,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
-	84,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
-	85,  // 82: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	86,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
-	87,  // 84: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
-	88,  // 85: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
-	89,  // 86: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
-	90,  // 87: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
-	91,  // 88: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
-	92,  // 89: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
-	93,  // 90: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
-	94,  // 91: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
-	95,  // 92: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
-	96,  // 93: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	97,  // 94: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
-	98,  // 95: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	99,  // 96: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	100, // 97: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	100, // 98: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	100, // 99: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	101, // 100: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	102, // 101: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	103, // 102: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
-	104, // 103: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
-	105, // 104: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	106, // 105: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	5,   // 106: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	107, // 107: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	108, // 108: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	109, // 109: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	110, // 110: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	111, // 111: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	112, // 112: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	113, // 113: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 114: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	114, // 115: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	115, // 116: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	116, // 117: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	117, // 118: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	118, // 119: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	119, // 120: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	120, // 121: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	121, // 122: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	5,   // 123: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 124: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	122, // 125: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 126: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	123, // 127: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 128: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	124, // 129: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	122, // 130: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 131: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 132: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 133: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 134: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	125, // 135: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 136: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	126, // 137: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 138: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	122, // 139: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 140: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 141: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	127, // 142: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	128, // 143: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 144: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	5,   // 145: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	104, // 146: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	129, // 147: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	57,  // 54: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
+	58,  // 55: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
+	59,  // 56: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	60,  // 57: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
+	61,  // 58: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	62,  // 59: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	63,  // 60: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	64,  // 61: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	65,  // 62: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	66,  // 63: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	67,  // 64: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	68,  // 65: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	69,  // 66: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	70,  // 67: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	71,  // 68: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	72,  // 69: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	73,  // 70: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	74,  // 71: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	75,  // 72: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	76,  // 73: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	77,  // 74: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	78,  // 75: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	79,  // 76: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	80,  // 77: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	81,  // 78: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	82,  // 79: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	83,  // 80: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	84,  // 81: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
+	85,  // 82: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
+	86,  // 83: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
+	87,  // 84: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	88,  // 85: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
+	89,  // 86: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
+	90,  // 87: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
+	91,  // 88: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
+	92,  // 89: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
+	93,  // 90: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
+	94,  // 91: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
+	95,  // 92: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
+	96,  // 93: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
+	97,  // 94: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	98,  // 95: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	99,  // 96: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	100, // 97: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	101, // 98: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	101, // 99: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	101, // 100: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	102, // 101: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	103, // 102: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	104, // 103: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
+	105, // 104: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
+	106, // 105: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	107, // 106: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	5,   // 107: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	108, // 108: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	109, // 109: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	110, // 110: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	111, // 111: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	112, // 112: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	113, // 113: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	114, // 114: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 115: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	115, // 116: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	116, // 117: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	117, // 118: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	118, // 119: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	119, // 120: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	120, // 121: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	121, // 122: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	122, // 123: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	5,   // 124: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	5,   // 125: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	123, // 126: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	5,   // 127: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	124, // 128: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	5,   // 129: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	125, // 130: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	123, // 131: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	5,   // 132: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	5,   // 133: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	5,   // 134: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	5,   // 135: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	126, // 136: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	5,   // 137: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	127, // 138: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	5,   // 139: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	123, // 140: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	5,   // 141: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	5,   // 142: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	128, // 143: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	129, // 144: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	5,   // 145: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	5,   // 146: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	105, // 147: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	130, // 148: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	149, // [149:149] is the sub-list for method output_type
+	149, // [149:149] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3542,6 +3572,7 @@ func file_record_proto_init() {
 		(*Command_TrimPast)(nil),
 		(*Command_CopyPast)(nil),
 		(*Command_RunSchedule)(nil),
+		(*Command_ForkBucket)(nil),
 		(*Command_CountUsage)(nil),
 		(*Command_DeletePrefix)(nil),
 		(*Command_DeletePrefixStep)(nil),

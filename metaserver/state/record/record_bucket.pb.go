@@ -195,9 +195,13 @@ type Bucket struct {
 	// From feature level 4 on: the objects in the trash of this name that the rows of DeletedBucket count.
 	FormerTrashed uint64 `protobuf:"varint,220,opt,name=former_trashed,json=formerTrashed,proto3" json:"former_trashed,omitempty"`
 	// Set if the bucket has come back after its deletion.
-	Returned      *Returned `protobuf:"bytes,221,opt,name=returned,proto3" json:"returned,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Returned *Returned `protobuf:"bytes,221,opt,name=returned,proto3" json:"returned,omitempty"`
+	// From feature level 4 on, as in BucketInfo.
+	UnfinishedFork *pb.UnfinishedFork `protobuf:"bytes,470,opt,name=unfinished_fork,json=unfinishedFork,proto3" json:"unfinished_fork,omitempty"`
+	// The replication factor or the code comes from the source of a fork, so it does not stay with the name.
+	RedundancyInherited bool `protobuf:"varint,471,opt,name=redundancy_inherited,json=redundancyInherited,proto3" json:"redundancy_inherited,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Bucket) Reset() {
@@ -445,6 +449,20 @@ func (x *Bucket) GetReturned() *Returned {
 		return x.Returned
 	}
 	return nil
+}
+
+func (x *Bucket) GetUnfinishedFork() *pb.UnfinishedFork {
+	if x != nil {
+		return x.UnfinishedFork
+	}
+	return nil
+}
+
+func (x *Bucket) GetRedundancyInherited() bool {
+	if x != nil {
+		return x.RedundancyInherited
+	}
+	return false
 }
 
 // Returned is what a bucket knows about its deletion.
@@ -716,8 +734,7 @@ const file_record_bucket_proto_rawDesc = "" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\x12 \n" +
 	"\vcode_writes\x18\xd4\x02 \x01(\bR\n" +
-	"codeWrites\"\xd5\n" +
-	"\n" +
+	"codeWrites\"\xce\v\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -759,7 +776,9 @@ const file_record_bucket_proto_rawDesc = "" +
 	"codeWrites\x12'\n" +
 	"\x0fcode_by_default\x18\xd5\x02 \x01(\bR\rcodeByDefault\x12&\n" +
 	"\x0eformer_trashed\x18\xdc\x01 \x01(\x04R\rformerTrashed\x127\n" +
-	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\"\x9d\x01\n" +
+	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\x12C\n" +
+	"\x0funfinished_fork\x18\xd6\x03 \x01(\v2\x19.ashlar.v1.UnfinishedForkR\x0eunfinishedFork\x122\n" +
+	"\x14redundancy_inherited\x18\xd7\x03 \x01(\bR\x13redundancyInherited\"\x9d\x01\n" +
 	"\bReturned\x122\n" +
 	"\atenures\x18\x01 \x03(\v2\x18.ashlar.record.v1.TenureR\atenures\x12/\n" +
 	"\x13lacks_notifications\x18\x02 \x01(\bR\x12lacksNotifications\x12,\n" +
@@ -804,7 +823,8 @@ var file_record_bucket_proto_goTypes = []any{
 	(*pb.DefaultRetention)(nil), // 10: ashlar.v1.DefaultRetention
 	(*pb.SnapshotRef)(nil),      // 11: ashlar.v1.SnapshotRef
 	(*pb.SnapshotSchedule)(nil), // 12: ashlar.v1.SnapshotSchedule
-	(*pb.BucketSetting)(nil),    // 13: ashlar.v1.BucketSetting
+	(*pb.UnfinishedFork)(nil),   // 13: ashlar.v1.UnfinishedFork
+	(*pb.BucketSetting)(nil),    // 14: ashlar.v1.BucketSetting
 }
 var file_record_bucket_proto_depIdxs = []int32{
 	6,  // 0: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
@@ -821,18 +841,19 @@ var file_record_bucket_proto_depIdxs = []int32{
 	11, // 11: ashlar.record.v1.Bucket.website_snapshot:type_name -> ashlar.v1.SnapshotRef
 	11, // 12: ashlar.record.v1.Bucket.website_history:type_name -> ashlar.v1.SnapshotRef
 	2,  // 13: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
-	3,  // 14: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
-	6,  // 15: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
-	6,  // 16: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
-	3,  // 17: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
-	1,  // 18: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
-	13, // 19: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
-	6,  // 20: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	13, // 14: ashlar.record.v1.Bucket.unfinished_fork:type_name -> ashlar.v1.UnfinishedFork
+	3,  // 15: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
+	6,  // 16: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
+	6,  // 17: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
+	3,  // 18: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
+	1,  // 19: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
+	14, // 20: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
+	6,  // 21: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_record_bucket_proto_init() }

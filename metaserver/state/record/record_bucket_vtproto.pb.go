@@ -237,6 +237,42 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x82
 	}
+	if m.RedundancyInherited {
+		i--
+		if m.RedundancyInherited {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1d
+		i--
+		dAtA[i] = 0xb8
+	}
+	if m.UnfinishedFork != nil {
+		if vtmsg, ok := interface{}(m.UnfinishedFork).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.UnfinishedFork)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x1d
+		i--
+		dAtA[i] = 0xb2
+	}
 	if m.CutByContent {
 		i--
 		if m.CutByContent {
@@ -1074,6 +1110,19 @@ func (m *Bucket) SizeVT() (n int) {
 		n += 3
 	}
 	if m.CutByContent {
+		n += 3
+	}
+	if m.UnfinishedFork != nil {
+		if size, ok := interface{}(m.UnfinishedFork).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.UnfinishedFork)
+		}
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.RedundancyInherited {
 		n += 3
 	}
 	if m.WebsiteSnapshot != nil {
@@ -2335,6 +2384,70 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.CutByContent = bool(v != 0)
+		case 470:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnfinishedFork", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.UnfinishedFork == nil {
+				m.UnfinishedFork = &pb.UnfinishedFork{}
+			}
+			if unmarshal, ok := interface{}(m.UnfinishedFork).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.UnfinishedFork); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
+		case 471:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RedundancyInherited", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.RedundancyInherited = bool(v != 0)
 		case 480:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field WebsiteSnapshot", wireType)

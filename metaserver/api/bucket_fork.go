@@ -1,0 +1,68 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// bucketFork creates a bucket and starts the job that fills it, as prefixDelete does.
+func (a *API) bucketFork(ctx context.Context, q *pb.BucketForkRequest) (*pb.CopyPrefixAnswer, error) {
+	res, err := a.proposeForName(ctx, q.GetToBucket(), &record.Command{Body: &record.Command_ForkBucket{ForkBucket: q}})
+	if err != nil {
+		return nil, err
+	}
+	a.cfg.Ended()
+	return &pb.CopyPrefixAnswer{Job: res.GetVersion()}, nil
+}
+
+// needsOfBucketFork asks for what it takes to create the bucket and to copy the source into it. The job's snapshot needs no
+// right, because it ends with the job.
+func needsOfBucketFork(d *decider, action access.Action, q *pb.BucketForkRequest) error {
+	c := &d.caller
+	if c.IsAnonymous() {
+		return protocol.RefusedGrant.Errorf("an anonymous client cannot create a bucket")
+	}
+	owner := cmp.Or(q.GetOwner(), c.Owner)
+	if owner != c.Owner && d.requireOperator() != nil {
+		return d.refuseByGrants("fork a bucket for another owner")
+	}
+	if q.GetBucket() == q.GetToBucket() {
+		return invalidArgument("a fork is a new bucket; choose another name than that of its source")
+	}
+	requests := requestsOfJob(q.GetBucket(), "", &pb.PrefixCopy{ToBucket: q.GetToBucket(), At: q.GetAt(), PastBucket: q.GetBucket()})
+	for _, r := range append(requests, access.Request{Action: action, Bucket: q.GetToBucket()}) {
+		var err error
+		if r.Bucket == q.GetToBucket() {
+			err = d.requireIn(&access.Bucket{Owner: c.Owner}, r)
+		} else {
+			err = d.inPast(r.Bucket, q.GetAt(), func() error { return d.require(r) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := d.requireAdoption(q.GetBucket()); err != nil {
+		return err
+	}
+	if owner != protocol.DefaultOwner {
+		q.Owner = owner
+	}
+	return nil
+}
+
+// requireAdoption decides about a request that makes a created bucket of an implicit one, as a first setting does.
+func (d *decider) requireAdoption(bucket string) error {
+	rules, err := d.rulesOf(bucket)
+	if err != nil || rules.isCreated {
+		return err
+	}
+	if err = d.require(access.Request{Action: access.PutBucketTagging, Bucket: bucket}); isRefusal(err) {
+		return protocol.RefusedGrant.Errorf("bucket %s has not been created, so %s needs all or configure on it for a fork; after `ashlar s3 adopt %[1]s`, read and list are enough", bucket, d.caller.Name())
+	}
+	return err
+}

@@ -1,0 +1,219 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A fork is a new bucket that a copy of the past (snapshot_restore.go) fills. One command creates the bucket, begins
+// the job, and takes a snapshot of the source that has the job's name. The command that ends the job deletes that
+// snapshot. So no client has to stay, and nothing that happens to the source changes the result.
+//
+// The bucket is marked as unfinished until it has every object, and takes no new ones from others meanwhile. If the job
+// ends without all objects, the mark stays. Otherwise the bucket is like any other, and knows nothing of its source.
+
+// rowsOfForkEnd is the most rows that endFork touches.
+const rowsOfForkEnd = rowsOfSnapshot + fewRows
+
+func rowsOfForkBucket(*pb.BucketForkRequest) int { return rowsOfBucket + 3*fewRows + rowsOfSnapshot }
+
+func validateForkBucket(q *pb.BucketForkRequest) error {
+	if err := cmp.Or(validateCall(q.Call), validateCreatable(q.Bucket), validateCreatable(q.ToBucket), protocol.CheckOwner(q.Owner)); err != nil {
+		return err
+	}
+	if q.Bucket == q.ToBucket {
+		return protocol.Errorf(protocol.InvalidArgument, "a fork is a new bucket; choose another name than %s", q.Bucket)
+	}
+	return nil
+}
+
+func (f *request) addForkBucket(q *pb.BucketForkRequest) {
+	f.addNumber(470).addAt(q.At).addText(q.Bucket).addText(q.ToBucket).addText(q.Owner)
+}
+
+func (a *applier) forkBucket(q *pb.BucketForkRequest) *record.Result {
+	fork := &pb.ForkJob{OfPast: q.At != nil}
+	job := &record.PrefixJob{Bucket: q.Bucket, Copy: &pb.PrefixCopy{ToBucket: q.ToBucket, PastBucket: q.Bucket, Fork: fork}}
+	source, err := a.createdBucket(q.Bucket)
+	if err == nil {
+		err = cmp.Or(guardForkSource(q.Bucket, source), a.guardJobInto(q.ToBucket), a.guardJobLimits(job))
+	}
+	if err != nil {
+		return a.refuseWith(err)
+	}
+	// The snapshot, the new bucket and the job take a version each, after the adoption of an implicit source.
+	begun := a.version().Next().Next().Next()
+	if a.version().Less(VersionFromPB(source.Adopted)) {
+		begun = begun.Next()
+	}
+	row, changed, err := a.draftBucket(q.ToBucket, &pb.BucketChange{Owner: &q.Owner})
+	if err == nil && q.At == nil && a.cluster.UsageCounted {
+		all := a.usageOf(q.Bucket)[usageCurrent]
+		fork.Total, err = all.objects, a.guardForkQuota(q.ToBucket, row, all)
+	}
+	pin := &pb.Snapshot{Name: protocol.PrefixJobID(protocol.JobFork, begun)}
+	if q.At != nil {
+		pin.At = VersionToPB(VersionFromPB(q.At))
+	}
+	if err == nil {
+		err = a.takeSnapshot(q.Bucket, pin)
+	}
+	if err != nil {
+		return a.refuseWith(err)
+	}
+	a.markCreated(row) // again, because the snapshot has taken the version of the draft
+	if row.Owner != "" {
+		a.markAccessChanged(row)
+	}
+	inheritStorage(row, source)
+	job.Copy.At, row.UnfinishedFork = pin.At, &pb.UnfinishedFork{Source: q.Bucket, Job: VersionToPB(begun)}
+	a.storeNewBucket(q.ToBucket, row, nil, append(changed, "fork of "+q.Bucket+" at version "+VersionFromPB(pin.At).String()))
+	return a.storeNewJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
+}
+
+func guardForkSource(bucket string, row *record.Bucket) error {
+	if ref := row.Shows; ref != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "bucket %s shows a snapshot; fork that with `ashlar bucket fork %s NEW --at %s`", bucket, ref.Bucket, ref.Name)
+	}
+	return unfinishedForkError(bucket, row.UnfinishedFork)
+}
+
+// guardForkQuota refuses a fork that is sure to fail. Each object is checked again when it is copied.
+func (a *applier) guardForkQuota(bucket string, row *record.Bucket, all amount) error {
+	used := a.usageOf(bucket)
+	if limit := findExcess(row, used.total(), all); limit != nil {
+		return protocol.Errorf(protocol.QuotaExceeded, "the name %s has a quota of %s%s and uses %s, so the fork's %s would not fit; choose another name",
+			bucket, limit.show(limit.of(quotaOf(row))), limit.unit, limit.show(limit.of(used.total())), limit.show(limit.of(all)))
+	}
+	return nil
+}
+
+// inheritStorage makes a fork ask for what its source asks for, so that no block needs other copies or stripes. What
+// an operator has set for the fork's name comes first.
+func inheritStorage(row, source *record.Bucket) {
+	row.BlockSize = source.BlockSize
+	if dropDefaultCode(row); askedByBucket(row) == 0 && askedByBucket(source) != 0 {
+		row.Redundancy, row.Code, row.CodeWrites, row.RedundancyInherited = source.Redundancy, source.Code, source.CodeWrites, true
+	}
+}
+
+// keepDateAndETag gives the object of a fork what a copy would not have of its source.
+func keepDateAndETag(object, source *record.Object) {
+	object.ModifiedUnixMs = source.ModifiedUnixMs
+	hasDigest := len(source.Digest) == protocol.HashSize && !protocol.Hash(source.Digest).IsZero()
+	if hasDigest || slices.ContainsFunc(source.UserMetadata, func(m *pb.Meta) bool { return m.Key == protocol.ETagKey }) {
+		return
+	}
+	// This ETag is made of the source's version.
+	metadata := append(slices.Clone(source.UserMetadata), &pb.Meta{Key: protocol.ETagKey, Value: protocol.ETag("", protocol.Hash{}, FirstVersion(source))})
+	slices.SortFunc(metadata, func(x, y *pb.Meta) int { return strings.Compare(x.Key, y.Key) })
+	if protocol.MeasureMetadata(metadata).Check() == nil {
+		object.UserMetadata = metadata
+	}
+}
+
+// rowsToEndJob returns how many more rows than those of other jobs it takes to end this one.
+func rowsToEndJob(job *record.PrefixJob) int {
+	if job.Copy.GetFork() == nil {
+		return 0
+	}
+	return rowsOfForkEnd
+}
+
+// endFork runs when the job of a fork ends. A snapshot that somebody has published meanwhile stays.
+func (a *applier) endFork(job *record.PrefixJob, isDone bool) {
+	pin, err := FindSnapshot(a, job.Bucket, PrefixJobName(job))
+	if a.noteError(err); pin != nil && pin.PublishedAs == "" {
+		a.dropSnapshot(job.Bucket, pin)
+	}
+	row, outcome := a.bucketRow(job.Copy.ToBucket), "fork complete"
+	if isDone && job.Copy.Failed+job.Kept == 0 {
+		row.UnfinishedFork = nil
+	} else {
+		row.UnfinishedFork, outcome = &pb.UnfinishedFork{Source: job.Bucket, Job: job.Upto, Failed: true}, "fork incomplete"
+	}
+	a.storeBucket(job.Copy.ToBucket, row)
+	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CHANGED, Bucket: job.Copy.ToBucket, Changed: []string{outcome}, Causes: []*pb.Version{job.Upto}})
+}
+
+// countUnfinishedFork counts a row that is about to be stored.
+func (a *applier) countUnfinishedFork(bucket string, row *record.Bucket) {
+	if a.cluster.UnfinishedForks > 0 && a.bucketRow(bucket).UnfinishedFork != nil {
+		a.cluster.UnfinishedForks--
+	}
+	if row.UnfinishedFork != nil {
+		a.cluster.UnfinishedForks++
+	}
+}
+
+// unfinishedForkError returns nil if fork is.
+func unfinishedForkError(bucket string, fork *pb.UnfinishedFork) error {
+	job := protocol.PrefixJobID(protocol.JobFork, VersionFromPB(fork.GetJob()))
+	switch {
+	case fork == nil:
+		return nil
+	case fork.Failed:
+		return protocol.Errorf(protocol.ReadOnly, "bucket %s is an incomplete fork, because the job %s was canceled or could not copy all objects; delete it with `ashlar rm -r %[1]s/` and `ashlar bucket rm %[1]s`, and fork again", bucket, job)
+	}
+	return protocol.Errorf(protocol.ReadOnly, "bucket %s is a fork that does not have all its objects yet; wait for the job, which `ashlar job show %s` shows", bucket, job)
+}
+
+// guardUnfinishedFork refuses a command that would build on an unfinished fork. While the job runs, it also refuses
+// those that would take objects away, or change what the job stores.
+func (a *applier) guardUnfinishedFork(c *record.Command) error {
+	if a.cluster.UnfinishedForks == 0 {
+		return nil
+	}
+	adds, changes := changedBuckets(c)
+	if q := c.GetUpdateBucket(); shapesObjects(q.GetChange()) {
+		changes = append(changes, q.Bucket)
+	}
+	for i, bucket := range append(adds, changes...) {
+		if bucket == "" {
+			continue
+		}
+		if fork := a.peekBucketRow(bucket).UnfinishedFork; fork != nil && (i < len(adds) || !fork.Failed) {
+			return unfinishedForkError(bucket, fork)
+		}
+	}
+	return nil
+}
+
+// shapesObjects reports whether a change may decide what a bucket keeps, or who may use it. c may be nil.
+func shapesObjects(c *pb.BucketChange) bool {
+	return c != nil && (c.Owner != nil || len(c.Settings) > 0 || c.Versioning != pb.Versioning_VERSIONING_OFF || c.ObjectLock || c.SnapshotSchedule != nil)
+}
+
+// checkForks checks that a running fork, its bucket and its snapshot name each other. The cluster's row counts the unfinished forks.
+func checkForks(w *world) error {
+	var unfinished, filling uint32
+	for _, b := range w.buckets {
+		if fork := b.row.UnfinishedFork; fork != nil {
+			if unfinished++; !IsCreated(b.row) {
+				return brokenInvariant("forks", "bucket %s is a fork, and is not created", b.key)
+			}
+			filling += uint32(numberOf(!fork.Failed))
+		}
+	}
+	for _, j := range w.prefixJobs {
+		c := j.row.Copy
+		if c.GetFork() == nil || j.row.State != record.PrefixJob_RUNNING {
+			continue
+		}
+		filling--
+		row, _ := findRow(w.buckets, []byte(c.ToBucket))
+		pin, _ := findRow(w.past.snapshots, keySnapshot(j.row.Bucket, PrefixJobName(j.row))[1:])
+		if fork := row.GetUnfinishedFork(); fork.GetFailed() || VersionFromPB(fork.GetJob()) != VersionFromPB(j.row.Upto) || VersionFromPB(pin.GetAt()) != VersionFromPB(c.At) {
+			return brokenInvariant("forks", "job %s has the snapshot %v, and its bucket the mark %v", PrefixJobName(j.row), pin, fork)
+		}
+	}
+	if filling != 0 || unfinished != w.cluster.UnfinishedForks {
+		return brokenInvariant("forks", "%d wait for no job; %d are unfinished, and the cluster's row counts %d", filling, unfinished, w.cluster.UnfinishedForks)
+	}
+	return nil
+}
