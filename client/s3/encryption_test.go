@@ -399,8 +399,9 @@ func testKeyPaths(t *testing.T, w *world) {
 	done(w.c.Move(ctx, client.Source{Bucket: "paths", Name: "b/1"}, "kept", "moved"))
 	w.must(204, "DELETE", "/paths/a/1", "")
 	await(w.c.CopyPast(ctx, "paths", "a/", past.At, "kept", "past/"))
+	await(w.c.ForkBucket(ctx, "paths", "paths-fork", client.Fork{At: past.At}))
 	done(w.c.Undelete(ctx, "paths", "a/1"))
-	for _, path := range []string{"/paths-then/a/1?", "/kept/copied?versionId=" + copied.VersionID + "&", "/kept/moved?", "/kept/past/1?", "/paths/a/1?"} {
+	for _, path := range []string{"/paths-then/a/1?", "/kept/copied?versionId=" + copied.VersionID + "&", "/kept/moved?", "/kept/past/1?", "/paths-fork/a/1?", "/paths/a/1?"} {
 		w.mustRead(redKey, path+"partNumber=2", content[leastPart+1:])
 	}
 	w.must(200, "PUT", "/paths/old", "", redKey.from("kept/copied?versionId="+copied.VersionID)...)

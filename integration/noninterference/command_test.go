@@ -29,6 +29,7 @@ var commands = []struct {
 	{alters, "snapshot restore B AT"},
 	{alters, "snapshot publish B snap published"},
 	{alters, "website publish B"},
+	{alters, "bucket fork B OWN-fork"},
 	{writes, "undelete B/" + trashed},
 }
 

@@ -75,7 +75,7 @@ func (v *visit) walkConsole(at *target, changes bool) {
 			u, queries = reads, []string{"prefix=", "prefix=" + closed, "prefix=" + closed + "&at=snap", "prefix=" + closed + "&at=" + versionText(at), "prefix=" + closed + "&version=" + at.versionID}
 		case strings.HasSuffix(path, "/settings/"):
 			u, path = alters, path+"versioning"
-		case strings.Contains(path, "/settings/"):
+		case strings.Contains(path, "/settings/"), strings.HasSuffix(path, "/fork"):
 			u = alters
 		case strings.HasSuffix(path, "/remove") && at.bucket == reused: // Its owner may do that, and the next key needs it.
 			continue
@@ -85,6 +85,9 @@ func (v *visit) walkConsole(at *target, changes bool) {
 		}
 		for _, query := range queries {
 			fields, _ := url.ParseQuery(query + "&name=" + secret + "&item=" + secret + "&bucket=" + at.bucket + "&confirm=" + at.bucket + "&to=moved&for=1h&versioning=enabled&id=control")
+			if strings.HasSuffix(path, "/fork") {
+				fields.Set("name", forkOf(v.key.ownBucket()))
+			}
 			_, page := v.browse(method, wildcard.ReplaceAllString(path, "1"), fields)
 			v.judge(method+" "+path+"?"+query, page)
 		}

@@ -139,7 +139,7 @@ func (w *world) addIdentity(k *key) {
 		assume.Set("RoleArn", k.arn())
 	case limitedSession:
 		q.Grants = wide
-		assume.Set("Policy", string(policyOf(append(k.ownStatements(), allowEverythingIn(k.ownBucket()))...)))
+		assume.Set("Policy", string(policyOf(append(k.ownStatements(), allowEverythingIn(k.ownBucket()), allowEverythingIn(forkOf(k.ownBucket())))...)))
 	}
 	_, err := admin.New(w.operator).ImportKey(w.t.Context(), q)
 	w.must(err)

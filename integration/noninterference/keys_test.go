@@ -60,6 +60,9 @@ func (k *key) String() string {
 // ownBucket is where the key may do everything.
 func (k *key) ownBucket() string { return "own-" + k.id + "-bucket" }
 
+// forkOf is a free name under which the key with this own bucket may do everything too.
+func forkOf(own string) string { return own + "-fork" }
+
 func secretOf(id string) string { return "the-secret-of-the-key-" + id }
 
 // maySee is the model.
@@ -122,7 +125,7 @@ func (w *world) drawKeys() []*key {
 const allVerbs = "all,configure,history,purge,retain:"
 
 func (k *key) grants() []string {
-	grants := []string{allVerbs + k.ownBucket()}
+	grants := []string{allVerbs + k.ownBucket(), allVerbs + forkOf(k.ownBucket())}
 	if k.hasWildcard {
 		grants = append(grants, allVerbs+"*")
 	}

@@ -92,6 +92,7 @@ func (w *world) walk(k *key) {
 		v.checkRights()
 		v.walkOperatorRoutes()
 		v.checkPaging()
+		v.checkFork()
 	}
 	for what, now := range w.observe() {
 		if now != before[what] {

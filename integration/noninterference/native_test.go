@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -54,7 +55,8 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 			add(protocol.PathUsageList, reads, &pb.BucketListRequest{Limit: limit, After: after})
 		}
 	}
-	add(protocol.PathList, reads, &pb.ListRequest{Bucket: own})
+	add(protocol.PathList, reads, &pb.ListRequest{Bucket: own}, &pb.ListRequest{Bucket: forkOf(own)})
+	add(protocol.PathLookup, reads, &pb.LookupRequest{Bucket: forkOf(own), Name: secret})
 	add(protocol.PathBucketGet, reads, &pb.BucketGetRequest{Bucket: b})
 	for number := range pb.SettingKind_name {
 		kind := pb.SettingKind(number)
@@ -103,6 +105,10 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathPastCopy, alters,
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: own, ToPrefix: "past/"},
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})
+	add(protocol.PathBucketFork, alters,
+		&pb.BucketForkRequest{Bucket: b, ToBucket: forkOf(own)},
+		&pb.BucketForkRequest{Bucket: b, At: at.snapshot, ToBucket: forkOf(own)},
+		&pb.BucketForkRequest{Bucket: own, ToBucket: b})
 	add(protocol.PathPrefixCopy, alters, &pb.CopyPrefixRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: "copy/"})
 	add(protocol.PathPrefixDelete, alters, &pb.DeletePrefixRequest{Bucket: b, Prefix: closed})
 	add(protocol.PathPrefixCancel, alters, &pb.PrefixCancelRequest{Job: at.version})
@@ -166,6 +172,18 @@ func (v *visit) walkOperatorRoutes() {
 		if isNewer := strings.Contains(fmt.Sprint(err), "no such path"); !isNewer && protocol.KindOf(err) != protocol.Unauthorized {
 			v.w.t.Errorf("%s gets %v at %s", v.key, err, r.Name)
 		}
+	}
+}
+
+// checkFork fails if a probe has forked a target. Otherwise the key must be able to fork its own bucket, or the probes say nothing.
+func (v *visit) checkFork() {
+	own := v.key.ownBucket()
+	job, err := v.sdk.ForkBucket(v.w.t.Context(), own, forkOf(own), client.Fork{})
+	if err == nil {
+		_, err = v.sdk.WaitFork(v.w.t.Context(), job, nil)
+	}
+	if err != nil {
+		v.w.t.Errorf("%s cannot fork its own bucket: %v", v.key, err)
 	}
 }
 

@@ -68,6 +68,7 @@ func TestWhatS3HasNot(t *testing.T) {
 	t.Run("imports", c.testImports)
 	t.Run("the past", c.testPast)
 	t.Run("restores and published snapshots", c.testRestoreAndPublish)
+	t.Run("forks", c.testFork)
 	t.Run("the gateway's bucket", c.testGatewayBucket)
 }
 

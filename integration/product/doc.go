@@ -3,7 +3,7 @@
 //
 // A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
 // keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies,
-// identities, faults or sites.
+// forks, identities, faults or sites.
 //
 // Invariants:
 //

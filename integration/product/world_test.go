@@ -23,7 +23,7 @@ type step struct {
 }
 
 func allSteps() []step {
-	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, identitySteps, faultSteps, siteSteps)
+	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, identitySteps, faultSteps, siteSteps)
 }
 
 // Few names, so that steps meet.

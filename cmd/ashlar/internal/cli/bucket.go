@@ -29,7 +29,7 @@ func bucketCommand(a *app.App) *cobra.Command {
 			"object also makes its bucket, which then exists as long as it has objects. You can set the trash\n" +
 			"and the replication factor of a bucket before it exists, and they stay when it is gone.",
 	}
-	cmd.AddCommand(bucketCreateCommand(a), bucketListCommand(a), bucketShowCommand(a), bucketSetCommand(a), bucketPolicyCommand(a), bucketRenewCommand(a), bucketRemoveCommand(a))
+	cmd.AddCommand(bucketCreateCommand(a), bucketListCommand(a), bucketShowCommand(a), bucketSetCommand(a), bucketForkCommand(a), bucketPolicyCommand(a), bucketRenewCommand(a), bucketRemoveCommand(a))
 	return cmd
 }
 
@@ -111,7 +111,8 @@ func bucketListCommand(a *app.App) *cobra.Command {
 			"  created   it exists until it is deleted\n" +
 			"  implicit  it exists as long as it has objects\n" +
 			"  marked    an S3 gateway keeps its settings as the previous release does; see `ashlar s3 adopt`\n" +
-			"  adopting  these settings are being moved into the metadata, and cannot change meanwhile",
+			"  adopting  these settings are being moved into the metadata, and cannot change meanwhile\n\n" +
+			"A fork is in the state forking until it has all objects, and incomplete if its job has ended without them.",
 		Example: "  ashlar bucket list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -129,7 +130,7 @@ func listBuckets(ctx context.Context, a *app.App, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		rows = append(rows, []string{b.Name, b.State.String(), ownerText(b.Owner), createdText(b)})
+		rows = append(rows, []string{b.Name, report.StateText(b), ownerText(b.Owner), createdText(b)})
 	}
 	if a.Screen.JSON {
 		return nil
@@ -218,7 +219,7 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	}
 	rows := [][]string{{"bucket", b.Name}}
 	if b.State > client.BucketAbsent {
-		rows = append(rows, []string{"state", b.State.String()}, []string{"owner", ownerText(b.Owner)})
+		rows = append(rows, []string{"state", report.StateText(b)}, []string{"owner", ownerText(b.Owner)})
 	}
 	if !b.CreatedAt.IsZero() {
 		rows = append(rows, []string{"created", createdText(b)})
@@ -251,6 +252,9 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	}
 	if s := b.Shows; s.Snapshot != "" {
 		rows = append(rows, []string{"read-only", "shows snapshot " + s.Snapshot + " of " + s.Bucket})
+	}
+	if why := report.UnfinishedForkText(b); why != "" {
+		rows = append(rows, []string{"read-only", why})
 	}
 	if b.Quota != (client.Amount{}) {
 		rows = append(rows, []string{"quota", quotaText(b.Quota)})

@@ -234,6 +234,18 @@ func TestVerdictsWithinCluster(t *testing.T) {
 	}
 }
 
+func TestVerdictsOfFork(t *testing.T) {
+	tier.Need(t, tier.Full)
+	s := newCarrySite(t)
+	s.makeFullBucket("full")
+	s.runWithin(carry.Fork, s.putFullVersion("full", "a"), "fork/a", "bucket fork full fork")
+	source, err := s.c.Bucket(t.Context(), "full", carry.AllSettings())
+	s.must(nil, err)
+	fork, err := s.c.Bucket(t.Context(), "fork", carry.AllSettings())
+	s.must(nil, err)
+	checkVerdicts(t, carry.Fork.Name, carry.Fork.Bucket, source, fork)
+}
+
 // TestVerdictsBetweenClusters runs replicate and import on a bucket and a version that have every property.
 func TestVerdictsBetweenClusters(t *testing.T) {
 	tier.Need(t, tier.Full)

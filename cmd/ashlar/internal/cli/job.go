@@ -19,8 +19,8 @@ func jobCommand(a *app.App) *cobra.Command {
 		Long: "A job is work that takes long. After a change of the layout, a sweep moves the blocks to the nodes\n" +
 			"that the new layout chooses. A drain moves all blocks off a node. A delete, a copy and a move work\n" +
 			"on the objects of a prefix, after `ashlar rm -r`, `cp -r` and `mv -r`. A lifecycle job applies the\n" +
-			"rules of a bucket, and a restore follows `ashlar snapshot restore`. The speeds and the remaining time\n" +
-			"are estimates of the leader.",
+			"rules of a bucket, a restore follows `ashlar snapshot restore`, and a fork `ashlar bucket fork`.\n" +
+			"The speeds and the remaining time are estimates of the leader.",
 	}
 	cmd.AddCommand(jobListCommand(a), jobShowCommand(a), jobCancelCommand(a))
 	return cmd
@@ -103,7 +103,8 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 		Use: "cancel ID", Example: "  ashlar job cancel sweep-7", Short: "Cancel a job", Args: cobra.ExactArgs(1),
 		Long: "cancel stops a job. A canceled sweep still moves the blocks that it has already marked; other\n" +
 			"blocks stay where they are until the next change of the layout. After a canceled drain, the node\n" +
-			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.",
+			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.\n" +
+			"A canceled fork stays incomplete.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				if err := c.CancelJob(ctx, args[0]); err != nil {

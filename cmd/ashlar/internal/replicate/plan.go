@@ -30,6 +30,10 @@ func (b *bucket) plan(ctx context.Context) error {
 		return atSource(err)
 	case source.Shows.Snapshot != "":
 		return refuse("bucket %s is a published snapshot, which has no feed; replicate bucket %s instead", b.name, source.Shows.Bucket)
+	case source.UnfinishedFork.Failed: // Its copy would look complete.
+		return refuse("bucket %s is an incomplete fork; delete it at the source, or leave it out with --exclude", b.name)
+	case source.UnfinishedFork.Source != "":
+		return atSource(protocol.Errorf(protocol.Busy, "bucket %s is a fork that does not have all its objects yet; it is copied afterwards", b.name))
 	case source.State == client.BucketAbsent && b.head == nil:
 		return refuse("the source has no bucket %s", b.name)
 	case source.State == client.BucketAbsent:

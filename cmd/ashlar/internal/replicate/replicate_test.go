@@ -38,6 +38,7 @@ func TestReplicate(t *testing.T) {
 	s.with("expired cursor", plain, testExpiredCursor)
 	s.with("buckets are apart", plain, testBucketsAreApart)
 	s.with("hold", plain, testHold)
+	s.with("fork", plain, testFork)
 	s.with("stale run", plain, testStaleRun)
 	s.with("fail over", plain, testFailOverAndBack)
 	s.with("fail over with versions", versioned, testFailOverAndBack)

@@ -40,6 +40,8 @@ type Bucket struct {
 	// Website is the configuration as the AWS CLI takes it, and WebsiteSnapshot the snapshot that is served.
 	Website         json.RawMessage `json:"website,omitempty"`
 	WebsiteSnapshot string          `json:"website_snapshot,omitempty"`
+	// UnfinishedFork is set while a fork lacks objects of its source.
+	UnfinishedFork client.UnfinishedFork `json:"unfinished_fork,omitzero"`
 	// Usage is printed only by `ashlar bucket show`.
 	Usage *Usage `json:"usage,omitempty"`
 	// Retention is the default of a bucket with object lock, such as compliance:30d, or none.
@@ -61,6 +63,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out.CutByContent = b.CutByContent
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
+	out.UnfinishedFork = b.UnfinishedFork
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows
 	website, _ := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE)
 	out.Website, out.WebsiteSnapshot = website.Value, b.WebsiteSnapshot

@@ -13,7 +13,7 @@ import (
 // Job describes a job; `ashlar job list` and `ashlar job show` print it.
 type Job struct {
 	ID string `json:"id"`
-	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy" or "move";
+	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy", "move", "restore" or "fork";
 	// State is "running", "done", "canceled" or "superseded".
 	Kind          string `json:"kind"`
 	State         string `json:"state"`

@@ -49,6 +49,7 @@ func Section() web.Section {
 		{Pattern: "GET /buckets/{bucket}/snapshots", Handle: listSnapshots},
 		{Pattern: "POST /buckets/{bucket}/snapshots", Handle: createSnapshot},
 		{Pattern: "POST /buckets/{bucket}/snapshots/delete", Handle: deleteSnapshot},
+		{Pattern: "POST /buckets/{bucket}/fork", Handle: forkBucket},
 		{Pattern: "GET /buckets/{bucket}/restore", Handle: reviewRestore},
 		{Pattern: "POST /buckets/{bucket}/restore", Handle: restorePrefix},
 	}}

@@ -18,7 +18,7 @@ const (
 	troubleShown = 10 * time.Minute
 )
 
-// jobRow is a job that deletes, moves, copies or restores a folder.
+// jobRow is a job that deletes, moves, copies or restores a folder, or fills a fork.
 type jobRow struct{ client.PrefixJob }
 
 // Doing is the job's verb.
@@ -28,6 +28,8 @@ func (j jobRow) Doing() string {
 		return "Deleting"
 	case j.Copy.Restore != nil:
 		return "Restoring"
+	case j.Copy.Fork != nil:
+		return "Forking"
 	case j.Copy.Moves:
 		return "Moving"
 	}
@@ -40,6 +42,14 @@ func (j jobRow) Failed() uint64 {
 		return 0
 	}
 	return j.Copy.Failed
+}
+
+// Total is how many objects a fork has to copy, or 0.
+func (j jobRow) Total() uint64 {
+	if j.Copy == nil || j.Copy.Fork == nil {
+		return 0
+	}
+	return j.Copy.Fork.Total
 }
 
 func (j jobRow) isComplete() bool {
@@ -55,7 +65,8 @@ func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
 	copies, err := r.Direct.CopyJobs(r.DirectContext(), true)
 	for _, job := range slices.Concat(deletes, copies) {
 		j := jobRow{job}
-		if j.Bucket == bucket && (j.State == "running" || !j.isComplete() && time.Since(time.UnixMilli(j.EndedUnixMs)) < troubleShown) {
+		isOfBucket := j.Bucket == bucket || j.Copy != nil && j.Copy.Fork != nil && j.Copy.ToBucket == bucket
+		if isOfBucket && (j.State == "running" || !j.isComplete() && time.Since(time.UnixMilli(j.EndedUnixMs)) < troubleShown) {
 			rows = append(rows, j)
 		}
 	}

@@ -1,0 +1,41 @@
+package browse
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+)
+
+// forkBucket leads to the new bucket, whose listing shows the job until it is done.
+func forkBucket(r *web.Request) error {
+	name := strings.TrimSpace(r.PostFormValue("name"))
+	if err := s3.CheckBucketName(name); err != nil {
+		return err
+	}
+	p, err := openPlace(r)
+	if err != nil {
+		return err
+	}
+	var job client.Version
+	err = s3.Adoption{Client: r.Direct}.ForChange(r.DirectContext(), p.Bucket, func() (err error) {
+		job, err = r.Client.ForkBucket(r.Context(), p.Bucket, name, client.Fork{At: p.Moment.Version})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	said := "Began to fork "
+	if awaitJobs(r, job) {
+		said = "Forked "
+	}
+	return r.Done(web.BucketURL(name, ""), said+p.Bucket+" into "+name)
+}
+
+// UnfinishedFork says why the bucket takes no writes, or returns "".
+func (p place) UnfinishedFork() string { return report.UnfinishedForkText(p.Settings) }
+
+// CanFork is false for a published snapshot and for an unfinished fork.
+func (p place) CanFork() bool { return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" }

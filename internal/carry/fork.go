@@ -1,0 +1,30 @@
+package carry
+
+// Fork is `ashlar bucket fork`. Package metaserver/state does its work.
+var Fork = forkPath()
+
+func forkPath() *Path {
+	path := within("bucket fork", VersionVerdicts{
+		Tags:       carried,
+		Date:       carried,
+		ACL:        leftOut("a fork is private", setACL),
+		Owner:      leftOut("the objects of a fork belong to its owner", allowOwner),
+		Retention:  leftOut("a fork has no object lock", "turn it on, and use `ashlar lock`"),
+		LegalHold:  leftOut("a fork has no object lock", "turn it on, and use `ashlar lock`"),
+		Redundancy: carriedOnly("if it is that of the fork", "the blocks get what the fork asks for too"),
+	})
+	ofName := carriedOnly("if an operator has set no replication factor or code for the new name", "change it with `ashlar bucket set`")
+	path.Bucket = BucketVerdicts{
+		BucketOwner:      own("a fork belongs to the caller, or to `--owner`"),
+		BucketRedundancy: ofName,
+		CodeWrites:       ofName,
+		BlockSize:        carried,
+	}
+	// What gives access, locks, sends events or deletes by rule would surprise in a bucket for experiments.
+	for _, p := range BucketProperties {
+		if _, has := path.Bucket[p]; !has {
+			path.Bucket[p] = own("a fork begins with the settings of a new bucket")
+		}
+	}
+	return path
+}
