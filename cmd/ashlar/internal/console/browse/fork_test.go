@@ -34,7 +34,7 @@ func TestUnfinishedFork(t *testing.T) {
 	s := openSite(t, "docs", client.BucketChange{Redundancy: new(1)})
 	_, err := s.Client.SetBucket(t.Context(), "slow", client.BucketChange{Redundancy: new(3)})
 	must(t, err)
-	must(t, s.Client.Ask(t.Context(), protocol.PathWorkSet, &pb.WorkSetRequest{Pause: 1}, &pb.WorkSetAnswer{})) // the class redundancy
+	must(t, s.Client.Ask(t.Context(), protocol.PathWorkSet, &pb.WorkSetRequest{Pause: 1 << 1}, &pb.WorkSetAnswer{})) // the class redundancy
 	s.put("large", strings.Repeat("content ", 10_000))
 	s.put("small", "text")
 	s.Post(s.url("/fork"), "name", "slow").Expect(200, "Began to fork")
