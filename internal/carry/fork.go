@@ -19,6 +19,7 @@ func forkPath() *Path {
 		BucketRedundancy: ofName,
 		CodeWrites:       ofName,
 		BlockSize:        carried,
+		Cut:              carried,
 	}
 	// What gives access, locks, sends events or deletes by rule would surprise in a bucket for experiments.
 	for _, p := range BucketProperties {

@@ -19,14 +19,6 @@ func forkCommand(source, fork string, at *pb.Version) *record.Command {
 	return &record.Command{Body: &record.Command_ForkBucket{ForkBucket: &pb.BucketForkRequest{Bucket: source, ToBucket: fork, At: at}}}
 }
 
-func dropBucketCommand(bucket string) *record.Command {
-	return &record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: &pb.BucketDeleteRequest{Bucket: bucket}}}
-}
-
-func changeBucketCommand(bucket string, c *pb.BucketChange) *record.Command {
-	return &record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{Bucket: bucket, Change: c}}}
-}
-
 func sampleForks() []*record.Command {
 	owned := forkCommand("forked", "fork-of-eve", sampleVersion())
 	owned.GetForkBucket().Owner = "eve"
@@ -153,7 +145,7 @@ func TestForkIsOneMoment(t *testing.T) {
 }
 
 func TestForkKeepsDatesTagsAndETags(t *testing.T) {
-	c := newForker(t, &pb.BucketChange{BlockSize: new(uint32(protocol.MinBucketBlockSize)), Versioning: pb.Versioning_VERSIONING_ENABLED})
+	c := newForker(t, &pb.BucketChange{BlockSize: new(uint32(protocol.MinBucketBlockSize)), CutByContent: new(true), Versioning: pb.Versioning_VERSIONING_ENABLED})
 	put := commitCommand(&pb.CommitRequest{Bucket: "docs", Name: "x", Attributes: &pb.Attributes{Tags: tagsPB("k=v"), Acl: publicACL(), Owner: "eve"}})
 	put.NowUnixMs = 12345
 	version := resultVersion(c.mustApply(put))
@@ -167,7 +159,7 @@ func TestForkKeepsDatesTagsAndETags(t *testing.T) {
 	if left := job.Copy.LeftOut; left.GetAcl() != 1 || left.GetOwner() != 1 || job.Copy.Fork.Total != 1 {
 		t.Errorf("the job is %v", job)
 	}
-	if row := c.rowOfBucket("fork"); row.BlockSize != protocol.MinBucketBlockSize || state.HasVersioning(row) || row.UnfinishedFork != nil {
+	if row := c.rowOfBucket("fork"); row.BlockSize != protocol.MinBucketBlockSize || !row.CutByContent || state.HasVersioning(row) || row.UnfinishedFork != nil {
 		t.Errorf("the fork's row is %v", row)
 	}
 }
@@ -180,7 +172,7 @@ func TestForkInheritsRedundancy(t *testing.T) {
 	for fork, want := range map[string][2]uint32{"fork": {1, 0}, "own": {2, 2}} {
 		c.finishJob(c.beginFork("docs", fork, nil), 1)
 		during := c.rowOfBucket(fork).Redundancy
-		c.mustApply(dropBucketCommand(fork))
+		c.mustApply(deleteBucketCommand(fork))
 		if got := [2]uint32{during, c.rowOfBucket(fork).Redundancy}; got != want {
 			t.Errorf("%s has %v copies before and after its deletion", fork, got)
 		}
@@ -193,11 +185,11 @@ func TestUnfinishedFork(t *testing.T) {
 	for name, end := range map[string]func(*copier, protocol.Version){
 		"canceled": func(c *copier, job protocol.Version) { c.mustApply(cancelJobCommand(job)) },
 		"new rules of the source": func(c *copier, job protocol.Version) {
-			c.mustApply(changeBucketCommand("docs", &pb.BucketChange{Owner: new("eve")}))
+			c.mustApply(updateBucketCommand("docs", &pb.BucketChange{Owner: new("eve")}))
 			c.stepJob(job, 1)
 		},
 		"quota": func(c *copier, job protocol.Version) {
-			c.mustApply(changeBucketCommand("fork", &pb.BucketChange{QuotaObjects: new(uint64(1))}))
+			c.mustApply(updateBucketCommand("fork", &pb.BucketChange{QuotaObjects: new(uint64(1))}))
 			c.finishJob(job, 1)
 		},
 	} {
@@ -218,7 +210,7 @@ func TestUnfinishedFork(t *testing.T) {
 			refusesToGrow()
 			c.wantRefusal(protocol.ReadOnly, removeObjectCommand("fork", "a"))
 			c.wantRefusal(protocol.ReadOnly, copyPrefixOf("fork", "", "docs", "back/", true))
-			c.wantRefusal(protocol.ReadOnly, changeBucketCommand("fork", &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED}))
+			c.wantRefusal(protocol.ReadOnly, updateBucketCommand("fork", &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED}))
 
 			end(c, job)
 			c.checkNow()
@@ -228,7 +220,7 @@ func TestUnfinishedFork(t *testing.T) {
 			}
 			refusesToGrow()
 			c.mustApply(removeObjectCommand("fork", "a"))
-			c.mustApply(dropBucketCommand("fork"))
+			c.mustApply(deleteBucketCommand("fork"))
 			c.mustApply(createBucketCommand("fork", nil))
 			c.mustApply(sizedCommit("fork", "c", 1))
 			c.checkNow()
@@ -245,12 +237,12 @@ func TestForkRefusals(t *testing.T) {
 	c.keepAs("past")
 	c.mustApply(createBucketCommand("shown", showing("docs", "past")))
 	c.mustApply(createBucketCommand("small", &pb.BucketChange{QuotaBytes: new(uint64(1))}))
-	c.mustApply(dropBucketCommand("small"))
+	c.mustApply(deleteBucketCommand("small"))
 	c.mustApply(createBucketCommand("held", &pb.BucketChange{Owner: new("eve")}))
 	c.putBucket("held", 0, 1000)
 	c.mustApply(sizedCommit("held", "x", 1))
 	c.mustApply(removeObjectCommand("held", "x"))
-	c.mustApply(dropBucketCommand("held"))
+	c.mustApply(deleteBucketCommand("held"))
 	c.mustApply(copyPrefixOf("docs", "", "awaited", "", false))
 
 	c.wantRefusal(protocol.NoSuchBucket, forkCommand("none", "fork", nil))
@@ -275,12 +267,12 @@ func TestForkOutlivesItsSource(t *testing.T) {
 	job := resultVersion(c.mustApply(fork))
 	c.mustApply(removeObjectCommand("docs", "x"))
 	c.collectGarbage()
-	c.wantRefusal(protocol.BucketNotEmpty, dropBucketCommand("docs"))
-	c.wantRefusal(protocol.BucketNotEmpty, dropBucketCommand("fork"))
+	c.wantRefusal(protocol.BucketNotEmpty, deleteBucketCommand("docs"))
+	c.wantRefusal(protocol.BucketNotEmpty, deleteBucketCommand("fork"))
 	if info := c.finishJob(job, 1); info.Objects != 1 || c.rowOfBucket("fork").Owner != "eve" {
 		t.Fatalf("the job is %v", info)
 	}
-	c.mustApply(dropBucketCommand("docs"))
+	c.mustApply(deleteBucketCommand("docs"))
 	c.collectGarbage()
 	c.requireReferences(t, 3)
 }
