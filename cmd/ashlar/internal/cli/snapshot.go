@@ -109,6 +109,8 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 		by := "hand"
 		if s.Scheduled {
 			by = "schedule"
+		} else if kind, _, isJob := protocol.ParsePrefixJobID(s.Name); isJob && kind == protocol.JobFork {
+			by = "fork"
 		}
 		as := s.PublishedAs
 		if s.IsWebsite {
