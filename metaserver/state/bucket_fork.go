@@ -125,10 +125,10 @@ func rowsToEndJob(job *record.PrefixJob) int {
 	return rowsOfForkEnd
 }
 
-// endFork runs when the job of a fork ends. A snapshot that somebody has published meanwhile stays.
+// endFork runs when the job of a fork ends. A snapshot that somebody has published meanwhile, as a bucket or a website, stays.
 func (a *applier) endFork(job *record.PrefixJob, isDone bool) {
 	pin, err := FindSnapshot(a, job.Bucket, PrefixJobName(job))
-	if a.noteError(err); pin != nil && pin.PublishedAs == "" {
+	if a.noteError(err); pin != nil && pin.PublishedAs == "" && a.bucketRow(job.Bucket).WebsiteSnapshot.GetName() != pin.Name {
 		a.dropSnapshot(job.Bucket, pin)
 	}
 	row, outcome := a.bucketRow(job.Copy.ToBucket), "fork complete"

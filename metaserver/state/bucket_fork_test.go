@@ -276,3 +276,16 @@ func TestForkOutlivesItsSource(t *testing.T) {
 	c.collectGarbage()
 	c.requireReferences(t, 3)
 }
+
+// TestForkSparesItsPublishedSnapshot: a website or a bucket that shows the job's snapshot would lose its objects.
+func TestForkSparesItsPublishedSnapshot(t *testing.T) {
+	c := newForker(t, nil)
+	c.mustApply(sizedCommit("docs", "a", 1))
+	first, second := c.beginFork("docs", "first", nil), c.beginFork("docs", "second", nil)
+	c.mustApply(createBucketCommand("shown", showing("docs", protocol.PrefixJobID(protocol.JobFork, first))))
+	c.mustApply(updateBucketCommand("docs", &pb.BucketChange{WebsiteSwitch: &pb.WebsiteSwitch{Snapshot: protocol.PrefixJobID(protocol.JobFork, second)}}))
+	c.finishJob(first, 1)
+	c.finishJob(second, 1)
+	c.wantSnapshots("docs", 2)
+	c.checkNow()
+}
