@@ -106,8 +106,8 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: own, ToPrefix: "past/"},
 		&pb.CopyPastRequest{Bucket: b, Prefix: closed, At: at.snapshot, ToBucket: b, ToPrefix: closed, Restore: &pb.Restore{}})
 	add(protocol.PathBucketFork, alters,
-		&pb.BucketForkRequest{Bucket: b, ToBucket: forkOf(own)},
 		&pb.BucketForkRequest{Bucket: b, At: at.snapshot, ToBucket: forkOf(own)},
+		&pb.BucketForkRequest{Bucket: b, ToBucket: forkOf(own)},
 		&pb.BucketForkRequest{Bucket: own, ToBucket: b})
 	add(protocol.PathPrefixCopy, alters, &pb.CopyPrefixRequest{Bucket: b, Prefix: closed, ToBucket: own, ToPrefix: "copy/"})
 	add(protocol.PathPrefixDelete, alters, &pb.DeletePrefixRequest{Bucket: b, Prefix: closed})
@@ -182,7 +182,8 @@ func (v *visit) checkFork() {
 	if err == nil {
 		_, err = v.sdk.WaitFork(v.w.t.Context(), job, nil)
 	}
-	if err != nil {
+	ownsReused := v.key.owner == neighbour && v.key.hasWildcard // so that probe has taken the name
+	if err != nil && (!ownsReused || protocol.KindOf(err) != protocol.BucketExists) {
 		v.w.t.Errorf("%s cannot fork its own bucket: %v", v.key, err)
 	}
 }
