@@ -88,7 +88,7 @@ var linkBuckets = map[string]float64{"copies": 3, "stripes": 1.5}
 
 // startLinkGateway creates linkBuckets, and a gateway on a machine of its own.
 func startLinkGateway(t *testing.T, ctx context.Context, c *cluster.Cluster) (*cluster.Member, *s3test.Client) {
-	key, keyFile := s3.OneKey{ID: "link", Secret: "only for this test"}, filepath.Join(t.TempDir(), "key")
+	key, keyFile := s3.OneKey{ID: "link", Secret: "only-for-this-test"}, filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte(key.ID+":"+key.Secret), 0o600); err != nil {
 		t.Fatal(err)
 	}
