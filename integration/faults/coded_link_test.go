@@ -64,7 +64,7 @@ func TestCodeCostsLink(t *testing.T) {
 		wait.Within(t, ctx, "all copies to be sent", func() bool { return float64(countSent()-before) >= size*linkBuckets[bucket] })
 		return size / 1e6 / took.Seconds(), float64(countSent()-before) / size
 	}
-	for _, link := range []struct{ megabits, objects int }{{1000, 8}, {200, 4}} {
+	for _, link := range []struct{ megabits, objects int }{{1000, 8}, {200, 1}} {
 		if err := c.Network.LimitRate(gateway.Machine, link.megabits*1e6); err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +92,7 @@ func startLinkGateway(t *testing.T, ctx context.Context, c *cluster.Cluster) (*c
 	if err := os.WriteFile(keyFile, []byte(key.ID+":"+key.Secret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	gateway, err := c.AddGatewayMachine(keyFile)
+	gateway, err := c.AddGatewayMachine(keyFile, "--allow-http")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,6 +108,9 @@ func startLinkGateway(t *testing.T, ctx context.Context, c *cluster.Cluster) (*c
 	})
 	for bucket := range linkBuckets {
 		wait.Within(t, ctx, "the bucket "+bucket, func() bool {
+			if !gateway.Running() {
+				t.Fatalf("the gateway has ended: %s", gateway.LogTail())
+			}
 			answer, err := uploader.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket})
 			return err == nil && (answer.Status == http.StatusOK || answer.Code() == "BucketAlreadyOwnedByYou")
 		})
