@@ -156,6 +156,7 @@ func TestTailFillsAStripe(t *testing.T) {
 	if s := put("copies", "known", known, len(known)); s.BlocksSent != 1 {
 		t.Errorf("in a bucket with copies: %+v", s)
 	}
+	wait.Until(t, "it has the copies that the code promises", func() bool { return w.countCopies(known, blockSize)[0] == 3 })
 	if s := put(w.bucket, "known", known, len(known)); s.BytesSent != 0 {
 		t.Errorf("a duplicate from another bucket: %+v", s)
 	}
