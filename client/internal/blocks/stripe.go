@@ -133,7 +133,8 @@ func (f *Fleet) StoreStripe(ctx context.Context, at Placement, pieces []*Parcel,
 	for responded := 1; responded <= len(pieces); responded++ {
 		causes = append(causes, <-results)
 		if responded == at.Code.Data() {
-			defer time.AfterFunc(slowFactor*time.Since(begun)+lateWrite, cancel).Stop()
+			late := time.AfterFunc(slowFactor*time.Since(begun)+lateWrite, cancel)
+			defer late.Stop()
 		}
 	}
 	return claims, errors.Join(causes...)
