@@ -80,10 +80,11 @@ func TestSightingTells(t *testing.T) {
 	} {
 		got := Sighting{Used: 1, Free: 1}
 		got.update(&pb.BlockserverStatus{Disks: tc.disks, MakesPieces: true})
-		if len(got.Devices) != len(tc.disks)-got.BadDisks {
-			t.Errorf("%s: %d devices", tc.name, len(got.Devices))
+		working := tc.disks[:len(tc.disks)-got.BadDisks]
+		if len(got.Devices) != len(working) || !slices.Equal(got.Disks, working) {
+			t.Errorf("%s: %d devices, and the disks %v", tc.name, len(got.Devices), got.Disks)
 		}
-		if got.Devices = nil; !reflect.DeepEqual(got, tc.want) {
+		if got.Devices, got.Disks = nil, nil; !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
