@@ -25,7 +25,25 @@ func TestFork(t *testing.T) {
 	}
 	s.Post(s.url("/fork"), "name", "fork-first").Expect(409, "exists already")
 	s.Post(s.url("/fork"), "name", "No Name").Expect(400)
-	s.as("read,list:docs").Post(s.url("/fork"), "name", "mine").Expect(403)
+}
+
+// TestForkHasTheRightsOfItsKey: the console's own key may do all of this.
+func TestForkHasTheRightsOfItsKey(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	s.put("secret/a", "text")
+	for _, grants := range [][]string{
+		{"read,list:docs"},
+		{"read,list:docs", "all:other"},
+		{"list:docs", "all:mine"},
+		{"list:docs", "read:docs/public/", "all:mine"},
+	} {
+		s.as(grants...).Post(s.url("/fork"), "name", "mine").Expect(403)
+	}
+	if b, err := s.Client.Bucket(t.Context(), "mine"); err == nil && b.State == client.BucketCreated {
+		t.Fatal("a refused fork has made its bucket")
+	}
+	s.as("read,list:docs", "all:mine").Post(s.url("/fork"), "name", "mine").Expect(200, "docs into mine")
 }
 
 // TestUnfinishedFork: the job waits, because the name asks for more copies and none are made.
