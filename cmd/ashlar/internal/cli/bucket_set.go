@@ -67,10 +67,10 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"`ashlar bucket renew`. A block that several objects share gets the highest number that any of them\n" +
 			"asks for.\n\n" +
 			"--code 6+3 stores each 6 blocks with 3 blocks of parity: 1.5 times their size, and any 3 nodes may\n" +
-			"be lost. Blocks are written as copies, and erasure coded after the time of `ashlar gc set --code-after`. auto\n" +
-			"chooses the cheapest erasure code that is as safe as the copies. The cluster converts the existing\n" +
-			"objects too, in the background; `ashlar status` shows the progress. off or --copies turns\n" +
-			"erasure coding off, and replicates them again.\n\n" +
+			"be lost. Without --code-writes, blocks are written as copies, and erasure coded after the time of\n" +
+			"`ashlar gc set --code-after`. auto chooses the cheapest erasure code that is as safe as the copies.\n" +
+			"The cluster converts the existing objects too, in the background; `ashlar status` shows the progress.\n" +
+			"off or --copies turns erasure coding off, and replicates them again.\n\n" +
 			"--code-writes on makes gateways send each block of a large object once, with its parity. Then no\n" +
 			"copies are written first, except of tails and small objects. With it, auto prefers 2, 4 or 8 data\n" +
 			"blocks, which parts of 8 MiB fill.\n\n" +
