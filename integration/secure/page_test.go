@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// page is docs/operate/tls.md, with the addresses of this test's machines.
+// page is docs/reference/own-ca.md, with the addresses of this test's machines.
 type page struct {
 	t    *testing.T
 	ctx  context.Context
@@ -122,7 +122,7 @@ func (p *page) serve(name string, on *machines.Machine, command string) (kill fu
 func TestPage(t *testing.T) {
 	ctx := begin(t)
 	hosts, addresses := map[string]*machines.Machine{}, map[string]string{}
-	p := openPage(t, ctx, "../../docs/operate/tls.md", hosts, addresses)
+	p := openPage(t, ctx, "../../docs/reference/own-ca.md", hosts, addresses)
 	if out, err := p.run(p.script("Make certificates")); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -69,7 +69,10 @@ func TestManualHasTheNginxFile(t *testing.T) {
 // TestManualCommands: the tree of commands accepts every command line of the manual. Nothing is run.
 func TestManualCommands(t *testing.T) {
 	pages := readManual(t)
-	for _, name := range []string{"copies", "erasure-coding", "events", "files", "gateway", "logs", "older-releases", "policies", "recovery", "servers"} {
+	for _, name := range []string{
+		"buckets", "copies", "erasure-coding", "events", "files", "gateway", "import", "logs", "older-releases", "own-ca", "policies", "recovery",
+		"replication", "servers",
+	} {
 		path := docs + "/" + name + ".md"
 		pages[path] = readPage(t, path)
 	}
