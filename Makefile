@@ -31,6 +31,7 @@ MINUTES  ?= 10
 RUNS     ?= 200
 ATONCE   ?= 2
 CUTS     ?= 4
+SOAK     ?= 1h
 CODES    ?= false
 SECONDS  ?= 60
 # The first run's seed, 0 to draw one, and its number: faults go by number.
@@ -48,7 +49,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product \
-	scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser sign-in screenshots vuln generate clean
+	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -83,6 +84,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
+	$(MAKE) soak
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
 
@@ -134,6 +136,9 @@ races: ## copies, replacements, deletes and their clean-up race for SECONDS (60)
 
 product: ## the whole product against a model: RUNS (200) seeds from SEED on, ATONCE (2) at a time
 	$(FULL) -timeout 0 ./integration/product -product.seed $(SEED) -product.seeds $(RUNS) -product.at-once $(ATONCE)
+
+soak: ## a year of life in SOAK (1h): mixed load, an upgrade and failures; the charts go to bin/soak.html
+	mkdir -p $(BIN) && clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 0 -run TestSoak ./integration/soak -soak.for $(SOAK) -soak.page $(BIN)/soak.html
 
 scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree, 5,000 slow downloads, a second site, ten million blocks
 	$(RELEASE) -timeout 30m -run TestKillLeaderWithin ./integration

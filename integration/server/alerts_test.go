@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -99,19 +98,9 @@ var everyDay = []change{
 	{"_free_bytes", "5e11xN"}, {"_capacity_bytes", "1e12xN"}, {"second_site_current", "1+60xN"}, {"s3_requests_total", "0+60xN"},
 }
 
-func (s sample) String() string {
-	var labels []string
-	for _, name := range slices.Sorted(maps.Keys(s.Metric)) {
-		if name != "__name__" {
-			labels = append(labels, name+"="+strconv.Quote(s.Metric[name]))
-		}
-	}
-	return s.Metric["__name__"] + "{" + strings.Join(labels, ",") + "}"
-}
-
 // isGoodDay reports whether a scrape has nothing of the troubles that a new or busy cluster has for a moment.
-func isGoodDay(scraped []sample) bool {
-	return len(scraped) > 0 && !slices.ContainsFunc(scraped, func(s sample) bool {
+func isGoodDay(scraped []Sample) bool {
+	return len(scraped) > 0 && !slices.ContainsFunc(scraped, func(s Sample) bool {
 		switch s.Metric["__name__"] {
 		case "up", "ashlar_meta_raft_has_leader":
 			return s.Value[1] != "1"
@@ -123,7 +112,7 @@ func isGoodDay(scraped []sample) bool {
 }
 
 // describe returns d as a test of promtool.
-func (d day) describe(t *testing.T, scraped []sample) map[string]any {
+func (d day) describe(t *testing.T, scraped []Sample) map[string]any {
 	values := map[string]string{}
 	for _, s := range scraped {
 		// A request that a busy machine has failed must not go on failing all day.
@@ -164,7 +153,7 @@ func (d day) describe(t *testing.T, scraped []sample) map[string]any {
 }
 
 // checkDays has promtool evaluate the rules for each day.
-func checkDays(t *testing.T, scraped []sample) {
+func checkDays(t *testing.T, scraped []Sample) {
 	var hosts []string
 	for _, s := range scraped {
 		if s.Metric["__name__"] == "up" && s.Metric["ashlar_role"] == "metaserver" {

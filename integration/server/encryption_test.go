@@ -309,7 +309,7 @@ func TestConvertOneMachine(t *testing.T) {
 
 	line := []string{"old1", "old2", "old3", "new1", "new2", "--root-key-file", key}
 	m.Start(line...)
-	interrupted, progress := m.command("cluster", "encrypt"), filepath.Join(m.Dir, "progress")
+	interrupted, progress := m.Command("cluster", "encrypt"), filepath.Join(m.Dir, "progress")
 	interrupted.Stderr, err = os.Create(progress)
 	must(t, err)
 	must(t, interrupted.Start())

@@ -81,7 +81,11 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	return m
 }
 
-func (m *Machine) command(args ...string) *exec.Cmd {
+// SetBinary installs another binary, for the next start and for commands.
+func (m *Machine) SetBinary(path string) { m.binary = path }
+
+// Command returns an `ashlar` command that runs as the user of the server.
+func (m *Machine) Command(args ...string) *exec.Cmd {
 	words := slices.Concat(m.enter, []string{m.binary}, args)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir, cmd.Env = m.Dir, m.Env
@@ -118,7 +122,7 @@ func (m *Machine) launch(args []string) {
 	m.starts++
 	out, errOut := os.Create(m.file(m.starts, "out"))
 	log, errLog := os.Create(m.file(m.starts, "log"))
-	cmd := m.command(slices.Concat([]string{"server"}, args)...)
+	cmd := m.Command(slices.Concat([]string{"server"}, args)...)
 	cmd.Stdout, cmd.Stderr = out, log
 	if err := errors.Join(errOut, errLog, cmd.Start(), out.Close(), log.Close()); err != nil {
 		m.t.Fatal(err)
@@ -190,7 +194,7 @@ func (m *Machine) Kill() {
 
 // Try runs an `ashlar` command as the user of the server, and returns its standard output.
 func (m *Machine) Try(args ...string) (string, error) {
-	cmd, complaints := m.command(args...), &bytes.Buffer{}
+	cmd, complaints := m.Command(args...), &bytes.Buffer{}
 	cmd.Stderr = complaints
 	out, err := cmd.Output()
 	if err != nil {

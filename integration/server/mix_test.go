@@ -17,7 +17,7 @@ func startRole(m *Machine, args ...string) (stop func()) {
 	m.t.Helper()
 	log, err := os.CreateTemp(m.Dir, args[0])
 	must(m.t, err)
-	cmd := m.command(args...)
+	cmd := m.Command(args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	must(m.t, cmd.Start())
 	must(m.t, log.Close())

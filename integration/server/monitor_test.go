@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,7 +13,6 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/api"
@@ -48,15 +45,15 @@ func TestPrometheus(t *testing.T) {
 	gateway := one.S3(first, first.Key())
 	NewLoad(t, gateway).Start(gateway)
 	useEveryFeature(one, source)
-	p.await("count(up == 1) == 6 and count(up) == 6")
+	p.Await("count(up == 1) == 6 and count(up) == 6")
 
 	t.Run("every metric exists and is documented", func(t *testing.T) {
 		reference := readFile(t, "../../docs/reference/metrics.md")
-		p.await(`count(ashlar_s3_connections) == 3`)
+		p.Await(`count(ashlar_s3_connections) == 3`)
 		for _, name := range metricName.FindAllString(readFile(t, alertsFile)+readFile(t, dashboardFile), -1) {
-			p.await(name)
+			p.Await(name)
 		}
-		for _, s := range p.query(`count by (__name__) ({__name__=~"ashlar_.+"})`) {
+		for _, s := range p.Query(`count by (__name__) ({__name__=~"ashlar_.+"})`) {
 			name := s.Metric["__name__"]
 			if family := regexp.MustCompile(`_seconds_(bucket|sum|count)$`).ReplaceAllString(name, "_seconds"); !strings.Contains(reference, "`"+family+"`") {
 				t.Errorf("%s is not in the reference", name)
@@ -75,7 +72,7 @@ func TestPrometheus(t *testing.T) {
 			for _, target := range panel.Targets {
 				queries++
 				// NaN is no data either.
-				p.await("(" + strings.NewReplacer("$job", "ashlar", "$__rate_interval", "5m").Replace(target.Expr) + ") > -Inf")
+				p.Await("(" + strings.NewReplacer("$job", "ashlar", "$__rate_interval", "5m").Replace(target.Expr) + ") > -Inf")
 			}
 		}
 		if t.Logf("%d queries", queries); queries == 0 {
@@ -83,9 +80,9 @@ func TestPrometheus(t *testing.T) {
 		}
 	})
 	t.Run("bad days", func(t *testing.T) {
-		var scraped []sample
+		var scraped []Sample
 		wait.Until(t, "the cluster is well", func() bool {
-			scraped = p.query(`{__name__=~"up|` + strings.Join(metricName.FindAllString(readFile(t, alertsFile), -1), "|") + `"}`)
+			scraped = p.Query(`{__name__=~"up|` + strings.Join(metricName.FindAllString(readFile(t, alertsFile), -1), "|") + `"}`)
 			return isGoodDay(scraped)
 		})
 		checkDays(t, scraped)
@@ -94,13 +91,13 @@ func TestPrometheus(t *testing.T) {
 
 	// The alerts wait for minutes before they fire. Until then they are pending.
 	all[2].Kill()
-	p.await(`ALERTS{alertname="AshlarMetaserverDown",instance="` + all[2].Address + `:7430"}`)
-	p.await(`ALERTS{alertname="AshlarBlockserverDown",ashlar_zone="host3"}`)
-	p.await(`ALERTS{alertname="AshlarRedundancyLow"}`)
+	p.Await(`ALERTS{alertname="AshlarMetaserverDown",instance="` + all[2].Address + `:7430"}`)
+	p.Await(`ALERTS{alertname="AshlarBlockserverDown",ashlar_zone="host3"}`)
+	p.Await(`ALERTS{alertname="AshlarRedundancyLow"}`)
 	all[1].Kill()
-	p.await(`ALERTS{alertname="AshlarQuorumLost"}`)
+	p.Await(`ALERTS{alertname="AshlarQuorumLost"}`)
 	one.Kill()
-	p.await(`ALERTS{alertname="AshlarAllMetaserversDown"}`)
+	p.Await(`ALERTS{alertname="AshlarAllMetaserversDown"}`)
 }
 
 // useEveryFeature gives the cluster of m what has metrics only while it is in use.
@@ -154,13 +151,8 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-type prometheus struct {
-	t       *testing.T
-	address string
-}
-
 // startPrometheus follows the manual on the first machine. It only puts in the addresses and the token, and scrapes more often.
-func startPrometheus(t *testing.T, hosts []*Machine) *prometheus {
+func startPrometheus(t *testing.T, hosts []*Machine) *Prometheus {
 	m := hosts[0]
 	_, section, _ := strings.Cut(readFile(t, monitoringPage), "\n## Scrape the metrics\n")
 	for i, host := range hosts {
@@ -171,50 +163,5 @@ func startPrometheus(t *testing.T, hosts []*Machine) *prometheus {
 		printed = strings.TrimSpace(m.Run(strings.Fields(strings.Replace(line, "TOKEN", printed, 1))[1:]...))
 	}
 	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\n" + findMatch(t, section, "(?s)```yaml\n(.*?)```")
-	must(t, os.WriteFile(filepath.Join(m.Dir, "prometheus.yml"), []byte(config), 0o600))
-	must(t, os.WriteFile(filepath.Join(m.Dir, "alerts.yaml"), []byte(readFile(t, alertsFile)), 0o600))
-	p := &prometheus{t, fmt.Sprint("127.0.0.1:", cluster.ReserveBasePort(t))}
-	var log strings.Builder
-	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address="+p.address)
-	cmd.Dir, cmd.Env, cmd.Stderr = m.Dir, m.Env, &log
-	cluster.EndWithTest(cmd)
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() {
-			t.Log(&log)
-		}
-	})
-	return p
-}
-
-// sample is one series in the answer to a query.
-type sample struct {
-	Metric map[string]string
-	// Value has the time, and the value as a string.
-	Value [2]any
-}
-
-// query returns nothing while Prometheus starts.
-func (p *prometheus) query(expression string) []sample {
-	a, err := http.PostForm("http://"+p.address+"/api/v1/query", url.Values{"query": {expression}})
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = a.Body.Close() }()
-	var answer struct {
-		Error string
-		Data  struct{ Result []sample }
-	}
-	if _ = json.NewDecoder(a.Body).Decode(&answer); answer.Error != "" {
-		p.t.Errorf("%s: %s", expression, answer.Error)
-	}
-	return answer.Data.Result
-}
-
-// await waits until a query returns data.
-func (p *prometheus) await(expression string) {
-	p.t.Helper()
-	if !wait.For(func() bool { return p.t.Failed() || len(p.query(expression)) > 0 }) {
-		p.t.Errorf("no data for %s; targets: %v", expression, p.query("up"))
-	}
+	return StartPrometheus(m, config, alertsFile)
 }

@@ -1,0 +1,151 @@
+package soak
+
+import (
+	"flag"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+var (
+	length   = flag.Duration("soak.for", 0, "how long the load runs; without it there is no soak")
+	pageFile = flag.String("soak.page", "soak.html", "the file for the page of charts")
+	released = flag.String("soak.released", "", "the command of "+lastRelease+" (default: built from the history)")
+
+	// ashlar is the path of the binary.
+	ashlar string
+)
+
+const (
+	lastRelease = "206c23f9"
+	// shortestJudged is the shortest soak in which caches and logs fill, and outages last until their alerts fire.
+	shortestJudged = time.Hour
+	// outagePercent of an hour is longer than the five minutes that the alerts wait.
+	outagePercent = 11
+)
+
+func TestMain(m *testing.M) {
+	if flag.Parse(); *length == 0 {
+		os.Exit(m.Run())
+	}
+	os.Exit(cluster.Main(func(binary string) int {
+		ashlar = binary
+		return m.Run()
+	}))
+}
+
+// period is a part of the soak in which something is wrong on purpose.
+type period struct {
+	Name       string
+	Begin, End time.Time
+	// alerts must fire in it.
+	alerts []string
+}
+
+type soak struct {
+	*testing.T
+	*site
+	begin, end time.Time
+	periods    []period
+}
+
+func TestSoak(t *testing.T) {
+	if *length == 0 {
+		t.Skip("run it with `make soak`")
+	}
+	if err := machines.Missing(); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
+	tier.NeedProgram(t, "prometheus")
+	tier.NeedProgram(t, "aws")
+
+	s := &soak{T: t, site: startSite(t)}
+	users := newUsers(t, s.site)
+	watcher := startWatcher(t, s.site)
+	s.begin = time.Now()
+	stop := users.start()
+	defer func() {
+		stop()
+		watcher.writePage(s, users.summarize())
+	}()
+
+	s.runAt(2, period{Name: "upgrade and encrypt"}, func() {
+		s.upgrade()
+		s.encrypt()
+		useLevel4(s.hosts[0].Machine)
+		users.hasLevel4.Store(true)
+		s.startReplicator()
+	})
+	s.runAt(15, period{Name: "a disk is lost", alerts: []string{"AshlarBlockserverDown"}}, func() {
+		s.loseDisk(s.hosts[1])
+		s.runLoadFor(share(outagePercent))
+		s.replaceDisk(s.hosts[1])
+	})
+	s.runAt(32, period{Name: "the leader's machine is down", alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
+		s.makeLeader(s.hosts[2])
+		s.hosts[2].Kill()
+		s.runLoadFor(share(outagePercent))
+		s.hosts[2].start()
+	})
+	// The first machine and the second site keep running, because a restart would hide a leak.
+	for i, percent := range []int{50, 62, 74, 86} {
+		s.runAt(percent, period{Name: "restart"}, func() {
+			h := s.hosts[1+i%2]
+			if i < 2 {
+				h.Stop()
+			} else {
+				h.Kill()
+			}
+			h.start()
+		})
+	}
+	s.runLoadUntil(100)
+	stop()
+	s.end = time.Now()
+
+	s.Logf("%v: the load has ended", s.end.Sub(s.begin).Round(time.Second))
+	watcher.checkLevels(s)
+	watcher.checkAlerts(s)
+	watcher.checkDashboard(s)
+	watcher.writePage(s, users.summarize())
+	users.verifyAll()
+	users.deleteUnlocked()
+	s.compareWithIdle(users)
+}
+
+func share(percent int) time.Duration { return *length * time.Duration(percent) / 100 }
+
+func (s *soak) runLoadUntil(percent int) { s.runLoadFor(share(percent) - time.Since(s.begin)) }
+
+func (s *soak) runLoadFor(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-s.Context().Done():
+	}
+}
+
+func (s *soak) runAt(percent int, p period, do func()) {
+	s.runLoadUntil(percent)
+	p.Begin = time.Now()
+	defer func() {
+		p.End = time.Now()
+		s.periods = append(s.periods, p)
+	}()
+	s.Logf("%v: %s", time.Since(s.begin).Round(time.Second), p.Name)
+	do()
+	s.awaitVoters()
+	// A leader needs more memory than a follower, so another leader would look like a leak.
+	s.makeLeader(s.hosts[0])
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
