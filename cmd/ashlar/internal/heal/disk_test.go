@@ -4,10 +4,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/parity"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -177,5 +179,24 @@ func TestParityThatTheMetadataDoesNotKnow(t *testing.T) {
 	b.put("docs", "x", content)
 	b.lose(pieces[0], pieces[2])
 	b.healAll(Config{Disks: []string{coded.diskWith(pieces[3]), coded.diskWith(pieces[4])}}, map[string]uint64{"stripes": 2})
+	b.expectContent("docs", "x", content)
+}
+
+// The stripe of 2+3 has lost both data blocks, and a gateway has spoiled its first parity block.
+func TestRightParityIsFoundAmongWrong(t *testing.T) {
+	b := newBed(t, 1)
+	content := b.newContent(2 * blockSize)
+	b.put("docs", "x", content)
+	hashes := b.hashesOf("docs", "x")
+	_, blocks, err := parity.Encode(1, 2<<8|3, hashes, [][]byte{b.c.CompressBlock(content[:blockSize]), b.c.CompressBlock(content[blockSize:])})
+	must(t, err)
+	blocks[0][len(blocks[0])-1] ^= 1
+	var parityHashes []protocol.Hash
+	for i, block := range blocks {
+		b.put("parity", strconv.Itoa(i), block, client.WithBlockSize(2*blockSize))
+		parityHashes = append(parityHashes, protocol.HashOf(block))
+	}
+	b.lose(hashes...)
+	b.healAll(Config{Disks: []string{b.diskWith(parityHashes...)}}, map[string]uint64{"stripes": 2})
 	b.expectContent("docs", "x", content)
 }

@@ -91,24 +91,35 @@ func (r *round) decodeMissing(ctx context.Context, f fleet) error {
 	return nil
 }
 
+// stripeReader leaves each set of parity blocks out in turn if the result is wrong, because a gateway may have computed
+// some of them wrongly.
 func (r *round) stripeReader(f fleet, s *stripe, hash protocol.Hash) reader {
 	return func(ctx context.Context) content {
-		d, err := parity.NewDecoder(s.Stripe)
-		if err != nil {
-			return content{}
-		}
-		wanted := slices.Index(s.hashes, hash)
-		for position := 0; position < len(s.hashes) && d.Lacks() > 0; position++ {
-			if position != wanted && !s.hashes[position].IsZero() {
-				r.addPiece(ctx, f, d, s, position)
+		for leftOut := 0; leftOut < 1<<s.Code.Parity(); leftOut++ {
+			frames, err := r.computeFrames(ctx, f, s, slices.Index(s.hashes, hash), leftOut<<s.Code.Data())
+			if err == nil {
+				return r.decode(hash, frames)
+			}
+			if leftOut == 0 && protocol.KindOf(err) != protocol.Corrupt {
+				break
 			}
 		}
-		frames, err := d.Piece(wanted)
-		if err != nil {
-			return content{}
-		}
-		return r.decode(hash, frames)
+		return content{}
 	}
+}
+
+// computeFrames uses the first k pieces that it finds. The bits of leftOut are positions.
+func (r *round) computeFrames(ctx context.Context, f fleet, s *stripe, wanted, leftOut int) ([]byte, error) {
+	d, err := parity.NewDecoder(s.Stripe)
+	if err != nil {
+		return nil, err
+	}
+	for position := 0; position < len(s.hashes) && d.Lacks() > 0; position++ {
+		if position != wanted && leftOut>>position&1 == 0 && !s.hashes[position].IsZero() {
+			r.addPiece(ctx, f, d, s, position)
+		}
+	}
+	return d.Piece(wanted)
 }
 
 // addPiece adds the first file of a piece that fits the stripe, if there is one.
