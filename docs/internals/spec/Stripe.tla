@@ -162,9 +162,12 @@ End ==
     /\ meta.state = "sealed" /\ meta' = [meta EXCEPT !.state = "ending"]
     /\ UNCHANGED <<saved, file, members, wanted, suspect, unseen>>
 
+\* It can neither be completed, nor give a block back.
+IsBrokenForming == meta.state = "forming" /\ Cardinality({b \in Blocks : meta.copies[b] # {}}) < K
+
 Dissolve ==
     /\ meta.state # "none"
-    /\ (\A b \in meta.used : Cardinality(TrustedCopies(b)) >= R) \/ Out("dissolve-guard")
+    /\ (\A b \in meta.used : Cardinality(TrustedCopies(b)) >= R) \/ IsBrokenForming \/ Out("dissolve-guard")
     /\ meta' = [meta EXCEPT !.state = "none", !.wrong = FALSE, !.piece = Zeros, !.form = Zeros, !.copies[Parity] = {}]
     /\ file' = [file EXCEPT ![Parity] = [n \in Nodes |-> 0]]
     /\ UNCHANGED <<saved, members, wanted, suspect, unseen>>
