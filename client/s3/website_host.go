@@ -27,7 +27,7 @@ func (w Websites) BucketOf(host string) string {
 		return ""
 	}
 	bucket, found := strings.CutSuffix(host, "."+plainHost(w.Domain))
-	if !found {
+	if !found || w.Domain == "" {
 		bucket = strings.TrimSuffix(host, ".localhost")
 	}
 	if protocol.CheckBucket(bucket) != nil {

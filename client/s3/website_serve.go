@@ -155,6 +155,9 @@ func (q *request) statDocument(name string) (client.Object, error) {
 		return client.Object{}, refuseMissingPage()
 	}
 	o, err := q.gateway.client.Stat(q.ctx(), q.bucket, name, q.inVersion())
+	if err == nil && o.IsEncrypted() {
+		return client.Object{}, refuseMissingPage()
+	}
 	return o, hidePrivate(err)
 }
 

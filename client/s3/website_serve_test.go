@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -124,7 +125,8 @@ func TestWebsite(t *testing.T) {
 	newWorld(t).run(map[string]func(*testing.T, *world){
 		"Setting": testWebsiteSetting, "Pages": testWebsitePages, "Redirects": testWebsiteRedirects, "Private": testWebsitePrivate,
 		"PrivateSnapshot": testWebsitePrivateSnapshot, "Rollback": testWebsiteRollback, "Switch": testWebsiteSwitch, "LongDownload": testWebsiteLongDownload,
-		"Lookups": testWebsiteLookups, "ReturnsWithBucket": testWebsiteReturnsWithBucket,
+		"Lookups": testWebsiteLookups, "ReturnsWithBucket": testWebsiteReturnsWithBucket, "Conditions": testWebsiteConditions,
+		"CustomerKeys": testWebsiteCustomerKeys, "Locations": testWebsiteLocations, "TodaysPolicy": testWebsiteTodaysPolicy,
 	})
 }
 
@@ -308,6 +310,83 @@ func testWebsitePrivateSnapshot(t *testing.T, w *world) {
 	s.visit(404, "GET", "/stays")
 }
 
+// testWebsiteTodaysPolicy: a policy has no history, so a Deny is what takes an object off every snapshot.
+func testWebsiteTodaysPolicy(_ *testing.T, w *world) {
+	s := w.newSite("today")
+	s.store("draft", "draft")
+	s.snapshot("one")
+	s.switchTo("one")
+	s.must(204, "DELETE", "/today/draft", "")
+	s.visit(404, "GET", "/draft")
+	s.allow("", "")
+	s.want(200, "/draft", "draft")
+	s.allow("", `,{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::BUCKET/draft","Condition":{"StringEquals":{"aws:PrincipalType":"Anonymous"}}}`)
+	s.visit(404, "GET", "/draft")
+	s.switchTo("") // A Deny for everybody would refuse this.
+	s.switchTo("one")
+	s.visit(404, "GET", "/draft")
+}
+
+func testWebsiteConditions(_ *testing.T, w *world) {
+	s := w.newSite("conditions")
+	for _, name := range []string{"linked/index.html", "office/index.html", "secure/index.html"} {
+		s.store(name, "page")
+	}
+	s.snapshot("one")
+	var more string
+	for prefix, condition := range map[string]string{
+		"linked": `{"StringNotEquals":{"aws:Referer":"https://a.test/"}}`, "office": `{"NotIpAddress":{"aws:SourceIp":"192.0.2.0/24"}}`, "secure": `{"Bool":{"aws:SecureTransport":"false"}}`,
+	} {
+		more += `,{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::BUCKET/` + prefix + `/*","Condition":` + condition + `}`
+	}
+	proxies, _ := s3.ParseProxies([]string{"127.0.0.1"})
+	proxied := s
+	proxied.port = w.serveWebsites(w.c, s3.Config{AllowPublic: true, TrustedProxies: proxies})
+	forwarded := []string{"X-Forwarded-For", "192.0.2.1", "X-Forwarded-Proto", "https"}
+	for _, snapshot := range []string{"", "one"} {
+		s.allow("", "")
+		s.switchTo(snapshot)
+		s.allow("", more)
+		s.want(200, "/linked/", "page", "Referer", "https://a.test/")
+		for _, folder := range []string{"/linked", "/office", "/secure"} {
+			s.visit(404, "GET", folder, forwarded...)
+			s.visit(404, "GET", folder+"/", forwarded...)
+		}
+		proxied.want(200, "/office/", "page", forwarded...)
+		proxied.want(200, "/secure/", "page", forwarded...)
+	}
+}
+
+func testWebsiteCustomerKeys(_ *testing.T, w *world) {
+	s := w.newSite("sealed")
+	s.allow("", "")
+	for _, name := range []string{"folder/index.html", "404.html"} {
+		s.overTLS().must(200, "PUT", "/sealed/"+name, hush, redKey.and()...)
+	}
+	missing := s.visit(404, "GET", "/", "Host", "no-bucket.sites.test")
+	for _, target := range []string{"/folder", "/folder/", "/folder/index.html"} {
+		s.want(404, target, missing.body)
+		s.want(404, target, missing.body, redKey.and("Range", "bytes=9999-")...)
+		s.visit(404, "HEAD", target)
+	}
+}
+
+// testWebsiteLocations: no name of an object leads to another host, and no field of a form into another header.
+func testWebsiteLocations(_ *testing.T, w *world) {
+	const field = "x-amz-website-redirect-location"
+	s := w.newSite("locations")
+	s.allow("", "")
+	for target, location := range map[string]string{"//a.test": "/.//a.test/", "/%5Ca.test": "/%5Ca.test/", "/%09/a.test": "/%09/a.test/", "/a%0D%0AB:c": "/a%0D%0AB:c/"} {
+		folder, _ := url.PathUnescape(target[1:])
+		s.store(folder+"/index.html", "")
+		s.want(302, target, location)
+	}
+	for location, status := range map[string]int{"/new": 204, "/a\r\nSet-Cookie: b": 400, "/a\x00": 400} {
+		s.responses(s.postForm("locations", `, ["starts-with", "$`+field+`", ""]`, field, location), status, map[int]string{400: "InvalidRedirectLocation"}[status])
+	}
+	s.want(301, "/form", "/new")
+}
+
 func testWebsiteRollback(t *testing.T, w *world) {
 	s := w.newSite("rollback")
 	s.allow("", "")
@@ -413,6 +492,12 @@ func TestHostsOfWebsites(t *testing.T) {
 	} {
 		if got := sites.BucketOf(host); got != want {
 			t.Errorf("%q is the website of %q", host, got)
+		}
+	}
+	sites.Domain = ""
+	for _, host := range []string{"console.test..", "docs..", "10.0.0.1.."} {
+		if got := sites.BucketOf(host); got != "" {
+			t.Errorf("without a domain, %q is the website of %q", host, got)
 		}
 	}
 }

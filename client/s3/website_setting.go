@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/internal/website"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -41,12 +43,16 @@ func setRedirect(metadata map[string]string, h http.Header) error {
 	case location == "":
 		return nil
 	case !isRedirectLocation(location):
-		return refuse("InvalidRedirectLocation", fmt.Sprintf("the location begins with /, http:// or https://, and has at most %d bytes", maxRedirect))
+		return refuse("InvalidRedirectLocation", fmt.Sprintf("the location begins with /, http:// or https://, and has at most %d bytes of UTF-8 without control characters", maxRedirect))
 	}
 	metadata[keyRedirect] = location
 	return nil
 }
 
+// isRedirectLocation refuses what a header cannot carry. A form or the SDK can send any bytes.
 func isRedirectLocation(text string) bool {
-	return len(text) <= maxRedirect && (strings.HasPrefix(text, "/") || strings.HasPrefix(text, "http://") || strings.HasPrefix(text, "https://"))
+	if len(text) > maxRedirect || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+		return false
+	}
+	return strings.HasPrefix(text, "/") || strings.HasPrefix(text, "http://") || strings.HasPrefix(text, "https://")
 }
