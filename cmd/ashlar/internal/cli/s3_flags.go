@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"log/slog"
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -74,8 +75,8 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {
 		return server.BlameFlag("trusted-proxies", err)
 	}
-	if f.websiteListen != "" && !f.allowPublic {
-		return protocol.Errorf(protocol.InvalidArgument, "--website-listen serves public objects without a key; add --allow-public")
+	if err := f.checkWebsites(); err != nil {
+		return err
 	}
 	switch {
 	case f.httpsCert != "":
@@ -84,6 +85,25 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 		}
 	case f.httpsKey != "":
 		return protocol.Errorf(protocol.InvalidArgument, "--https-key needs --https-cert; name the certificate that belongs to the key")
+	}
+	return nil
+}
+
+var plainHostName = regexp.MustCompile(`^([\w-]+(\.[\w-]+)*\.?)?$`)
+
+// checkWebsites refuses names that no request can have. An exclusion with a port would protect nothing.
+func (f *gatewayFlags) checkWebsites() error {
+	const form = "--%s takes a host name such as example.com, without a scheme, a port or a wildcard, not %s"
+	if f.websiteListen != "" && !f.allowPublic {
+		return protocol.Errorf(protocol.InvalidArgument, "--website-listen serves public objects without a key; add --allow-public")
+	}
+	if !plainHostName.MatchString(f.websiteDomain) {
+		return protocol.Errorf(protocol.InvalidArgument, form, "website-domain", protocol.Quote(f.websiteDomain))
+	}
+	for _, name := range f.websiteExclude {
+		if !plainHostName.MatchString(name) {
+			return protocol.Errorf(protocol.InvalidArgument, form, "website-exclude", protocol.Quote(name))
+		}
 	}
 	return nil
 }

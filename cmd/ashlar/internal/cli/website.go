@@ -3,9 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,9 +12,6 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// maxDeploymentsPerSecond bounds the search for a free name of a snapshot.
-const maxDeploymentsPerSecond = 20
 
 // websiteCommand makes `ashlar website`.
 func websiteCommand(a *app.App) *cobra.Command {
@@ -37,9 +32,11 @@ func websitePublishCommand(a *app.App) *cobra.Command {
 		Use:   "publish BUCKET [SNAPSHOT]",
 		Short: "Serve a website from a snapshot",
 		Long: "publish switches the website to a snapshot. Without SNAPSHOT, it takes a new one. When it returns,\n" +
-			"every gateway serves the new site, and later uploads do not show until you publish again. Only\n" +
-			"objects that were public in the snapshot and still are will be served.\n\n" +
-			"Earlier snapshots stay for `ashlar website rollback`, until `ashlar snapshot rm` deletes them.",
+			"every gateway serves the new site, and later uploads do not show until you publish again. Today's\n" +
+			"policy decides what is public, also for objects that were deleted since the snapshot.\n\n" +
+			fmt.Sprintf("Its own snapshots are named %s-DATE. When it takes one, it keeps the %d before that for\n", deploymentPrefix, protocol.MaxWebsiteRollbacks) +
+			"`ashlar website rollback`, and the one that was published. It deletes the older ones, which needs\n" +
+			"the verb purge. Snapshots with other names stay.",
 		Example: "  ashlar website publish www\n  ashlar website publish www release-1.4\n  ashlar website publish www --live",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -53,7 +50,10 @@ func websitePublishCommand(a *app.App) *cobra.Command {
 				}
 			}
 			return withClient(cmd, a, func(c *client.Client) error {
-				b, err := publishWebsite(ctx, a, c, bucket, name, live)
+				if name == "" && !live {
+					return deployWebsite(ctx, a, c, bucket)
+				}
+				b, err := setAdopting(ctx, a, c, bucket, client.BucketChange{WebsiteSnapshot: &name}, nil)
 				if err != nil {
 					return err
 				}
@@ -63,30 +63,6 @@ func websitePublishCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&live, "live", false, "serve the current objects again, and no snapshot")
 	return cmd
-}
-
-func publishWebsite(ctx context.Context, a *app.App, c *client.Client, bucket, name string, live bool) (b client.Bucket, err error) {
-	takes := name == "" && !live
-	if takes {
-		if name, err = snapshotWebsite(ctx, a, c, bucket); err != nil {
-			return b, err
-		}
-	}
-	if b, err = setAdopting(ctx, a, c, bucket, client.BucketChange{WebsiteSnapshot: &name}, nil); err != nil && takes {
-		err = fmt.Errorf("the snapshot %s was taken, but publishing it failed: %w", name, err)
-	}
-	return b, err
-}
-
-func snapshotWebsite(ctx context.Context, a *app.App, c *client.Client, bucket string) (name string, err error) {
-	dated := protocol.DatedSnapshotName("site", time.Now())
-	name = dated
-	for n := 2; ; n++ {
-		if _, err = createSnapshot(ctx, a, c, bucket, name, client.Version{}); !errors.Is(err, client.ErrPreconditionFailed) || n > maxDeploymentsPerSecond {
-			return name, err
-		}
-		name = fmt.Sprintf("%s-%d", dated, n)
-	}
 }
 
 func websiteRollbackCommand(a *app.App) *cobra.Command {

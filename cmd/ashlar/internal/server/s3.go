@@ -188,6 +188,7 @@ func (g *Gateway) Serve(ctx context.Context, connect func(context.Context) (*cli
 	cfg.Connect = connect
 	cfg.Ready = func() error {
 		cfg.S3.Logger.Info("serves S3 clients", "max_memory", text.Size(uint64(cfg.Limits.Memory)), "cache", text.Size(uint64(cfg.Limits.Cache)), "max_connections", cfg.Limits.Conns)
+		g.logWebsites()
 		return ready()
 	}
 	return gateway.Serve(ctx, g.listener, cfg)

@@ -3,7 +3,10 @@ package server
 import (
 	"net"
 	"net/url"
+	"slices"
+	"strings"
 
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 )
 
@@ -23,7 +26,10 @@ func (g *Gateway) listenForWebsites(place gatewayPlace, address string) error {
 		return err
 	}
 	g.cfg.Website, g.closers = listener, append(g.closers, listener)
-	g.reserveHostOf(g.url)
+	// On loopback, the URL only borrows a name from the certificate, which may be there for a website.
+	if !g.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		g.reserveHostOf(g.url)
+	}
 	sites := &g.cfg.S3.Websites
 	if sites.Reserved = append(sites.Reserved, g.cfg.S3.Domain); place.machine != nil {
 		sites.Reserved = append(sites.Reserved, place.machine.host)
@@ -37,6 +43,16 @@ func (g *Gateway) reserveHostOf(address string) {
 	if u, err := url.Parse(address); err == nil {
 		g.cfg.S3.Websites.Reserved = append(g.cfg.S3.Websites.Reserved, u.Hostname())
 	}
+}
+
+// logWebsites names the reserved hosts, because a visitor of one gets only a 404.
+func (g *Gateway) logWebsites() {
+	if g.cfg.Website == nil {
+		return
+	}
+	reserved := slices.DeleteFunc(slices.Clone(g.cfg.S3.Websites.Reserved), func(host string) bool { return s3.Websites{}.BucketOf(host) == "" })
+	slices.Sort(reserved)
+	g.cfg.S3.Logger.Info("serves websites", "url", g.WebsiteURL(), "excluded_hosts", strings.Join(slices.Compact(reserved), ","))
 }
 
 // isWebsite reports whether a bucket's website could be served at a host name.
