@@ -74,7 +74,8 @@ type Config struct {
 	// ReadAhead is how many blocks a Reader fetches ahead; a negative number means none. 0 means
 	// DefaultReadAhead, and more if a long link needs it and blocks have 256 KiB or more, within MemoryBudget.
 	ReadAhead int
-	// MaxSessions bounds the sessions of this client; 0 means 4.
+	// MaxSessions bounds the sessions of this client; 0 means 4. Each can run protocol.MaxUploadsPerSession puts or
+	// copies of more than protocol.MaxBlocksPerPage blocks.
 	MaxSessions int
 	// AttemptTimeout bounds one request to a metaserver. 0 means 5 s, and 15 s while that server
 	// responds to other requests. The client fails over after 2 s if another server leads, or if

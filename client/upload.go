@@ -110,7 +110,7 @@ func (u *upload) reportRunning(ctx context.Context, session *meta.Session, first
 // limit.
 func (u *upload) createUpload(ctx context.Context) error {
 	c := u.put.client
-	session, err := c.meta.PinSession(ctx)
+	session, err := c.meta.PinUploadSession(ctx)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type Session struct {
 	// reportedUpload: the last request that the metaservers received in this session may
 	// have reported a running upload.
 	reportedUpload bool
+	// uploads counts those of Group.PinUploadSession that still run.
+	uploads int
 }
 
 func (s *Session) hasRoom() bool {
@@ -69,7 +71,7 @@ func (p *pool) takeCall(ctx context.Context, pinned *Session) (*Session, *pb.Cal
 		p.mu.Lock()
 		if p.closed {
 			p.mu.Unlock()
-			return nil, nil, protocol.Errorf(protocol.Canceled, "the client is closed")
+			return nil, nil, errClosed()
 		}
 		if pinned != nil && pinned.dead {
 			p.mu.Unlock()
@@ -81,25 +83,31 @@ func (p *pool) takeCall(ctx context.Context, pinned *Session) (*Session, *pb.Cal
 			p.mu.Unlock()
 			return s, call, nil
 		}
-		mayOpen := pinned == nil && len(p.sessions)+p.opening < p.max
-		if mayOpen {
-			p.opening++
-		} else if p.changed == nil {
-			p.changed = make(chan struct{})
+		if err := p.openOrWait(ctx, pinned == nil && len(p.sessions)+p.opening < p.max); err != nil {
+			return nil, nil, err
 		}
-		changed := p.changed
+	}
+}
+
+func errClosed() error { return protocol.Errorf(protocol.Canceled, "the client is closed") }
+
+// openOrWait opens a session, or else waits until the sessions change. The caller holds p.mu, which it unlocks.
+func (p *pool) openOrWait(ctx context.Context, mayOpen bool) error {
+	if mayOpen {
+		p.opening++
 		p.mu.Unlock()
-		if mayOpen {
-			if err := p.openSession(ctx); err != nil {
-				return nil, nil, err
-			}
-			continue
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return nil, nil, protocol.Errorf(protocol.Canceled, "waiting for a free sequence number: %w", context.Cause(ctx))
-		}
+		return p.openSession(ctx)
+	}
+	if p.changed == nil {
+		p.changed = make(chan struct{})
+	}
+	changed := p.changed
+	p.mu.Unlock()
+	select {
+	case <-changed:
+		return nil
+	case <-ctx.Done():
+		return protocol.Errorf(protocol.Canceled, "waiting for a free sequence number: %w", context.Cause(ctx))
 	}
 }
 
@@ -219,8 +227,7 @@ func (g *Group) keepSpareID(id []byte) {
 	g.spareID = id
 }
 
-// PinSession returns a session for several changes that must share one, such as the pages of an
-// upload. Other changes may use it too.
+// PinSession returns a session for several changes that must share one. Other changes may use it too.
 func (g *Group) PinSession(ctx context.Context) (*Session, error) {
 	s, call, err := g.sessions.takeCall(ctx, nil)
 	if err != nil {
