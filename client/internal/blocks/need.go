@@ -52,6 +52,8 @@ type knownNeed struct {
 	blockSize int
 	byContent bool
 	version   protocol.Version
+	// forgotten: need has to be requested again. The cut stays until then, because puts that begin meanwhile need one.
+	forgotten bool
 }
 
 // noteResponse stores the need of bucket from a, unless a later response is known. If MaxNeeds
@@ -79,7 +81,7 @@ func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
 	case k.known == nil:
 		k.known = map[string]knownNeed{}
 	}
-	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), a.GetCutByContent(), v}
+	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), a.GetCutByContent(), v, false}
 }
 
 func takesStripes(a *pb.PrepareAnswer) bool {
@@ -90,13 +92,15 @@ func (k *needs) get(bucket string) (Need, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t, ok := k.known[bucket]
-	return t.need, ok
+	return t.need, ok && !t.forgotten
 }
 
 func (k *needs) forget(bucket string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.known, bucket)
+	if old, ok := k.known[bucket]; ok {
+		k.known[bucket] = knownNeed{blockSize: old.blockSize, byContent: old.byContent, forgotten: true}
+	}
 }
 
 // Need returns how many copies the blocks of a bucket should have. It uses the last

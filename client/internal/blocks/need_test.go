@@ -94,6 +94,25 @@ func TestNeed(t *testing.T) {
 	})
 }
 
+// TestCutOutlastsForgetNeed: a put forgets the need when its claims are refused. Other puts must not get fixed blocks then.
+func TestCutOutlastsForgetNeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, response := newWorld(t, 3), prepareResponse(3, 2, 5)
+		response.BlockSize, response.CutByContent = 1<<18, true
+		w.wants = map[string]*pb.PrepareAnswer{"dumps": response}
+		w.fleet.Need(t.Context(), "dumps")
+		w.fleet.ForgetNeed("dumps")
+		if size, byContent := w.fleet.Cut("dumps"); size != 1<<18 || !byContent {
+			t.Errorf("before the next response, the size is %d, and by content is %v", size, byContent)
+		}
+		w.wants["dumps"] = prepareResponse(3, 2, 6)
+		w.fleet.Need(t.Context(), "dumps")
+		if size, byContent := w.fleet.Cut("dumps"); size != 0 || byContent {
+			t.Errorf("after it, the size is %d, and by content is %v", size, byContent)
+		}
+	})
+}
+
 // TestNeedsAreBounded: at most MaxNeeds buckets are remembered.
 func TestNeedsAreBounded(t *testing.T) {
 	var k needs
