@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -167,6 +168,40 @@ func TestTailFillsAStripe(t *testing.T) {
 	for _, size := range []int{5000, half, half + 1, 5 * half} {
 		put(w.bucket, "wrong hint", randomBytes(w.rng, size), 2*half)
 	}
+	if s := put(w.bucket, "long", randomBytes(w.rng, 2*half+4*blockSize), 2*half); s.BlocksSent != 2+4 {
+		t.Errorf("what comes after the hint's end does not get full blocks: %+v", s)
+	}
+	for _, hint := range []int{math.MinInt, -1, 1, math.MaxInt} {
+		if s := put(w.bucket, "absurd hint", randomBytes(w.rng, 2*half), hint); s.BlocksSent != 1 {
+			t.Errorf("with the hint %d: %+v", hint, s)
+		}
+	}
+}
+
+// TestCutByContentWithCodedWrites: blocks of many sizes get a stripe or enough copies, and are shared in both forms.
+func TestCutByContentWithCodedWrites(t *testing.T) {
+	w := newStripeWorld(t)
+	w.createWith(client.BucketChange{CutByContent: new(true), BlockSize: new(protocol.MinBucketBlockSize)})
+	monday := randomBytes(w.rng, 4<<20)
+	tuesday := slices.Insert(slices.Clone(monday), 1<<20, []byte("shifted")...)
+	put := func(name string, content []byte) (s client.Stats) {
+		t.Helper()
+		if _, err := w.c.Put(t.Context(), w.bucket, name, struct{ io.Reader }{bytes.NewReader(content)}, client.WithSizeHint(int64(len(content))), client.WithStats(&s)); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	if s := put("monday", monday); s.BytesCoded == 0 || s.BytesUncoded.Tail == 0 {
+		t.Errorf("want stripes and copies: %+v", s)
+	}
+	wait.Until(t, "the parity is checked", func() bool { return w.counters().BornStripes == 0 })
+	if s := put("tuesday", tuesday); s.BytesDeduplicated < 3<<20 {
+		t.Errorf("shifted content shares little: %+v", s)
+	}
+	w.loseTwoNodes()
+	w.get(w.bucket, "monday", monday)
+	w.get(w.bucket, "tuesday", tuesday)
+	w.get(w.bucket, "tuesday", tuesday[1e6:3e6], client.WithRange(1e6, 2e6))
 }
 
 func TestStripeMemory(t *testing.T) {

@@ -17,8 +17,8 @@ const (
 )
 
 // WithSizeHint says how many bytes the content of a put will have. In a bucket with Bucket.CodeWrites, the put can then
-// cut its end into smaller blocks that fill a stripe. A regular file needs no hint. A negative one means that the size
-// is unknown, and a wrong one costs only space.
+// cut its end into smaller blocks that fill a stripe. Those are shared only with an end that was cut alike. A regular
+// file needs no hint. A negative one means that the size is unknown, and a wrong one costs only space.
 func WithSizeHint(bytes int64) Option {
 	return Option{"WithSizeHint", verbPut, func(o *options) { o.sizeHint = bytes }}
 }
@@ -29,19 +29,19 @@ func WithSizeHint(bytes int64) Option {
 // The cuts do not depend on the client or on the health of nodes, so a second put of the content is deduplicated. A tail
 // keeps its full blocks if the cluster has the first of them. So does one that compresses: smaller blocks would
 // compress worse, and might become too small for any stripe.
-func (p *put) tailCutter(ctx context.Context, src *cut.Source, blockSize int) func(*cut.Piece) int {
+func (p *put) tailCutter(ctx context.Context, src *cut.Source, blockSize int) func(*cut.Piece) (size, count int) {
 	c, total := p.client, cmp.Or(p.options.sizeHint, src.FileSize())
 	if total < 2*minTailBlock || p.options.sizeHint == 0 && !c.hasCodes { // That saves the request for the bucket's code.
 		return nil
 	}
-	return func(pc *cut.Piece) int {
+	return func(pc *cut.Piece) (size, count int) {
 		k := c.fleet.Need(ctx, p.targetBucket()).Code.Data()
-		size := tailBlockSize(pc.Offset, total, blockSize, k)
+		size = tailBlockSize(pc.Offset, total, blockSize, k)
 		if size == 0 || size >= len(pc.Plain) || c.compresses(pc.Plain[size-tailSample:size]) ||
 			c.fleet.Prepare(ctx, p.targetBucket(), protocol.HashOf(pc.Plain)).Known {
-			return 0
+			return 0, 0
 		}
-		return size
+		return size, k
 	}
 }
 

@@ -42,8 +42,9 @@ type Config struct {
 	MayStall bool
 	Budget   *Budget
 	Pool     Pool
-	// Recut sees each piece of a fixed size. Once, it may return a smaller Size for that piece and all later ones; else 0.
-	Recut func(*Piece) int
+	// Recut sees each piece of a fixed size. Once, it may return a smaller size for count pieces, beginning with that
+	// one; else 0.
+	Recut func(*Piece) (size, count int)
 }
 
 // Cutter cuts one stream. It is not safe for concurrent use.
@@ -57,6 +58,8 @@ type Cutter struct {
 	ended bool
 	// unread is what fill reads from, at a fixed size.
 	unread io.Reader
+	// After recutLeft more pieces, cfg.Size returns to fullSize.
+	recutLeft, fullSize int
 }
 
 // New returns a cutter. If cfg is invalid, the error is InvalidArgument.
