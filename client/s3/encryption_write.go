@@ -41,6 +41,14 @@ func (q *request) encrypt(content io.Reader, final finalMetadata) (io.Reader, cl
 	})
 }
 
+// storedSize returns how many bytes encrypt makes of content of this size. A negative size is unknown.
+func (q *request) storedSize(size int64) int64 {
+	if q.encryption.key == nil || size < 0 {
+		return size
+	}
+	return ssec.StoredSize(size)
+}
+
 // markEncrypted adds the mark to metadata, and seals its checksums. keys may be nil if there are none.
 func markEncrypted(metadata map[string]string, mark ssec.Mark, keys *ssec.Keys) {
 	metadata[protocol.EncryptedKey] = mark.String()

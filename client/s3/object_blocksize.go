@@ -22,7 +22,7 @@ func (q *request) reserveBlocks(length int64) ([]client.Option, error) {
 		return []client.Option{client.WithBlockSize(size), client.CutLikeBucket()}, q.takeBlockMemory(size)
 	}
 	if length >= 0 {
-		size = int(min(int64(size), max(length, protocol.DefaultBlockSize)))
+		size = int(min(int64(size), max(q.storedSize(length), protocol.DefaultBlockSize)))
 	}
 	return []client.Option{client.WithBlockSize(size)}, q.takeBlockMemory(size)
 }

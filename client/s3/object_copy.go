@@ -219,7 +219,7 @@ func (q *request) copyBytes() (o client.Object, err error) {
 			return plan.metadata, nil
 		})
 	}
-	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content, append(plan.options, final, q.stripeMemory(), client.WithSizeHint(from.Size))...)
+	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content, append(plan.options, final, q.stripeMemory(), client.WithSizeHint(q.storedSize(from.Size)))...)
 	if err == nil {
 		q.copyPartTable(from, o)
 	}

@@ -70,6 +70,23 @@ func TestCutByContent(t *testing.T) {
 	if o, _ := w.storedAs("dumps", "secret"); o.Blocks != 9 {
 		t.Errorf("with SSE-C, %d bytes have %d blocks, and not those of a fixed size", o.Size, o.Blocks)
 	}
+	shares("a copy out of SSE-C", "/dumps/decrypted", func() {
+		w.must(200, "PUT", "/dumps/secret", content, key.and()...)
+		w.must(200, "PUT", "/dumps/decrypted", "", key.from("/dumps/secret")...)
+	})
+	shares("parts that are ranges of another object", "/dumps/ranges", func() {
+		w.must(200, "PUT", "/dumps/whole", content)
+		id, before := w.beginUpload("/dumps/ranges"), w.c.Stats()
+		for i, span := range []string{fmt.Sprintf("bytes=0-%d", 5*mib-1), fmt.Sprintf("bytes=%d-%d", 5*mib, len(content)-1)} {
+			w.must(200, "PUT", fmt.Sprintf("/dumps/ranges?partNumber=%d&uploadId=%s", i+1, id), "", "X-Amz-Copy-Source", "/dumps/whole", "X-Amz-Copy-Source-Range", span)
+		}
+		w.must(200, "POST", "/dumps/ranges?uploadId="+id, completion(w.listETags("/dumps/ranges", id)...))
+		if sent := w.c.Stats().BlocksSent - before.BlocksSent; sent != 2 {
+			t.Errorf("one border has cost %d blocks", sent)
+		}
+	})
+	w.putInParts(key, "/dumps/secret", content)
+	w.mustRead(key, "/dumps/secret", content[5e6:6e6], "Range", "bytes=5000000-5999999")
 	shares("parts in reverse order", "/dumps/parts", func() {
 		id := w.beginUpload("/dumps/parts")
 		second := w.putPart("/dumps/parts", id, 2, content[5*mib:])

@@ -1,7 +1,9 @@
 package s3_test
 
 import (
+	"crypto/md5"
 	"crypto/rand"
+	"fmt"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -68,6 +70,28 @@ func TestCodedWrites(t *testing.T) {
 	w.putInParts(key, "/coded/secret", content)
 	w.mustRead(key, "/coded/secret", content)
 	wantCoded("SSE-C in parts", 8)
+
+	photo := content[:3*mib/2]
+	for what, write := range map[string]func(){
+		"a PUT":  func() { w.must(200, "PUT", "/coded/photo", photo, key.and()...) },
+		"a copy": func() { w.must(200, "PUT", "/coded/photo", "", key.and("X-Amz-Copy-Source", "/coded/plain")...) },
+		"a part": func() {
+			id := w.beginUpload("/coded/photo", key.and()...)
+			w.must(200, "POST", "/coded/photo?uploadId="+id, completion(w.putPart("/coded/photo", id, 1, photo, key.and()...)))
+		},
+	} {
+		if got := w.must(200, "PUT", "/coded/plain", photo).header.Get("ETag"); got != fmt.Sprintf(`"%x"`, md5.Sum([]byte(photo))) {
+			t.Errorf("a tail in two blocks has the ETag %s", got)
+		}
+		before = w.c.Stats()
+		write()
+		if now := w.c.Stats(); now.BytesCoded-before.BytesCoded < int64(len(photo)+len(photo)>>12) {
+			t.Errorf("%s with SSE-C: the stripe lacks the end of the ciphertext: %+v, and before %+v", what, now, before)
+		}
+		w.mustRead(key, "/coded/photo", photo)
+		w.mustRead(key, "/coded/photo", photo[700_000:900_000], "Range", "bytes=700000-899999")
+	}
+	before = w.c.Stats()
 
 	from := newWorld(t)
 	from.must(200, "PUT", "/coded", "")

@@ -17,6 +17,9 @@ func (p Part) countChunks() int64 { return max(1, (p.Size+chunkSize-1)/chunkSize
 
 func (p Part) storedSize() int64 { return p.Size + p.countChunks()*tagSize }
 
+// StoredSize returns the length of an object or a part with size plain bytes, without the index of parts.
+func StoredSize(size int64) int64 { return Part{Size: size}.storedSize() }
+
 // nonceOf follows the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015):
 //
 //	zero 3 │ number of the chunk in its part 8 │ 1 for the last chunk, else 0
