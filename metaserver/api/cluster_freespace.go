@@ -23,7 +23,11 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 	if err != nil {
 		return nil, err
 	}
-	redundancies, err := listRedundancies(r, placing)
+	status, err := state.Status(r)
+	if err != nil {
+		return nil, err
+	}
+	redundancies, err := listRedundancies(r, status, placing)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +41,15 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 	}
 	space := &pb.FreeSpace{FreeBytes: responding.sumFree()}
 	for _, redundancy := range redundancies {
-		if fit := known.findFit(sharesOfNodes(placing, redundancy)); fit != nil {
+		shares := sharesOfNodes(placing, redundancy)
+		if nodes := uint32(len(shares)); redundancy <= protocol.MaxRedundancy && nodes < redundancy {
+			// Each node gets one copy, or else writes fail.
+			if redundancy = nodes; nodes < status.GetQuorum() {
+				continue
+			}
+		}
+		isListed := slices.ContainsFunc(space.Fits, func(f *pb.Fit) bool { return f.GetRedundancy() == redundancy })
+		if fit := known.findFit(shares); fit != nil && !isListed {
 			if fit.Redundancy = redundancy; a.cfg.Group().Refused != "" {
 				fit.Bytes, fit.Node = 0, 0
 			}
@@ -48,11 +60,7 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 }
 
 // listRedundancies returns the replication factors and codes in use. That of new buckets is first.
-func listRedundancies(r state.Reader, p *state.Placing) ([]uint32, error) {
-	status, err := state.Status(r)
-	if err != nil {
-		return nil, err
-	}
+func listRedundancies(r state.Reader, status *pb.ClusterStatus, p *state.Placing) ([]uint32, error) {
 	list := []uint32{p.Redundancy}
 	for copies, references := range status.GetCounters().GetReferencesByRedundancy() {
 		if references > 0 && copies > 0 && uint32(copies) != p.Redundancy {

@@ -260,7 +260,7 @@ func backupText(s report.Status) string {
 
 func fitsText(s report.Status) string {
 	if s.FreeSpace == nil {
-		return "not known; the leader asks the blockservers"
+		return "not known; this needs the leader, and enough blockservers for a write"
 	}
 	return s.FreeSpace.Text()
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,29 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 )
+
+// TestWhatFitsOnFewNodes: the cluster asks for three copies, and a write needs two.
+func TestWhatFitsOnFewNodes(t *testing.T) {
+	t.Parallel()
+	meta := servers.StartMeta(t, metaserver.Config{Dir: t.TempDir(), Bootstrap: true})
+	t.Cleanup(func() { servers.Close(t, meta) })
+	for nodes, want := range []string{"fits      not known", "fits      not known", "more with 2 copies, until node", "more with 3 copies, until node"} {
+		if nodes > 0 {
+			block := servers.StartBlock(t, meta, store.Dir{Path: t.TempDir()})
+			t.Cleanup(func() { servers.Close(t, block) })
+		}
+		wait.Until(t, "the leader knows the disks", func() bool {
+			var s report.Status
+			_, stdout, _ := runCommand(t, nil, "status", "-o", "json", "--endpoints", meta.ClientAddr())
+			return json.Unmarshal([]byte(stdout), &s) == nil && len(s.Blockservers) == nodes &&
+				!slices.ContainsFunc(s.Blockservers, func(b report.Blockserver) bool { return !b.Reachable })
+		})
+		wait.Until(t, fmt.Sprintf("with %d nodes, status says %q", nodes, want), func() bool {
+			_, stdout, _ := runCommand(t, nil, "status", "--endpoints", meta.ClientAddr())
+			return strings.Contains(stdout, want)
+		})
+	}
+}
 
 // TestWhatFitsDoesFit fills a cluster whose small zone holds one of two copies. A plain division would promise four times as much.
 func TestWhatFitsDoesFit(t *testing.T) {
