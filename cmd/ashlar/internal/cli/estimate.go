@@ -149,7 +149,7 @@ func exactnessText(r estimate.Result) string {
 			worst = max(worst, float64(s.MarginBytes)/float64(max(1, s.Bytes)))
 		}
 	}
-	const cluster = "Expect a real cluster to be within 10 %, without its logs."
+	const cluster = "Expect real block files within 10 %, and metadata within 30 %."
 	if worst == 0 {
 		return "Every block was counted. " + cluster
 	}

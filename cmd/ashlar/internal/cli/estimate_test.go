@@ -48,7 +48,7 @@ func TestEstimateOfAFolder(t *testing.T) {
 	t.Parallel()
 	dir := writeEstimatedFolder(t)
 	code, stdout, stderr := runAlone(t, "estimate", dir, "--exclude", "*.tmp")
-	if t.Log(stdout); code != 0 || !strings.HasPrefix(stdout, "4 objects, 12 MiB\n") || !strings.Contains(stdout, "Every block was counted") ||
+	if t.Log(stdout); code != 0 || !strings.HasPrefix(stdout, "4 objects, 12 MiB\n") || !strings.Contains(stdout, "Every block was counted. Expect real block files within 10 %, and metadata within 30 %.") ||
 		!strings.Contains(stdout, "\n  ashlar bucket set BUCKET --cut by-content --co") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
