@@ -45,6 +45,7 @@ func startPostgres(t *testing.T) postgres {
 
 func (db postgres) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(findProgram(db.t, name), args...)
+	cmd.Args[0] = cmd.Path // The programs find each other by it, and get no PATH.
 	cmd.Dir, cmd.Env = db.dir, []string{"PGDATA=" + filepath.Join(db.dir, "data"), "PGHOST=" + db.dir, "PGUSER=shop", "PGDATABASE=postgres"}
 	cluster.EndWithTest(cmd)
 	if os.Getuid() == 0 {
