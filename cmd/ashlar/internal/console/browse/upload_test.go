@@ -72,6 +72,24 @@ func TestUploadInParts(t *testing.T) {
 	s.Get(s.url("/object", "name", "film")).Expect(200, etag, "video/mp4").ExpectNo("ashlar-gateway")
 }
 
+// TestUploadCutsByContent: the bucket has got its setting from another client, after the console has started.
+func TestUploadCutsByContent(t *testing.T) {
+	t.Parallel()
+	const part = 1 << 20
+	s, content := openSite(t, "docs", client.BucketChange{}), randomText(3*part)
+	_, err := s.Cluster.Open(s.Connection).SetBucket(t.Context(), "docs", client.BucketChange{CutByContent: new(true)})
+	must(t, err)
+	s.Get(s.url("")).Expect(200)
+	for at := 0; at < len(content); at += part {
+		s.sendPart("id", "dump", len(content), at, content[at:at+part])
+	}
+	s.expect("dump", content)
+	var stats client.Stats
+	if s.put("same", content, client.CutLikeBucket(), client.WithStats(&stats)); stats.BytesDeduplicated != int64(len(content)) {
+		t.Errorf("the upload has other blocks than a put: %+v", stats)
+	}
+}
+
 func TestUploadReplacesOnlyWhatWasShown(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
