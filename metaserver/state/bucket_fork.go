@@ -141,6 +141,32 @@ func (a *applier) endFork(job *record.PrefixJob, isDone bool) {
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CHANGED, Bucket: job.Copy.ToBucket, Changed: []string{outcome}, Causes: []*pb.Version{job.Upto}})
 }
 
+// guardForkSnapshot refuses a job on a version that only the snapshots of running forks keep. They would end under it, and
+// leave a restore half done.
+func (a *applier) guardForkSnapshot(bucket string, at protocol.Version) error {
+	if a.cluster.UnfinishedForks == 0 {
+		return nil
+	}
+	horizon, err := readHorizon(a, a.cluster, bucket)
+	if a.noteError(err); !at.Less(VersionFromPB(horizon.GetVersion())) {
+		return nil
+	}
+	jobs, err := PrefixJobs(a, false)
+	a.noteError(err)
+	pins, name, ofForks := keyPins(bucket, at), "", false
+	a.noteError(a.Scan(pins, prefixEnd(pins), func(key, _ []byte) bool {
+		name = string(key[len(pins):])
+		ofForks = slices.ContainsFunc(jobs, func(j *record.PrefixJob) bool {
+			return j.Copy.GetFork() != nil && j.Bucket == bucket && PrefixJobName(j) == name
+		})
+		return ofForks
+	}))
+	if !ofForks {
+		return nil
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "snapshot %s ends with the job of its fork, perhaps before this job; keep that moment first with `ashlar snapshot create %s NAME --at %[1]s`", name, bucket)
+}
+
 // countUnfinishedFork counts a row that is about to be stored.
 func (a *applier) countUnfinishedFork(bucket string, row *record.Bucket) {
 	if a.cluster.UnfinishedForks > 0 && a.bucketRow(bucket).UnfinishedFork != nil {
@@ -160,7 +186,7 @@ func unfinishedForkError(bucket string, fork *pb.UnfinishedFork) error {
 	case fork.Failed:
 		return protocol.Errorf(protocol.ReadOnly, "bucket %s is an incomplete fork, because the job %s was canceled or could not copy all objects; delete it with `ashlar rm -r %[1]s/` and `ashlar bucket rm %[1]s`, and fork again", bucket, job)
 	}
-	return protocol.Errorf(protocol.ReadOnly, "bucket %s is a fork that does not have all its objects yet; wait for the job, which `ashlar job show %s` shows", bucket, job)
+	return protocol.Errorf(protocol.ReadOnly, "bucket %s is a fork that does not have all its objects yet; wait for the job %s, as `ashlar bucket fork SOURCE %[1]s --watch` does", bucket, job)
 }
 
 // guardUnfinishedFork refuses a command that would build on an unfinished fork. While the job runs, it also refuses
@@ -170,7 +196,9 @@ func (a *applier) guardUnfinishedFork(c *record.Command) error {
 		return nil
 	}
 	adds, changes := changedBuckets(c)
-	if q := c.GetUpdateBucket(); shapesObjects(q.GetChange()) {
+	if q := c.GetUpdateBucket(); q.GetChange().GetSnapshotSchedule().GetEveryMs() > 0 {
+		adds = append(adds, q.Bucket) // A snapshot could be published, and would not say that it lacks objects.
+	} else if shapesObjects(q.GetChange()) {
 		changes = append(changes, q.Bucket)
 	}
 	for i, bucket := range append(adds, changes...) {

@@ -203,6 +203,7 @@ func TestUnfinishedFork(t *testing.T) {
 				t.Helper()
 				for _, cmd := range []*record.Command{
 					sizedCommit("fork", "c", 1), createSnapshotCommand("fork", "early", nil), forkCommand("fork", "second", nil), copyPrefixOf("docs", "", "fork", "", false),
+					updateBucketCommand("fork", &pb.BucketChange{SnapshotSchedule: &pb.SnapshotSchedule{EveryMs: hourMs, Last: 1}}),
 				} {
 					c.wantRefusal(protocol.ReadOnly, cmd)
 				}
@@ -287,5 +288,48 @@ func TestForkSparesItsPublishedSnapshot(t *testing.T) {
 	c.finishJob(first, 1)
 	c.finishJob(second, 1)
 	c.wantSnapshots("docs", 2)
+	c.checkNow()
+}
+
+// TestForkDoesNotEndUnderAnotherJob: a restore that reads the fork's snapshot would stop half way when the fork is done.
+func TestForkDoesNotEndUnderAnotherJob(t *testing.T) {
+	for _, keeper := range []string{"snapshot", "trash"} {
+		c := newForker(t, nil)
+		if keeper == "trash" {
+			c.putBucket("docs", 0, 1000)
+		}
+		c.mustApply(sizedCommit("docs", "a", 1))
+		want, fork := c.readContents("docs"), c.beginFork("docs", "fork", nil)
+		at := c.jobInfo(fork).Copy.At
+		second := c.beginFork("docs", "second", at)
+		c.mustApply(removeObjectCommand("docs", "a"))
+		if keeper == "snapshot" {
+			c.wantRefusal(protocol.PreconditionFailed, restoreCommand("docs", "", at, &pb.Restore{}))
+			c.wantRefusal(protocol.PreconditionFailed, copyPastCommand(&pb.CopyPastRequest{Bucket: "docs", At: at, ToBucket: "other"}))
+			c.mustApply(createSnapshotCommand("docs", "kept", at))
+		}
+		restore := resultVersion(c.mustApply(restoreCommand("docs", "", at, &pb.Restore{})))
+		for _, job := range []protocol.Version{fork, second, restore} {
+			c.finishJob(job, 1)
+			c.collectGarbage()
+		}
+		c.wantContents("docs", want)
+	}
+}
+
+// TestIncompleteForkComesBackIncomplete: the trash must not make an ordinary bucket of it.
+func TestIncompleteForkComesBackIncomplete(t *testing.T) {
+	c := newForker(t, nil)
+	c.putBucket("fork", 0, 1000)
+	c.mustApply(sizedCommit("docs", "a", 1))
+	c.mustApply(sizedCommit("docs", "b", 1))
+	job := c.beginFork("docs", "fork", nil)
+	c.mustApply(copyStepCommand(job, 1))
+	at := c.mustApply(cancelJobCommand(job)).Version
+	c.mustApply(removeObjectCommand("fork", "a"))
+	c.mustApply(deleteBucketCommand("fork"))
+	c.checkNow()
+	c.finishJob(resultVersion(c.mustApply(restoreCommand("fork", "", at, &pb.Restore{}))), 1)
+	c.wantRefusal(protocol.ReadOnly, sizedCommit("fork", "c", 1))
 	c.checkNow()
 }

@@ -36,7 +36,7 @@ func (f *request) addCopyPast(q *pb.CopyPastRequest) {
 // copyPast begins the job. A restore takes its undo snapshot in the same entry, so no write falls between the two.
 func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 	at := VersionFromPB(q.At)
-	if err := CheckReadable(a, a.cluster, q.Bucket, at); err != nil {
+	if err := cmp.Or(CheckReadable(a, a.cluster, q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
 		return a.refuseWith(err)
 	}
 	job := &record.PrefixJob{
