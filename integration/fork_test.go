@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -181,4 +182,55 @@ func (c copier) testWaitingFork() {
 	}
 	c.run("bucket", "rm", "cache")
 	c.checkContent("ledger", "large", content[1:], 1)
+}
+
+// TestForkInARestoredBackup: two forks wait for copies when the backup is made. Both go on after the restore. The blocks
+// of one were deleted in between, so it must not end as complete.
+func TestForkInARestoredBackup(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	c := startCopier(t)
+	c.run("gc", "set", "--grace", "0s")
+	c.run("resync", "pause")
+	content, jobs := fixedBytes(64<<10), map[string]client.Version{}
+	for i, source := range []string{"stays", "goes"} {
+		c.run("bucket", "set", source, "--copies", "1")
+		c.run("bucket", "set", source+"-fork", "--copies", "3")
+		_, err := c.sdk.Put(c.ctx, source, "large", bytes.NewReader(content[i:]))
+		c.must(err)
+		jobs[source], err = c.sdk.ForkBucket(c.ctx, source, source+"-fork", client.Fork{})
+		c.must(err)
+	}
+	c.run("rm", "stays/large")
+	file := filepath.Join(t.TempDir(), "backup")
+	c.run("cluster", "backup", file)
+
+	c.must(c.sdk.CancelPrefix(c.ctx, jobs["goes"]))
+	c.deleteBucket("goes")
+	wait.Until(t, "the deletion of a block", func() bool {
+		files := 0
+		for _, m := range c.cluster.Block {
+			files += countMemberFiles(t, m)
+		}
+		return files == 1
+	})
+	for _, m := range c.cluster.Members() {
+		m.Kill()
+	}
+	c.must(c.cluster.Restore(c.ctx, file, 2))
+	c.sdk = openClient(t, c.ctx, c.cluster)
+	defer c.sdk.Close()
+
+	c.run("resync", "resume")
+	if _, err := c.sdk.Put(c.ctx, "stays-fork", "new", strings.NewReader("text")); !errors.Is(err, client.ErrReadOnly) {
+		t.Errorf("a put into the paused fork: %v", err)
+	}
+	c.run("gc", "resume", "--without-salvage")
+	c.run("bucket", "fork", "stays", "stays-fork", "--watch")
+	c.checkContent("stays-fork", "large", content, 1)
+	if _, err := c.sdk.WaitFork(c.ctx, jobs["goes"], nil); !errors.Is(err, client.ErrDataLost) {
+		t.Errorf("the fork without its block: %v", err)
+	}
+	c.run("bucket", "rm", "stays")
+	checkNoDrift(t, c.ctx, c.cluster)
 }
