@@ -173,9 +173,13 @@ func (a *Client) Jobs(ctx context.Context, ended bool) ([]*pb.JobInfo, error) {
 	return resp.GetJobs(), err
 }
 
-// CancelJob cancels the job with this id.
+// CancelJob cancels the job with this id. A key that is no operator's can cancel a fork that it may start, or whose
+// snapshot it may delete.
 func (a *Client) CancelJob(ctx context.Context, id string) error {
 	_, err := call[pb.JobCancelAnswer](ctx, a, protocol.PathJobCancel, &pb.JobCancelRequest{Id: id})
+	if kind, begun, ok := protocol.ParsePrefixJobID(id); ok && kind == protocol.JobFork && protocol.KindOf(err) == protocol.Unauthorized {
+		return a.c.CancelPrefix(ctx, begun)
+	}
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -21,7 +22,7 @@ func (a *API) bucketFork(ctx context.Context, q *pb.BucketForkRequest) (*pb.Copy
 }
 
 // needsOfBucketFork asks for what it takes to create the bucket and to copy the source into it. The job's snapshot needs no
-// right, because it ends with the job.
+// right, because it ends with the job, and who may delete it may cancel the job (mayCancelFork).
 func needsOfBucketFork(d *decider, action access.Action, q *pb.BucketForkRequest) error {
 	c := &d.caller
 	if c.IsAnonymous() {
@@ -35,7 +36,8 @@ func needsOfBucketFork(d *decider, action access.Action, q *pb.BucketForkRequest
 		return invalidArgument("a fork is a new bucket; choose another name than that of its source")
 	}
 	requests := requestsOfJob(q.GetBucket(), "", &pb.PrefixCopy{ToBucket: q.GetToBucket(), At: q.GetAt(), PastBucket: q.GetBucket()})
-	for _, r := range append(requests, access.Request{Action: action, Bucket: q.GetToBucket()}) {
+	showsTags := access.Request{Action: access.GetObjectTagging, Bucket: q.GetBucket(), IsPrefix: true}
+	for _, r := range append(requests, showsTags, access.Request{Action: action, Bucket: q.GetToBucket()}) {
 		var err error
 		if r.Bucket == q.GetToBucket() {
 			err = d.requireIn(&access.Bucket{Owner: c.Owner}, r)
@@ -61,8 +63,35 @@ func (d *decider) requireAdoption(bucket string) error {
 	if err != nil || rules.isCreated {
 		return err
 	}
-	if err = d.require(access.Request{Action: access.PutBucketTagging, Bucket: bucket}); isRefusal(err) {
-		return protocol.RefusedGrant.Errorf("bucket %s has not been created, so %s needs all or configure on it for a fork; after `ashlar s3 adopt %[1]s`, read and list are enough", bucket, d.caller.Name())
+	if err = d.require(access.Request{Action: access.PutBucketTagging, Bucket: bucket}); !isRefusal(err) {
+		return err
 	}
-	return err
+	found, err := state.BucketSettings(d.view, &pb.BucketGetRequest{Bucket: bucket})
+	switch {
+	case err != nil:
+		return err
+	case found.GetBucket().GetState() == pb.BucketState_BUCKET_STATE_ABSENT:
+		return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s", bucket)
+	}
+	return protocol.RefusedGrant.Errorf("bucket %s has not been created, so %s needs all or configure on it for a fork; after `ashlar s3 adopt %[1]s`, read and list are enough", bucket, d.caller.Name())
+}
+
+// mayCancelFork reports whether a job is a running fork whose snapshot the caller may delete. Otherwise any reader could
+// keep the owner of the source from freeing space. The caller does not see the job, which names another's bucket.
+func (a *API) mayCancelFork(ctx context.Context, job *pb.Version) (bool, error) {
+	q := &pb.PrefixListRequest{Job: job}
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.PrefixListRequest) (bool, error) {
+		found, err := state.ListPrefixJobs(r, q)
+		if err != nil || len(found.GetJobs()) == 0 {
+			return false, err
+		}
+		j, d := found.GetJobs()[0], deciderOf(ctx)
+		if j.GetCopy().GetFork() == nil || j.GetEnded() != nil {
+			return false, nil
+		}
+		if err = d.run(r, func() error { return onBucket(d, access.DeleteSnapshot, j) }); isRefusal(err) {
+			return false, nil
+		}
+		return err == nil, err
+	})
 }

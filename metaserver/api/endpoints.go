@@ -82,7 +82,7 @@ var endpoints = []endpoint{
 	forClients(protocol.PathPrefixDelete, (*API).prefixDelete, access.DeleteObject, effects{Changes: access.Content}, onPrefix),
 	forClients(protocol.PathPrefixCopy, (*API).prefixCopy, access.PutObject, effects{Changes: access.Content}, needsOfPrefixCopy),
 	forClients(protocol.PathPrefixList, (*API).prefixList, access.Connect, effects{MayReveal: access.Names}, nil),
-	forClients(protocol.PathPrefixCancel, (*API).prefixCancel, access.Connect, effects{MayChange: access.Content}, nil),
+	forClients(protocol.PathPrefixCancel, (*API).prefixCancel, access.Connect, effects{MayChange: access.Content | access.Snapshots}, nil),
 
 	// Uploads and blocks. Most of these requests name no object. The commit that follows does.
 	forClients(protocol.PathUploadCreate, (*API).uploadCreate, access.PutObject, effects{Changes: access.Sessions}, nil),

@@ -55,14 +55,17 @@ func (a *API) prefixCancel(ctx context.Context, q *pb.PrefixCancelRequest) (*pb.
 	return &pb.PrefixCancelAnswer{Version: res.GetVersion()}, nil
 }
 
-// checkOwnJob returns NotFound if the client does not see this job on a prefix.
+// checkOwnJob returns NotFound if the client may not cancel this job on a prefix.
 func (a *API) checkOwnJob(ctx context.Context, job *pb.Version) error {
 	if isOperator(ctx) {
 		return nil
 	}
 	seen, err := a.prefixList(ctx, &pb.PrefixListRequest{Job: job})
-	if err == nil && (job == nil || len(seen.GetJobs()) == 0) {
-		err = protocol.Errorf(protocol.NotFound, "there is no such job on a prefix, or the key may not see it")
+	if err != nil || job != nil && len(seen.GetJobs()) > 0 {
+		return err
 	}
-	return err
+	if may, err := a.mayCancelFork(ctx, job); may || err != nil {
+		return err
+	}
+	return protocol.Errorf(protocol.NotFound, "there is no such job on a prefix, or the key may not see it")
 }

@@ -104,7 +104,8 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 		Long: "cancel stops a job. A canceled sweep still moves the blocks that it has already marked; other\n" +
 			"blocks stay where they are until the next change of the layout. After a canceled drain, the node\n" +
 			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.\n" +
-			"A canceled fork stays incomplete.",
+			"A canceled fork stays incomplete. Only operators cancel jobs, but a key can also cancel a fork that\n" +
+			"it may start, or one of a bucket whose snapshots it may delete.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				if err := c.CancelJob(ctx, args[0]); err != nil {
