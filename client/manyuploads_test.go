@@ -21,13 +21,17 @@ func TestMoreUploadsThanOneSessionHas(t *testing.T) {
 	defer running.Wait()
 	commit := make(chan struct{})
 	defer close(commit)
+	// They begin one by one, because a burst of requests would open more sessions by itself.
 	for i := range puts {
+		waitsOrEnded := make(chan struct{}, 2)
 		running.Go(func() {
-			_, err := w.c.Put(t.Context(), w.bucket, fmt.Sprint(i), bytes.NewReader(content), client.WithBlockSize(client.MinBlockSize), beforeCommit(func() { <-commit }))
-			if err != nil {
+			awaitOthers := beforeCommit(func() { waitsOrEnded <- struct{}{}; <-commit })
+			if _, err := w.c.Put(t.Context(), w.bucket, fmt.Sprint(i), bytes.NewReader(content), client.WithBlockSize(client.MinBlockSize), awaitOthers); err != nil {
 				t.Error(err)
 			}
+			waitsOrEnded <- struct{}{}
 		})
+		<-waitsOrEnded
 	}
 	wait.Until(t, "all uploads are open", func() bool { return t.Failed() || w.counters().GetUploads() == puts })
 }
