@@ -102,6 +102,12 @@ func (v view) findMovingMember(n *pb.BlockNode) *pb.MetaMember {
 
 func (v view) next() step {
 	plain := v.find(func(n *pb.NodeInfo) bool { return isPlain(n) && !isIn(n, removed) })
+	// Only its response to the current leader shows that a node from before feature level 4 is encrypted.
+	for _, info := range plain {
+		if n := info.GetNode(); n.GetReachable() && !n.GetAnswered() {
+			return step{waits: fmt.Sprintf("the leader has not heard from node %d yet", n.GetNode())}
+		}
+	}
 	if s, found := v.finishDrains(plain); found {
 		return s
 	}

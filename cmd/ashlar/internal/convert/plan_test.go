@@ -9,11 +9,11 @@ import (
 )
 
 // viewOf reads words such as "a:up" for a node and "a:voter" for a metaserver of the machine a. A "+" at the end marks an
-// encrypted one, and a "!" a node that a conversion has drained.
+// encrypted one, a "!" a node that a conversion has drained, and a "?" one that a new leader has not heard from.
 func viewOf(words string) (v view) {
 	converted := &pb.LayoutEvent{LayoutVersion: 1, Reason: layoutReason}
 	for word := range strings.FieldsSeq(words) {
-		zone, state, _ := strings.Cut(strings.TrimRight(word, "+!"), ":")
+		zone, state, _ := strings.Cut(strings.TrimRight(word, "+!?"), ":")
 		var encryption *pb.FolderEncryption
 		if strings.HasSuffix(word, "+") {
 			encryption = &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED}
@@ -24,7 +24,7 @@ func viewOf(words string) (v view) {
 			continue
 		}
 		n := &pb.BlockNode{
-			Node: uint32(len(v.nodes) + 1), Address: "host:1", Zone: zone, Reachable: true, Encryption: encryption,
+			Node: uint32(len(v.nodes) + 1), Address: "host:1", Zone: zone, Reachable: true, Answered: !strings.HasSuffix(word, "?"), Encryption: encryption,
 			State: pb.NodeState(pb.NodeState_value["NODE_STATE_"+strings.ToUpper(state)]),
 		}
 		if v.nodes = append(v.nodes, &pb.NodeInfo{Node: n}); strings.HasSuffix(word, "!") {
@@ -66,6 +66,8 @@ func TestNext(t *testing.T) {
 		{"the next zone waits", "a:draining! b:up a:up+ b:up+", "wait"},
 		{"the disk may have a metaserver", "a:drained! a:up+ a:voter", "wait"},
 		{"that metaserver has no place", "a:drained b:up+ a:voter", "operator"},
+		{"a new leader does not know that place yet", "a:drained! a:up? a:voter", "wait"},
+		{"a node that may be encrypted is not drained", "a:up? a:up+", "wait"},
 		{"the disk has no metaserver", "a:drained! a:up+ a:voter+ b:voter", "remove 1"},
 		{"a machine moves its metaserver", "a:removed a:up+ a:voter", "wait"},
 		{"three voters stay", ":up+ :voter :voter+ :voter+", "operator"},
