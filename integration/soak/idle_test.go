@@ -1,7 +1,7 @@
 package soak
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -33,19 +33,19 @@ var history = map[string]int{
 	"files": 30, "bytes": 8 << 20,
 }
 
-// compareWithIdle waits until the store has no more rows, files and bytes than one that has only ever had the locked data.
-func (s *soak) compareWithIdle(u *users) {
+// measureIdle measures a store that has only ever had the locked data.
+func (s *soak) measureIdle(u *users) map[string]int {
 	idle := s.startAlone("idle", "1", "2", "3", "4", "5", "6")
 	createBuckets(s.T, idle.Machine, u.receiver)
-	useLevel4(idle.Machine)
 	u.lockForYears([]*s3test.Client{idle.S3(idle.started, idle.started.Key())})
+	useLevel4(idle.Machine)
 	idle.Run("cluster", "backup", "--into-blocks")
-	want := s.measure(idle)
-	idle.Stop()
-	s.waitForCounts(want)
+	defer idle.Stop()
+	return s.measure(idle)
 }
 
-func (s *soak) waitForCounts(want map[string]int) {
+// waitForIdle waits until the store has no more rows, files and bytes than the idle one.
+func (s *soak) waitForIdle(want map[string]int) {
 	for begin := time.Now(); ; sleep.For(s.Context(), settlePause) {
 		got := s.measure(s.hosts[0])
 		var all, left []string
@@ -73,11 +73,13 @@ func (s *soak) measure(h *host) map[string]int {
 	must(s.T, err)
 	defer func() { _ = os.RemoveAll(dir) }()
 	h.Run("cluster", "backup", "--plain", filepath.Join(dir, "backup"))
-	file, err := os.Open(filepath.Join(dir, "backup"))
+	backup, err := os.ReadFile(filepath.Join(dir, "backup"))
 	must(s.T, err)
-	defer func() { _ = file.Close() }()
+	// The secrets follow the snapshot.
+	_, size, _, err := bundle.Verify(bytes.NewReader(backup))
+	must(s.T, err)
 	must(s.T, os.Mkdir(filepath.Join(dir, "table"), 0o700))
-	_, err = bundle.Read(bufio.NewReader(file), filepath.Join(dir, "table"), func(bundle.Header) error { return nil })
+	_, err = bundle.Read(bytes.NewReader(backup[:size]), filepath.Join(dir, "table"), func(bundle.Header) error { return nil })
 	must(s.T, err)
 	rows, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(dir, "table")})
 	must(s.T, err)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/cluster"
@@ -28,6 +29,26 @@ type host struct {
 func (h *host) start(more ...string) {
 	// Coding and garbage collection wait for a backup of the metadata.
 	h.started = h.Start(slices.Concat(h.disks, []string{"--listen", h.Address, "--zone", h.name, "--backup-every", "15s", "--cache", "32MiB"}, h.flags, more)...)
+}
+
+// commandLimit ends a command that waits for the cluster, so that a soak always ends.
+const commandLimit = 10 * time.Minute
+
+// runOrReport runs a command whose failure does not end the soak.
+func (h *host) runOrReport(t *testing.T, args ...string) (succeeded bool) {
+	t.Helper()
+	var out strings.Builder
+	cmd := h.Command(args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := cmd.Start()
+	if err == nil {
+		defer time.AfterFunc(commandLimit, func() { _ = cmd.Process.Kill() }).Stop()
+		err = cmd.Wait()
+	}
+	if err != nil {
+		t.Errorf("ashlar %q: %v\n%s", args, err, &out)
+	}
+	return err == nil
 }
 
 func (h *host) addRootKey() {
@@ -142,7 +163,9 @@ func (s *site) encrypt() {
 		text, _ := s.hosts[0].Try("status", "-o", "json")
 		return strings.Contains(strings.ReplaceAll(text, " ", ""), `"feature_level":4`)
 	})
-	s.hosts[0].Run("cluster", "encrypt")
+	if !s.hosts[0].runOrReport(s.t, "cluster", "encrypt") {
+		s.t.FailNow()
+	}
 	for _, h := range s.hosts {
 		h.Stop()
 		for _, old := range h.disks[:2] {

@@ -66,6 +66,7 @@ func TestSoak(t *testing.T) {
 
 	s := &soak{T: t, site: startSite(t)}
 	users := newUsers(t, s.site)
+	idle := s.measureIdle(users)
 	watcher := startWatcher(t, s.site)
 	s.begin = time.Now()
 	stop := users.start()
@@ -115,7 +116,7 @@ func TestSoak(t *testing.T) {
 	watcher.writePage(s, users.summarize())
 	users.verifyAll()
 	users.deleteUnlocked()
-	s.compareWithIdle(users)
+	s.waitForIdle(idle)
 }
 
 func share(percent int) time.Duration { return *length * time.Duration(percent) / 100 }

@@ -216,13 +216,7 @@ func (u *users) addAuthor() {
 
 // tryFork forks the bucket of a ledger, reads and changes the fork, and deletes it.
 func (u *users) tryFork(source *ledger, name string) {
-	run := func(args ...string) bool {
-		_, err := u.site.hosts[0].Try(args...)
-		if err != nil {
-			u.t.Errorf("ashlar %q: %v", args, err)
-		}
-		return err == nil
-	}
+	run := func(args ...string) bool { return u.site.hosts[0].runOrReport(u.t, args...) }
 	if !run("bucket", "fork", source.bucket, name) {
 		return
 	}
@@ -295,9 +289,7 @@ func (u *users) startReceiver() {
 // verifyAll reads every object, at both sites.
 func (u *users) verifyAll() {
 	second := u.site.second
-	if _, err := second.Try(replicateLine...); err != nil {
-		u.t.Errorf("ashlar replicate: %v", err)
-	}
+	second.runOrReport(u.t, replicateLine...)
 	ledgers := []*ledger{u.vault}
 	for _, one := range u.all {
 		ledgers = append(ledgers, one.ledger)
@@ -333,7 +325,7 @@ func (u *users) deleteUnlocked() {
 	m.Run("bucket", "set", documents, "--snapshots", "off")
 	for line := range strings.Lines(m.Run("snapshot", "list", documents)) {
 		if words := strings.Fields(line); len(words) > 1 && slices.Contains(words, "schedule") {
-			m.Run("snapshot", "rm", documents, words[0])
+			m.runOrReport(u.t, "snapshot", "rm", documents, words[0])
 		}
 	}
 	for _, one := range u.all {
