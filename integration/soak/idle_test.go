@@ -15,43 +15,71 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/table"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
-	// settleLimit is longer than the feeds keep their events, and than idle sessions last.
+	// settleLimit is longer than the ten minutes that the session of a killed client lasts.
 	settleLimit = 20 * time.Minute
-	settlePause = 15 * time.Second
+	settlePause = 30 * time.Second
 )
 
-// history says by how much the store may exceed the idle one, because of what it remembers on purpose. The letters are
-// the tables of metaserver/state/core_tablekeys.go.
-var history = map[string]int{
-	"rows a": auditRows,
-	// Seven disks and their metaservers were replaced, machines have joined, and two more logins exist.
-	"rows n": 7, "rows i": 7, "rows m": 3, "rows J": 6, "rows K": 6,
-	// The backups of the metadata are larger by the audit log.
-	"files": 30, "bytes": 8 << 20,
+const copies = 3
+
+// measures are what a store has, by name. "rows x" counts the table x of metaserver/state/core_tablekeys.go.
+type measures map[string]int
+
+// listAllowances says by how much a store of this age may exceed the idle one, because of what it remembers on purpose.
+func listAllowances(age time.Duration, got, idle measures) measures {
+	// Only the three backups of the metadata can have more blocks: no other objects are allowed, and `ashlar verify`
+	// recounts the references. They are larger by the rows below, and by the log of the table.
+	references, size := got["references"], got["bytes of objects"]-idle["bytes of objects"]
+	return measures{
+		"references": references, "bytes of objects": max(size, 0), "bytes of files": copies * max(size, 0),
+		"rows p": references/protocol.MaxBlocksPerPage + 3,
+		// The idle store may have made only one backup.
+		"rows o": 2,
+
+		"rows a": auditRows,
+		// A row for each second, minute and hour in which a bucket with a trash has changed.
+		"rows D": int(age/time.Second+age/time.Minute+age/time.Hour) + 3,
+		"rows d": protocol.MaxEndedPrefixJobs,
+		// Machines make join tokens for their own servers. The next new token deletes those that have ended.
+		"rows J": protocol.MaxJoinTokens,
+		// The last 16 layouts, and the last 32 sweeps with the current one.
+		"rows L": 16, "rows S": 33,
+		// Six plain disks and a lost one were removed, and their numbers stay taken.
+		"rows n": 7, "rows i": 7,
+		// The key of the second site.
+		"rows K": 1,
+		// The replicator and the leader's backups go on, each in a session with its last results.
+		"rows s": 2, "rows r": 2 * protocol.SessionWindow,
+	}
 }
 
 // measureIdle measures a store that has only ever had the locked data.
-func (s *soak) measureIdle(u *users) map[string]int {
+func (s *soak) measureIdle(u *users) measures {
 	idle := s.startAlone("idle", "1", "2", "3", "4", "5", "6")
 	createBuckets(s.T, idle.Machine, u.receiver)
 	u.lockForYears([]*s3test.Client{idle.S3(idle.started, idle.started.Key())})
 	useLevel4(idle.Machine)
 	idle.Run("cluster", "backup", "--into-blocks")
 	defer idle.Stop()
-	return s.measure(idle)
+	counts := s.measure(idle)
+	// What its own backups have just left is no standard.
+	counts["blocks that nothing uses"], counts["files that no block needs"] = 0, 0
+	return counts
 }
 
 // waitForIdle waits until the store has no more rows, files and bytes than the idle one.
-func (s *soak) waitForIdle(want map[string]int) {
+func (s *soak) waitForIdle(want measures) {
 	for begin := time.Now(); ; sleep.For(s.Context(), settlePause) {
-		got := s.measure(s.hosts[0])
+		got := s.measure(s.hosts...)
+		allowed := listAllowances(time.Since(s.begin), got, want)
 		var all, left []string
 		for _, name := range slices.Sorted(maps.Keys(got)) {
 			line := fmt.Sprintf("%s: %d (idle: %d)", name, got[name], want[name])
-			if all = append(all, line); got[name] > want[name]+history[name] {
+			if all = append(all, line); got[name] > want[name]+allowed[name] {
 				left = append(left, line)
 			}
 		}
@@ -61,14 +89,16 @@ func (s *soak) waitForIdle(want map[string]int) {
 			s.Logf("as an idle store after %v: %s", passed, strings.Join(all, ", "))
 			return
 		case passed > settleLimit:
-			s.Fatalf("left after %v: %s", passed, strings.Join(left, ", "))
+			s.Errorf("left after %v: %s", passed, strings.Join(left, ", "))
+			return
 		}
 		s.Logf("left after %v: %s", passed, strings.Join(left, ", "))
 	}
 }
 
 // measure counts the rows of each table, in a backup, and the block files with their bytes.
-func (s *soak) measure(h *host) map[string]int {
+func (s *soak) measure(hosts ...*host) measures {
+	h := hosts[0]
 	dir, err := os.MkdirTemp(h.Dir, "measure")
 	must(s.T, err)
 	defer func() { _ = os.RemoveAll(dir) }()
@@ -84,24 +114,32 @@ func (s *soak) measure(h *host) map[string]int {
 	rows, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(dir, "table")})
 	must(s.T, err)
 	defer func() { _ = rows.Close() }()
-	counts := map[string]int{}
+	counts := measures{}
 	must(s.T, rows.Scan(nil, nil, func(key, _ []byte) bool {
 		counts["rows "+string(key[:1])]++
 		return true
 	}))
 
-	var disks []struct {
-		Blocks int
-		Used   int `json:"used_bytes"`
+	var status struct {
+		Counters struct {
+			References int
+			Blocks     int `json:"live_blocks"`
+			Bytes      int `json:"logical_bytes"`
+		}
 	}
-	listed := h.Run("disk", "list", "-o", "json")
-	must(s.T, json.Unmarshal([]byte(listed), &disks))
-	for _, d := range disks {
-		counts["files"] += d.Blocks
-		counts["bytes"] += d.Used
+	must(s.T, json.Unmarshal([]byte(h.Run("status", "-o", "json")), &status))
+	files := 0
+	for _, h := range hosts {
+		count, size := sumFiles(filepath.Join(h.Dir, "*", "blocks"))
+		files += count
+		counts["bytes of files"] += size
 	}
-	if counts["files"] == 0 || counts["bytes"] == 0 {
-		s.Fatalf("the locked data has no files: %s", listed)
+	if files == 0 || status.Counters.Blocks == 0 {
+		s.Fatalf("the locked data has %d files of %d blocks", files, status.Counters.Blocks)
 	}
+	counts["references"], counts["bytes of objects"] = status.Counters.References, status.Counters.Bytes
+	counts["blocks that nothing uses"] = counts["rows b"] - status.Counters.Blocks
+	counts["files that no block needs"] = max(files-copies*status.Counters.Blocks, 0)
+	delete(counts, "rows b")
 	return counts
 }

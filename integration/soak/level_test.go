@@ -42,7 +42,8 @@ var gauges = []gauge{
 	{"Heap after a collection, bytes", byMachine("go_memstats_next_gc_bytes / 2"), 16 << 20, false},
 	{"Goroutines", byMachine("go_goroutines"), 30, false},
 	{"Open files", byMachine("process_open_fds"), 30, false},
-	{"Metadata on disk, bytes", `sum by (host) (soak_folder_bytes{kind="meta"})`, 32 << 20, false},
+	// The log of the table fills up to 16 MiB and begins again. Two snapshots have copies of it.
+	{"Metadata on disk, bytes", `sum by (host) (soak_folder_bytes{kind="meta"})`, 48 << 20, false},
 	{"Blocks on disk, bytes", `sum by (host) (soak_folder_bytes{kind="blocks"})`, 32 << 20, false},
 	{"Block files", "sum by (job) (ashlar_blockserver_disk_blocks)", 300, false},
 	{"Events in feeds, bytes", "max by (job) (ashlar_meta_feed_bytes)", 64 << 10, false},

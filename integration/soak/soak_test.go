@@ -117,6 +117,7 @@ func TestSoak(t *testing.T) {
 	users.verifyAll()
 	users.deleteUnlocked()
 	s.waitForIdle(idle)
+	s.hosts[0].runOrReport(t, "verify", "--read")
 }
 
 func share(percent int) time.Duration { return *length * time.Duration(percent) / 100 }

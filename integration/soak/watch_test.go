@@ -51,7 +51,8 @@ func startWatcher(t *testing.T, s *site) *watcher {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		for _, h := range append([]*host{s.second}, s.hosts...) {
 			for _, kind := range []string{"meta", "blocks"} {
-				fmt.Fprintf(w, "soak_folder_bytes{host=%q,kind=%q} %d\n", h.name, kind, sumFiles(filepath.Join(h.Dir, "*", kind)))
+				_, bytes := sumFiles(filepath.Join(h.Dir, "*", kind))
+				fmt.Fprintf(w, "soak_folder_bytes{host=%q,kind=%q} %d\n", h.name, kind, bytes)
 			}
 		}
 		if text, err := os.ReadFile("/proc/loadavg"); err == nil {
@@ -62,20 +63,21 @@ func startWatcher(t *testing.T, s *site) *watcher {
 	return &watcher{server.StartPrometheus(first.Machine, config, alertsFile), t, map[string][]string{}}
 }
 
-func sumFiles(pattern string) (bytes int64) {
+// sumFiles leaves out the few files with fixed names, such as keys and journals.
+func sumFiles(pattern string) (files, bytes int) {
 	dirs, _ := filepath.Glob(pattern)
 	for _, dir := range dirs {
 		// Files come and go meanwhile.
 		_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-			if err == nil && !e.IsDir() {
+			if err == nil && !e.IsDir() && !strings.HasPrefix(e.Name(), "ashlar-") {
 				if info, err := e.Info(); err == nil {
-					bytes += info.Size()
+					files, bytes = files+1, bytes+int(info.Size())
 				}
 			}
 			return nil
 		})
 	}
-	return bytes
+	return files, bytes
 }
 
 // fetch returns the lines of a query. NaN is no data.
