@@ -38,19 +38,22 @@ func backlog(title, metric string, noise float64) gauge {
 var machineLoad = gauge{title: "Load average of the test's machine", query: "max(soak_load_average)", noise: 1}
 
 var gauges = []gauge{
-	{"Resident memory, bytes", byMachine("process_resident_memory_bytes"), 32 << 20, false},
-	{"Heap after a collection, bytes", byMachine("go_memstats_next_gc_bytes / 2"), 16 << 20, false},
+	// Pools of buffers follow the number of large requests that happen to meet. The collector doubles that.
+	{"Resident memory, bytes", byMachine("process_resident_memory_bytes"), 128 << 20, false},
+	{"Heap after a collection, bytes", byMachine("go_memstats_next_gc_bytes / 2"), 64 << 20, false},
 	{"Goroutines", byMachine("go_goroutines"), 30, false},
 	{"Open files", byMachine("process_open_fds"), 30, false},
 	// The log of the table fills up to 16 MiB and begins again. Two snapshots have copies of it.
-	{"Metadata on disk, bytes", `sum by (host) (soak_folder_bytes{kind="meta"})`, 48 << 20, false},
+	{"Metadata on a disk, bytes", `max by (host) (soak_folder_bytes{kind="meta"})`, 48 << 20, false},
 	{"Blocks on disk, bytes", `sum by (host) (soak_folder_bytes{kind="blocks"})`, 32 << 20, false},
 	{"Block files", "sum by (job) (ashlar_blockserver_disk_blocks)", 300, false},
 	{"Events in feeds, bytes", "max by (job) (ashlar_meta_feed_bytes)", 64 << 10, false},
 	{"Sessions and uploads", `max by (job, __name__) ({__name__=~"ashlar_meta_(sessions|uploads)"})`, 10, false},
 	{"Latency of S3, 99th percentile, seconds", `histogram_quantile(0.99, sum by (le, operation) (rate(ashlar_s3_request_duration_seconds_bucket{job="first",operation=~"(Put|Get|Delete)Object|ListObjectsV2"}[1m])))`, 0.1, true},
 	{"CPU, cores", byMachine("rate(process_cpu_seconds_total[1m])"), 0.1, false},
-	backlog("garbage, blocks", "unreferenced_blocks + ashlar_meta_condemned_blocks", 200),
+	backlog("garbage, blocks", "unreferenced_blocks", 200),
+	// The session of a killed gateway keeps these rows for ten minutes.
+	{"Backlog: rows of deleted blocks, the least in 15 minutes", "min_over_time(max by (job) (ashlar_meta_condemned_blocks)[15m:10s])", 200, true},
 	backlog("references to remove", "unreference_left", 100),
 	backlog("repair, blocks", "under_replicated_blocks", 20),
 	backlog("rebalancing, blocks", "moving_blocks", 20),

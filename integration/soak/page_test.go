@@ -42,8 +42,7 @@ func (w *watcher) writePage(s *soak, summary string) {
 		p.Gauges = append(p.Gauges, chart{Title: g.title, Lines: w.fetch(g.query, p.Begin, p.End), Faults: w.rises[g.title]})
 	}
 	p.Dashboard = append(w.fetchDashboard(p.Begin, p.End),
-		chart{Title: "Alerts that are pending", Lines: w.fetch(selectAlerts("pending"), p.Begin, p.End)},
-		chart{Title: "Alerts that fire", Lines: w.fetch(selectAlerts("firing"), p.Begin, p.End)})
+		w.drawAlerts("pending", p), w.drawAlerts("firing", p))
 
 	var out bytes.Buffer
 	functions := template.FuncMap{"x": p.x, "path": p.path, "value": formatValue, "minus": func(a, b int) int { return a - b }}
@@ -52,6 +51,17 @@ func (w *watcher) writePage(s *soak, summary string) {
 		s.Error(err)
 	}
 	s.Logf("%s The charts are in %s", summary, *pageFile)
+}
+
+// drawAlerts gives each alert a height of its own.
+func (w *watcher) drawAlerts(state string, p page) chart {
+	c := chart{Title: "Alerts that are " + state, Lines: w.fetch(selectAlerts(state), p.Begin, p.End)}
+	for height, l := range c.Lines {
+		for i := range l.points {
+			l.points[i].value = float64(height + 1)
+		}
+	}
+	return c
 }
 
 func (p page) Sections() [][]chart { return [][]chart{p.Gauges, p.Dashboard} }

@@ -93,14 +93,15 @@ func TestSoak(t *testing.T) {
 		s.runLoadFor(share(outagePercent))
 		s.hosts[2].start()
 	})
-	// The first machine and the second site keep running, because a restart would hide a leak.
-	for i, percent := range []int{50, 62, 74, 86} {
+	// The first machine and the second site keep running, because a restart would hide a leak. The last two
+	// quarters are compared, so the same happens in both.
+	for i, percent := range []int{50, 62, 75, 87} {
 		s.runAt(percent, period{Name: "restart"}, func() {
 			h := s.hosts[1+i%2]
-			if i < 2 {
-				h.Stop()
-			} else {
+			if i%2 == 0 {
 				h.Kill()
+			} else {
+				h.Stop()
 			}
 			h.start()
 		})

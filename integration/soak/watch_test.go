@@ -51,8 +51,11 @@ func startWatcher(t *testing.T, s *site) *watcher {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		for _, h := range append([]*host{s.second}, s.hosts...) {
 			for _, kind := range []string{"meta", "blocks"} {
-				_, bytes := sumFiles(filepath.Join(h.Dir, "*", kind))
-				fmt.Fprintf(w, "soak_folder_bytes{host=%q,kind=%q} %d\n", h.name, kind, bytes)
+				dirs, _ := filepath.Glob(filepath.Join(h.Dir, "*", kind))
+				for _, dir := range dirs {
+					_, bytes := sumFiles(dir)
+					fmt.Fprintf(w, "soak_folder_bytes{host=%q,kind=%q,folder=%q} %d\n", h.name, kind, dir, bytes)
+				}
 			}
 		}
 		if text, err := os.ReadFile("/proc/loadavg"); err == nil {
