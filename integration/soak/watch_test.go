@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -91,7 +92,7 @@ func (w *watcher) fetch(query string, begin, end time.Time) (lines []line) {
 			l.Name = strings.TrimPrefix(l.Name+"/"+l.labels[label], "/")
 		}
 		for _, pair := range sample.Values {
-			if value, err := strconv.ParseFloat(pair[1].(string), 64); err == nil && value-value == 0 {
+			if value, err := strconv.ParseFloat(pair[1].(string), 64); err == nil && !math.IsNaN(value) && !math.IsInf(value, 0) {
 				l.points = append(l.points, point{time.Unix(int64(pair[0].(float64)), 0), value})
 			}
 		}
