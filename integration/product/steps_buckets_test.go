@@ -35,6 +35,16 @@ func (s *site) configure(b *bucket, setting, document string) {
 	b.set(setting, describeDocument(q.body))
 }
 
+// emptyTrashOfDeleted frees a name for another owner. Several deleted buckets may have had it.
+func (s *site) emptyTrashOfDeleted(name string) {
+	s.w.await(func() string {
+		if r := s.run("trash", "empty", name); strings.Contains(r.complaints, "repeat this command") {
+			return r.String()
+		}
+		return ""
+	})
+}
+
 // createBucket may take the name of a deleted bucket, also that of the other tenant.
 func createBucket(w *world) bool {
 	s, b := w.active, w.newBucket(pick(w, bucketNames...), pick(w, tenants...))
@@ -42,7 +52,7 @@ func createBucket(w *world) bool {
 		return false
 	}
 	if former, ok := s.deleted[b.name]; ok && former.owner != b.owner {
-		s.run("trash", "empty", b.name)
+		s.emptyTrashOfDeleted(b.name)
 	}
 	delete(s.deleted, b.name)
 	q := request{key: b.owner, method: "PUT", path: b.name}

@@ -24,7 +24,7 @@ func forkBucket(w *world) bool {
 		s.deleted[old.name] = deletedBucket{bucket: old}
 	}
 	if former, ok := s.deleted[fork.name]; ok && former.owner != fork.owner {
-		s.run("trash", "empty", fork.name)
+		s.emptyTrashOfDeleted(fork.name)
 	}
 	delete(s.deleted, fork.name)
 

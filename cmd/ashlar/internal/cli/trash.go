@@ -54,13 +54,15 @@ func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Ob
 		return err
 	}
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(report.EmptiedOf(done))
+		err = a.Screen.PrintJSON(report.EmptiedOf(done))
+	} else {
+		a.Screen.Printf("permanently deleted %s (%s) from the trash\n", text.Count(done.Objects, "object"), text.Size(uint64(done.Bytes)))
 	}
-	a.Screen.Printf("permanently deleted %s (%s) from the trash\n", text.Count(done.Objects, "object"), text.Size(uint64(done.Bytes)))
 	if !former {
+		noteEarlierTrash(ctx, a, c, o)
 		noteFormerTrash(ctx, a, c, o)
 	}
-	return nil
+	return err
 }
 
 func withFormer(former bool, opts ...client.Option) []client.Option {
@@ -75,10 +77,21 @@ func noteFormerTrash(ctx context.Context, a *app.App, c *client.Client, o locati
 	if o.Bucket == "" {
 		return
 	}
-	for _, err := range c.ListDeleted(ctx, o.Bucket, client.Former(), client.WithPrefix(o.Key), client.WithPageSize(1)) {
-		if err == nil {
-			a.Screen.Notef("ashlar: a former bucket %s has left objects in the trash; `ls --deleted`, `undelete` and `trash empty` reach them with --former", o.Bucket)
-		}
-		return
+	if hasDeleted(ctx, c, o, client.Former()) {
+		a.Screen.Notef("ashlar: a former bucket %s has left objects in the trash; `ls --deleted`, `undelete` and `trash empty` reach them with --former", o.Bucket)
 	}
+}
+
+// noteEarlierTrash explains why a trash that was emptied has objects: a name without a bucket shows one deleted bucket at a time.
+func noteEarlierTrash(ctx context.Context, a *app.App, c *client.Client, o location.Object) {
+	if b, err := c.Bucket(ctx, o.Bucket); err == nil && b.State == client.BucketAbsent && hasDeleted(ctx, c, o) {
+		a.Screen.Notef("ashlar: an earlier bucket %s has left objects in the trash too; repeat this command to delete them", o.Bucket)
+	}
+}
+
+func hasDeleted(ctx context.Context, c *client.Client, o location.Object, opts ...client.Option) bool {
+	for _, err := range c.ListDeleted(ctx, o.Bucket, append(opts, client.WithPrefix(o.Key), client.WithPageSize(1))...) {
+		return err == nil
+	}
+	return false
 }
