@@ -57,7 +57,7 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 		switch {
 		case !isNamed:
 			differences = append(differences, c.findDifferences()...)
-		case !isWeak && !c.explain():
+		case !isWeak && !c.explain(r.complaints):
 			differences = append(differences, "the run reports it, and the model knows no cause")
 		}
 		if len(differences) > 0 {
@@ -204,7 +204,7 @@ func (c copied) noteLogged(log string) {
 }
 
 // explain reports whether the manual gives the run a cause to name the bucket. It notes the versions that it is about.
-func (c copied) explain() (hasCause bool) {
+func (c copied) explain(log string) (hasCause bool) {
 	if c.before != nil && (c.source == nil || c.source.born != c.before.born && !c.startsOver) || c.hasOtherOwner() {
 		return true
 	}
@@ -217,6 +217,7 @@ func (c copied) explain() (hasCause bool) {
 			c.w.reported[id] = true
 		}
 	}
+	hasCause = c.w.rejoinLags && c.got != nil && strings.Contains(log, "in bucket "+c.got.name+" was written in this cluster")
 	for id := range c.w.reported {
 		hasCause = hasCause || c.got != nil && id.bucket == c.got.name
 	}

@@ -37,6 +37,8 @@ type replication struct {
 	// rejoin is the version that the last promotion has printed. mustRejoin is true until a run has used it.
 	rejoin     string
 	mustRejoin bool
+	// rejoinLags is true if some bucket was behind at that promotion, and has held the version back for all.
+	rejoinLags bool
 	// carried has the source's buckets as they were at the last run, if that had nothing to report about them.
 	carried map[string]*bucket
 	// reinserted has the versions that came back from the trash under their id. Newer ones may be at the target already.
@@ -130,7 +132,7 @@ func (w *world) catchUp(purges bool) bool {
 	}
 	for _, name := range named {
 		if _, isInTrash := w.standby.deleted[name]; isInTrash {
-			w.standby.run("trash", "empty", name)
+			w.standby.emptyTrashOfDeleted(name)
 			delete(w.standby.deleted, name)
 		}
 		if source, copy := w.active.buckets[name], w.standby.buckets[name]; source != nil && copy != nil && source.owner != copy.owner {
@@ -167,8 +169,10 @@ func failOver(w *world) bool {
 		s.run("apply", s.writeSetup(true))
 	}
 	w.active, w.standby, w.rejoin, w.mustRejoin = s, old, promoted.Rejoin[0].Version, true
+	w.rejoinLags = false
 	for _, name := range bucketNames {
 		if b := s.buckets[name]; b != nil {
+			w.rejoinLags = w.rejoinLags || w.carried[name] == nil
 			s.takeOver(b, w.carried[name])
 		}
 	}
