@@ -186,12 +186,18 @@ func (s *site) loseDisk(h *host) {
 	h.start()
 }
 
-// replaceDisk follows the advice in the log.
+// replaceDisk follows the advice in the log, and waits for the repair: the code 4+2 does not survive a machine on top of a disk.
 func (s *site) replaceDisk(h *host) {
 	advice := h.AwaitCommand(h.disks[len(h.disks)-1])
 	lost := slices.Index(advice, "--lost")
 	h.Stop()
 	h.start(advice[lost : lost+2]...)
+	if !wait.For(func() bool {
+		text, _ := s.hosts[0].Try("status", "-o", "json")
+		return strings.Contains(strings.ReplaceAll(text, " ", ""), `"at_risk_blocks":0,`)
+	}) {
+		s.t.Error("blocks stay at risk after the disk was replaced")
+	}
 }
 
 // startReplicator runs `ashlar replicate` at the second site, as its service does.

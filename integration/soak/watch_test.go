@@ -104,7 +104,7 @@ func (w *watcher) fetch(query string, begin, end time.Time) (lines []line) {
 }
 
 func selectAlerts(state string) string {
-	return `group by (alertname, job) (ALERTS{alertstate="` + state + `"})`
+	return `group by (alertname, job, severity) (ALERTS{alertstate="` + state + `"})`
 }
 
 // checkAlerts sees that each outage has fired its alerts, and that none has fired at another time.
@@ -115,6 +115,9 @@ func (w *watcher) checkAlerts(s *soak) {
 		if l.labels["alertname"] == "AshlarSpaceLow" {
 			s.Logf("%s fires: the file system of the test is nearly full", l.Name)
 			continue
+		}
+		if l.labels["severity"] == "critical" {
+			s.Errorf("%s fires, although the cluster should survive each outage", l.Name)
 		}
 		for _, at := range l.points {
 			if !slices.ContainsFunc(s.periods, func(p period) bool { return p.alerts != nil && p.covers(at) }) {
