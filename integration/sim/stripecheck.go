@@ -242,20 +242,21 @@ func (f *facts) countStripeEvents(rows []*record.Block, before []stripe) {
 // whyStripesNotQuiet says what is left to do for codes, or returns "". In the end each stripe is sealed, whole and
 // needed, its blocks have no other copy, and too few blocks wait for another one.
 func (f *facts) whyStripesNotQuiet() string {
-	for _, s := range f.stripes {
-		if why := f.whyStripeNotQuiet(s); why != "" && !slices.ContainsFunc(s.Pieces, func(p *record.Piece) bool { return f.isBeyondRepair(s, p) }) {
-			return fmt.Sprintf("stripe %016x %s: %v", s.id, why, s.Stripe)
-		}
-	}
 	placing, err := state.ReadPlacing(f.w.log.truth.table)
 	if err != nil {
 		f.w.fail("state", "%v", err)
 		return ""
 	}
+	fits := func(code protocol.Code) bool { return placing.CheckCode(code, !f.w.shape.stripes.zoned) == nil }
+	for _, s := range f.stripes {
+		if why := f.whyStripeNotQuiet(s, fits); why != "" && !slices.ContainsFunc(s.Pieces, func(p *record.Piece) bool { return f.isBeyondRepair(s, p) }) {
+			return fmt.Sprintf("stripe %016x %s: %v", s.id, why, s.Stripe)
+		}
+	}
 	waiting := map[protocol.Code]int{}
 	for i, row := range f.rows {
 		code := state.BlockCode(row)
-		if code == 0 || len(row.Stripes) > 0 || len(row.Copies) == 0 || placing.CheckCode(code, !f.w.shape.stripes.zoned) != nil {
+		if code == 0 || len(row.Stripes) > 0 || len(row.Copies) == 0 || !fits(code) {
 			continue
 		}
 		waiting[code]++
@@ -266,15 +267,20 @@ func (f *facts) whyStripesNotQuiet() string {
 	return ""
 }
 
-func (f *facts) whyStripeNotQuiet(s stripe) string {
+func (f *facts) whyStripeNotQuiet(s stripe, fits func(protocol.Code) bool) string {
 	if s.State != pb.StripeState_STRIPE_STATE_SEALED {
 		return "is not sealed"
 	}
+	// A block keeps its stripe while the layout cannot hold its new code.
+	awaitsLayout := slices.ContainsFunc(s.Pieces, func(p *record.Piece) bool {
+		code := state.BlockCode(f.rows[f.w.indexOfBlock(p.Hash)])
+		return p.Use == pb.PieceUse_PIECE_USE_OTHER && code != 0 && !fits(code)
+	})
 	for _, p := range s.Pieces {
 		switch i := f.w.indexOfBlock(p.Hash); {
 		case !f.isTrustedPiece(p) || f.pieceOnDisk(p) == nil:
 			return "lacks " + f.w.blockLabel(i)
-		case p.Use != pb.PieceUse_PIECE_USE_NEEDED:
+		case p.Use != pb.PieceUse_PIECE_USE_NEEDED && !awaitsLayout:
 			return "has spent " + f.w.blockLabel(i)
 		case len(f.rows[i].Copies) > len(f.rows[i].Stripes):
 			return "has surplus copies of " + f.w.blockLabel(i)
