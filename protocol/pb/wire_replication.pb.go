@@ -545,7 +545,7 @@ type StandbyKey struct {
 	Key     *KeyInfo `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Revoked bool     `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	Source  []byte   `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// An identity of that cluster waits here instead of a key. The key then has only an id, which names the row.
+	// An identity of that cluster waits here instead of a key. The key then has an id, which names the row, and the version at which a copy has disabled the identity here.
 	Identity      *Identity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -67,6 +68,7 @@ func (k *keyCopy) copyIdentity(ctx context.Context, x *pb.Identity) error {
 	case stored != nil && !isOurs && !k.StartOver:
 		return refuse("cluster %x has one with the same id; --start-over replaces it", stored.GetSource())
 	case k.DryRun, isOurs && proto.Equal(stored.GetIdentity(), withoutAdmin(x)):
+		k.copied[x.GetId()] = stored
 		return nil
 	}
 	// Asked for alone, it gets a row in the source's audit log. On the way back, that shows which changes had left.
@@ -77,7 +79,12 @@ func (k *keyCopy) copyIdentity(ctx context.Context, x *pb.Identity) error {
 	if len(resp.GetIdentities()) != 1 || resp.GetIdentities()[0].GetId() != x.GetId() {
 		return atSource(errors.New("the response is about another identity"))
 	}
-	return k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Identity: withoutAdmin(resp.GetIdentities()[0])}, "")
+	next := &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Identity: withoutAdmin(resp.GetIdentities()[0])}
+	if isOurs {
+		next.Key.Version = stored.GetKey().GetVersion()
+	}
+	k.copied[x.GetId()] = next
+	return k.store(ctx, next, "")
 }
 
 func isOfCluster(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfCluster != 0 }
@@ -102,6 +109,7 @@ func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error
 	if err != nil {
 		return err
 	}
+	findUnsent := sync.OnceValues(func() (map[string]bool, error) { return findUnsentKeys(ctx, k.Target) })
 	for _, own := range here.all {
 		switch theirs := k.listed[own.GetId()]; {
 		case theirs == nil && deleted[identities.StandbyID(own.GetId())]:
@@ -110,14 +118,29 @@ func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error
 		case !isPrincipal(own) || hasChangedSince(own, rejoined):
 			k.stillInForce = append(k.stillInForce, identities.Title(own))
 		default:
-			own.Disabled = true
-			_, err = admin.New(k.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: own, IfVersion: own.GetVersion()})
+			var unsent map[string]bool
+			if unsent, err = findUnsent(); err == nil {
+				err = k.followDisabling(ctx, own, unsent[identities.StandbyID(own.GetId())])
+			}
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// followDisabling notes its change in the standby copy, unless own has other changes that the source lacks. Otherwise the
+// promotion would take it for an operator's, and keep it although the source has enabled the identity again.
+func (k *keyCopy) followDisabling(ctx context.Context, own *pb.Identity, hasOwnChanges bool) error {
+	own.Disabled = true
+	resp, err := admin.New(k.Target).PutIdentity(ctx, &pb.IdentityPutRequest{Identity: own, IfVersion: own.GetVersion()})
+	standby := k.copied[own.GetId()]
+	if err != nil || hasOwnChanges || standby == nil {
+		return err
+	}
+	standby.Key.Version = resp.GetIdentity().GetVersion()
+	return k.store(ctx, standby, "")
 }
 
 func (k *keyCopy) followDeletion(ctx context.Context, own *pb.Identity, rejoined client.Version) error {
@@ -128,7 +151,7 @@ func (k *keyCopy) followDeletion(ctx context.Context, own *pb.Identity, rejoined
 	}
 	switch {
 	case !isPrincipal(own):
-	case hasChangedSince(own, rejoined) && !areDisabled(own, stored.GetIdentity()):
+	case hasChangedSince(own, rejoined) && !isDisabledBySource(own, stored):
 		k.stillInForce = append(k.stillInForce, identities.Title(own))
 	default:
 		return deleteIdentity(ctx, k.Target, own) // Its copy stays in k.stored, and so is forgotten.
@@ -139,10 +162,12 @@ func (k *keyCopy) followDeletion(ctx context.Context, own *pb.Identity, rejoined
 	return k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, "")
 }
 
-// areDisabled reports whether a user or role is disabled at both sites. Then its last change here may be that of followEnds,
-// and taking the source's opens nothing.
-func areDisabled(own, theirs *pb.Identity) bool {
-	return isPrincipal(own) && own.GetId() == theirs.GetId() && own.GetDisabled() && theirs.GetDisabled()
+// isDisabledBySource reports whether the source may decide about a user or role that is disabled here: its last change is
+// that of followDisabling, or it is disabled at both sites, so that taking the source's opens nothing.
+func isDisabledBySource(own *pb.Identity, standby *pb.StandbyKey) bool {
+	theirs := standby.GetIdentity()
+	return isPrincipal(own) && own.GetId() == theirs.GetId() && own.GetDisabled() &&
+		(theirs.GetDisabled() || pbversion.From(standby.GetKey().GetVersion()) == pbversion.From(own.GetVersion()))
 }
 
 func isPrincipal(x *pb.Identity) bool {

@@ -19,6 +19,7 @@ func TestIdentities(t *testing.T) {
 	startSites(t).with("same name", client.BucketChange{}, testGroupWithTheSameName)
 	startSites(t).with("operators", client.BucketChange{}, testOperatorsStay)
 	startSites(t).with("leaving", client.BucketChange{}, testLeavingTravels)
+	startSites(t).with("returning", client.BucketChange{}, testReturningTravels)
 	startSites(t).with("renamed", client.BucketChange{}, testNameOfARenamedGroup)
 }
 
@@ -234,6 +235,32 @@ func testLeavingTravels(s *sites) {
 		s.Error("somebody who has left has access after the failback")
 	}
 	s.expectNoStandby(a)
+}
+
+func testReturningTravels(s *sites) {
+	a, b := s.source, s.target
+	user := func(name string) *pb.IdentityRef {
+		return s.putIdentity(a, &pb.Identity{Kind: identities.User, Name: name, Grants: grants(access.Read)})
+	}
+	returns, isBarredHere, isDeleted := user("ann"), user("bob"), user("cy")
+	follow := s.failOver()
+	for _, disabled := range []bool{true, false} {
+		for _, ref := range []*pb.IdentityRef{returns, isBarredHere, isDeleted} {
+			s.changeIdentity(b, ref, func(x *pb.Identity) { x.Disabled = disabled })
+		}
+		if follow(); !s.findIdentity(a, returns).GetDisabled() {
+			s.Error("a user is enabled before the promotion")
+		}
+	}
+	s.changeIdentity(a, isBarredHere, func(x *pb.Identity) { x.Description = "stays out" })
+	s.must(admin.New(b).DeleteIdentity(s.Context(), &pb.IdentityDeleteRequest{Identity: isDeleted}))
+	if follow(); s.findIdentity(a, isDeleted) != nil {
+		s.Error("a user that was disabled, enabled and deleted stays")
+	}
+	s.expectOutcomes(Promoter{Target: a}, "ann", "changed", "bob", "kept")
+	if s.findIdentity(a, returns).GetDisabled() || !s.findIdentity(a, isBarredHere).GetDisabled() {
+		s.Error("the promotion enables the wrong users")
+	}
 }
 
 func testNameOfARenamedGroup(s *sites) {

@@ -39,6 +39,8 @@ type keyCopy struct {
 	// listed has the source's identities by id, of which waitingIdentities wait here.
 	listed            map[string]*pb.Identity
 	waitingIdentities int
+	// copied has their standby rows.
+	copied map[string]*pb.StandbyKey
 	// adminGroups and clientSecrets name the identities of which a part stays at the source.
 	adminGroups, clientSecrets []string
 	// stillInForce is stillValid for identities that the source has deleted or disabled.
@@ -47,7 +49,7 @@ type keyCopy struct {
 
 // copyKeys continues after an error with a single key, and returns the first.
 func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
-	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]*pb.Identity{}}
+	k = &keyCopy{replicator: r, source: r.Source.Cluster(), listed: map[string]*pb.Identity{}, copied: map[string]*pb.StandbyKey{}}
 	for _, c := range []*client.Client{r.Source, r.Target} {
 		if ok, err := hasLevel4(ctx, c); !ok {
 			return k, cmp.Or(err, refuse("both clusters need feature level 4; upgrade all metaservers"))

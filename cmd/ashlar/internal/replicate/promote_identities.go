@@ -30,6 +30,8 @@ type identityPromotion struct {
 	// unsent and revoked are by standby id: what has changed here after the last copy, and what was deleted here.
 	unsent, revoked map[string]bool
 	theirs, here    *identitySet
+	// standby has the rows of theirs, by id.
+	standby map[string]*pb.StandbyKey
 	// deleted has the ids of the identities that the source has deleted.
 	deleted []string
 	// ofOperators has the ids of the groups with the grant admin, and of their providers.
@@ -42,12 +44,13 @@ type identityPromotion struct {
 
 func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[string]bool, standby []*pb.StandbyKey) *identityPromotion {
 	m := &identityPromotion{
-		Promoter: p, rejoined: rejoined, unsent: unsent, theirs: newIdentitySet(),
+		Promoter: p, rejoined: rejoined, unsent: unsent, theirs: newIdentitySet(), standby: map[string]*pb.StandbyKey{},
 		ofOperators: map[string]bool{}, arrived: map[string]bool{}, needed: map[string]bool{},
 	}
 	for _, s := range standby {
 		if id := identities.FromStandbyID(s.GetKey().GetId()); s.GetIdentity() != nil {
 			m.theirs.add(s.GetIdentity())
+			m.standby[id] = s
 		} else if id != "" {
 			m.deleted = append(m.deleted, id)
 		}
@@ -125,7 +128,7 @@ func (m *identityPromotion) whyKept(own *pb.Identity) string {
 	switch {
 	case m.ofOperators[own.GetId()]: // Operators must outlast a promotion, and the source must not choose them.
 		return "operators of this cluster sign in through it, so only they change it"
-	case areDisabled(own, m.theirs.byID[own.GetId()]):
+	case isDisabledBySource(own, m.standby[own.GetId()]):
 	case !m.Overwrite && (hasChangedSince(own, m.rejoined) || m.unsent[identities.StandbyID(own.GetId())]):
 		return "this cluster has its own, or has changed it; --overwrite takes the source's"
 	}
