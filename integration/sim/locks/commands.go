@@ -190,6 +190,8 @@ func (w *world) runJob() any {
 		return &record.CopyPrefixStep{Job: job.Upto, Count: 100}
 	case job != nil:
 		return &record.DeletePrefixStep{Job: job.Upto, Cursor: job.Cursor, Count: 100}
+	case w.chance(0.1):
+		return &pb.BucketForkRequest{Bucket: bucket, ToBucket: "fork"}
 	case w.chance(0.4):
 		return &pb.DeletePrefixRequest{Bucket: bucket, Prefix: seeded.Pick(w.rng, "", "a/")}
 	}
