@@ -150,7 +150,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		again = h.mayDecodeMore && h.result.MendedBlocks > before && !h.DryRun
 	}
 	if err != nil {
-		return h.result, err
+		return h.result, cmp.Or(canceled(ctx), err) // a request that was cut off has an error of its own
 	}
 	status, err := h.Cluster.Status(ctx)
 	h.result.UnderReplicatedBlocks = status.GetCounters().GetUnderReplicatedBlocks()
