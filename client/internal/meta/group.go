@@ -220,9 +220,18 @@ func (g *Group) NoteVersion(v protocol.Version) {
 func (g *Group) Read(ctx context.Context, path string, req, ans rpc.Message) error {
 	err, _ := g.callWithRetries(ctx, path, req, ans)
 	if protocol.KindOf(err) == protocol.UnknownOutcome {
-		return protocol.Errorf(protocol.Unavailable, "%s: no response: %w", path, err)
+		return protocol.Errorf(kindOfSilence(ctx), "%s: no response: %w", path, err)
 	}
 	return err
+}
+
+// kindOfSilence is the kind of error for a harmless request that has got no response. A server that is silent
+// until the deadline is unavailable. A caller that cancels has learned nothing about it.
+func kindOfSilence(ctx context.Context) protocol.Kind {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return protocol.Canceled
+	}
+	return protocol.Unavailable
 }
 
 // callWithRetries sends req until a server responds to it. With an error, unknown reports

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -200,6 +201,33 @@ func TestCanceledCalls(t *testing.T) {
 		}
 		if err := g.testDelete(ctx); protocol.KindOf(err) != tc.kind || !errors.Is(err, context.Canceled) {
 			t.Errorf("after %v a canceled change is %v", tc.first, err)
+		}
+	}
+}
+
+func TestHarmlessRequestIsCutOff(t *testing.T) {
+	for name, send := range map[string]func(*Group, context.Context) error{
+		"a read": func(g *Group, ctx context.Context) error {
+			return g.Read(ctx, protocol.PathLayout, &pb.LayoutRequest{}, &pb.Layout{})
+		},
+		"the opening of a session": (*Group).testDelete,
+	} {
+		for _, want := range []protocol.Kind{protocol.Canceled, protocol.Unavailable} {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				_, g := newScript(t)
+				g.cfg.Caller = callerFunc(func(ctx context.Context, _, _ string, _, _ rpc.Message) error {
+					if want == protocol.Canceled {
+						cancel()
+					}
+					<-ctx.Done()
+					return &protocol.Error{Kind: protocol.UnknownOutcome}
+				})
+				if err := send(g, ctx); protocol.KindOf(err) != want || !errors.Is(err, ctx.Err()) {
+					t.Errorf("%s ends after %q with %v, want %v", name, ctx.Err(), err, want)
+				}
+			})
 		}
 	}
 }

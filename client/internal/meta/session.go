@@ -208,7 +208,7 @@ func (g *Group) openSession(ctx context.Context) (*Session, error) {
 		g.keepSpareID(id)
 	}
 	if protocol.KindOf(err) == protocol.UnknownOutcome {
-		return nil, protocol.Errorf(protocol.Unavailable, "could not open a session: %w", err)
+		return nil, protocol.Errorf(kindOfSilence(ctx), "could not open a session: %w", err)
 	}
 	return nil, err
 }
