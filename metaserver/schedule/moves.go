@@ -132,9 +132,14 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 		return "these nodes do not respond: " + strings.Join(silent, ", ")
 	}
 	if len(full) > 0 {
-		return "these nodes are full: " + strings.Join(full, ", ")
+		return describeFullNodes(strings.Join(full, ", "))
 	}
 	return "these nodes have no slot free: " + strings.Join(formatNodes(s.Lacking), ", ")
+}
+
+// describeFullNodes names the next step, because a move takes no detour, and so this wait does not end by itself.
+func describeFullNodes(list string) string {
+	return "these nodes are full: " + list + "; free space on them, add a node, or lower their share with `ashlar layout plan --weight`"
 }
 
 func formatNodes(nodes []uint32) (out []string) {

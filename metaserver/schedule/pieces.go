@@ -162,7 +162,7 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
 	case len(old) > 0:
 		return "these nodes run a release without erasure coding: " + list(old)
 	case len(filled) > 0:
-		return "these nodes are full: " + list(filled)
+		return describeFullNodes(list(filled))
 	}
 	return ""
 }

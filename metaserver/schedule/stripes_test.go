@@ -621,6 +621,42 @@ func TestDrainSaysThatStripesNeedMoreNodes(t *testing.T) {
 	}
 }
 
+func TestLowerWeightEndsTheWaitOfADrainForAFullNode(t *testing.T) {
+	for name, wait := range map[string]int64{"copies": 0, "pieces": 2 * codeAfterMs} {
+		t.Run(name, func(t *testing.T) {
+			const nodes, drained, filled = 10, 1, 2
+			b := newStripeBed(t, nodes)
+			weigh := func(node uint32, weight uint64) {
+				b.applyChanges([]*pb.NodeChange{{Node: node, Kind: pb.NodeChange_WEIGHT, Weight: weight}})
+			}
+			for node := range uint32(nodes) {
+				weigh(node+1, 100)
+			}
+			b.commitBlocks(100)
+			b.pass(wait)
+			capacity := len(b.files[filled-1])
+			work := func() {
+				for range 100 {
+					if b.full = map[protocol.NodeID]bool{filled: len(b.files[filled-1]) >= capacity}; !b.step() {
+						return
+					}
+				}
+			}
+
+			b.changeLayout(pb.NodeChange_DRAIN, drained)
+			work()
+			why, err := schedule.ExplainNode(b.table, b.sight(), drained)
+			if err != nil || !strings.Contains(why, "full: 2;") || !strings.Contains(why, "--weight") {
+				t.Fatalf("the drain waits for %q, %v", why, err)
+			}
+			weigh(filled, 50)
+			if work(); len(b.files[drained-1]) > 0 {
+				t.Errorf("%d files are left; planned:\n%s", len(b.files[drained-1]), b.plan(b.sight()))
+			}
+		})
+	}
+}
+
 func TestWeakBlocksAreThoseOfStripesUnderRepair(t *testing.T) {
 	b, texts := codedBed(t, 8, 12)
 	want := func(limit int, stripes ...uint64) {
