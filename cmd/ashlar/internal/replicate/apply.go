@@ -22,7 +22,7 @@ func (t *turn) apply(ctx context.Context) (err error) {
 	case s.kind == stepBring:
 		err = t.commit(ctx, s.version, t.nextValue, func(m client.Import) (client.Version, error) { return t.Target.ImportMarker(ctx, t.name, s.name, m) })
 		t.countIf(err, func(r *Result) { r.countBrought(s.version, client.Stats{}) })
-	case s.kind == stepPurge:
+	case s.kind == stepPurge, s.kind == stepRetryPurge:
 		err = t.purge(ctx)
 	case s.kind == stepDelete:
 		err = t.deleteVersion(ctx, s.version, t.nextValue)
@@ -116,7 +116,11 @@ func (t *turn) walkTarget(ctx context.Context, fn func(version) bool) error {
 
 // source addresses the step's version by its place in the source's log, because the id "null" may lead to a later one.
 func (t *turn) source() client.Source {
-	return client.Source{Bucket: t.name, Name: t.step.name, VersionID: protocol.PositionOf(t.step.first)}
+	id := protocol.PositionOf(t.step.first)
+	if t.step.kind == stepRetryPurge {
+		id = t.step.id
+	}
+	return client.Source{Bucket: t.name, Name: t.step.name, VersionID: id}
 }
 
 // statSource returns nil if the source does not have the version any more.
@@ -227,13 +231,8 @@ func (t *turn) deleteVersion(ctx context.Context, v version, next func() *pb.Rep
 	err := t.commit(ctx, v, next, func(m client.Import) (client.Version, error) {
 		return t.Target.ImportDelete(ctx, t.name, t.step.name, m)
 	})
-	if errors.Is(err, client.ErrLocked) { // Nothing is missing here, and a lock is meant to outlast the source.
-		t.log.Info("a version that the source has deleted stays, because it is locked", "name", t.step.name, "version_id", v.id)
-		t.changeHead(func(head *pb.Replica) { head.Purges = false }) // The next run tries again.
-		t.changeRemarks(func(r *remarks) {
-			r.locked = "versions that the source has deleted stay, because they are locked here; the log names them"
-		})
-		return nil
+	if errors.Is(err, client.ErrLocked) {
+		return t.postponePurge(ctx, t.step.name, v)
 	}
 	t.countIf(err, func(r *Result) { r.Deletes++ })
 	return err

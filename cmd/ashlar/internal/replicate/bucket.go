@@ -140,7 +140,9 @@ func (b *bucket) takeTurn(ctx context.Context) (done bool, err error) {
 		case b.head.GetComparing():
 			return b.compareBatch(ctx)
 		}
-		done, err = b.followBatch(ctx)
+		if done, err = b.followBatch(ctx); done && err == nil && b.isService() {
+			done, err = b.retryPurges(ctx)
+		}
 		return err
 	})
 	return done && err == nil, err
@@ -180,12 +182,15 @@ func (b *bucket) count(change func(*Result)) {
 }
 
 // remarks make up Result.Lacks and Result.Notes. Each may be empty.
-type remarks struct{ settings, damage, snapshots, locked, older string }
+type remarks struct {
+	settings, damage, snapshots, older string
+	locked                             lockedPurges
+}
 
 func (b *bucket) changeRemarks(change func(*remarks)) {
 	b.count(func(r *Result) {
 		change(&b.remarks)
-		versions := strings.Join(joinLines(b.remarks.locked, b.remarks.older).List(), "; ") // A report has space for one.
+		versions := strings.Join(joinLines(b.remarks.locked.describe(), b.remarks.older).List(), "; ") // A report has space for one.
 		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, versions)
 	})
 }

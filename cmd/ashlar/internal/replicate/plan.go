@@ -96,6 +96,7 @@ func (b *bucket) loadCursors(ctx context.Context) error {
 	if b.owned = false; err != nil {
 		return err
 	}
+	b.dropPurgesOfOtherPass(c.head)
 	if b.cursors = c; c.head == nil {
 		return nil
 	}
@@ -277,6 +278,7 @@ func (b *bucket) beginPass(ctx context.Context, source client.Bucket, feed clien
 		head.Report.PendingChanges = uint64(usage.Current.Objects + usage.Noncurrent.Objects + usage.DeleteMarkers)
 		head.Report.PendingBytes = uint64(usage.Current.Bytes + usage.Noncurrent.Bytes)
 	}
+	b.changeRemarks(func(r *remarks) { r.locked = lockedPurges{} }) // The comparison finds them again.
 	b.storing.Lock()
 	defer b.storing.Unlock()
 	b.head, b.owned = head, false

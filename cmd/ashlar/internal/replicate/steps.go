@@ -32,6 +32,8 @@ const (
 	stepDelete
 	// stepPurge is stepDelete, unless the source has the version again.
 	stepPurge
+	// stepRetryPurge is stepPurge for a version whose position at the source may be unknown.
+	stepRetryPurge
 	// stepUpdate gives a version the attributes and the lock that it has at the source now.
 	stepUpdate
 	// stepExpect is stepUpdate for a version that must be here already.
