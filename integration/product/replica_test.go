@@ -70,7 +70,11 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 		}
 		if delete(w.carried, name); isNamed {
 			named = append(named, name)
+			if isWeak {
+				w.readWeakly[copyAt{s, name}] = true
+			}
 		} else if c.source != nil {
+			delete(w.readWeakly, copyAt{s, name})
 			w.carried[name] = &bucket{owner: c.source.owner, settings: maps.Clone(c.source.settings)}
 		}
 	}

@@ -1,10 +1,12 @@
 package product
 
 import (
+	"fmt"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 var siteSteps = []step{
@@ -46,14 +48,21 @@ type replication struct {
 	// reported has the versions in which the sites differ for good, as a run has reported.
 	reported map[identity]bool
 	// kept has the buckets of which a run has said that only the target has them.
-	kept     map[string]bool
-	loggedIn map[*site]bool
+	kept map[string]bool
+	// readWeakly has the copies that no complete run has seen since one with a weak key.
+	readWeakly map[copyAt]bool
+	loggedIn   map[*site]bool
+}
+
+type copyAt struct {
+	site   *site
+	bucket string
 }
 
 func newReplication() replication {
 	return replication{
 		fullKey: operator, carried: map[string]*bucket{}, reinserted: map[identity]bool{}, reported: map[identity]bool{},
-		kept: map[string]bool{}, loggedIn: map[*site]bool{},
+		kept: map[string]bool{}, readWeakly: map[copyAt]bool{}, loggedIn: map[*site]bool{},
 	}
 }
 
@@ -161,14 +170,11 @@ func failOver(w *world) bool {
 		w.note("%s: killed", old.name)
 		old.machine.Kill()
 	}
-	promoted := decode[struct{ Rejoin []struct{ Version string } }](w, s.run("replicate", "promote", "--all"))
-	if len(promoted.Rejoin) != 1 {
-		w.fail("promote names no single version for the way back: %+v", promoted)
-	}
+	rejoin := s.promote()
 	if w.fullKey != replicatorKey && w.rejoin == "" {
 		s.run("apply", s.writeSetup(true))
 	}
-	w.active, w.standby, w.rejoin, w.mustRejoin = s, old, promoted.Rejoin[0].Version, true
+	w.active, w.standby, w.rejoin, w.mustRejoin = s, old, rejoin, true
 	w.rejoinLags = false
 	for _, name := range bucketNames {
 		if b := s.buckets[name]; b != nil {
@@ -182,6 +188,39 @@ func failOver(w *world) bool {
 		old.restart()
 	}
 	return true
+}
+
+// promote returns the version for the way back. It may fail only for settings that a weak key could not read.
+func (s *site) promote() (rejoin string) {
+	w, r := s.w, s.try("replicate", "promote", "--all")
+	// Identities that are newer than the version of the rejoin look like this site's own.
+	if w.rejoinLags && strings.Contains(r.out, "this cluster has its own") {
+		r = s.try("replicate", "promote", "--all", "--overwrite")
+	}
+	promoted := decode[struct {
+		Rejoin     []struct{ Version string }
+		Promotions []struct {
+			Bucket string
+			Failed []struct{ Why string }
+		}
+	}](w, r)
+	incomplete := 0
+	for _, p := range promoted.Promotions {
+		for _, setting := range p.Failed {
+			if !w.readWeakly[copyAt{s, p.Bucket}] || !strings.Contains(setting.Why, "could not read") {
+				w.fail("the model knows no cause for the failure of %s: %v", p.Bucket, r)
+			}
+		}
+		incomplete += min(len(p.Failed), 1)
+	}
+	isCounted := r.exit == exitPartial && strings.Contains(r.complaints, fmt.Sprintf(`"%d of `, incomplete))
+	if (r.exit != 0 || incomplete > 0) && !isCounted {
+		w.fail("%d buckets are incomplete, and the command has ended with %v", incomplete, r)
+	}
+	if len(promoted.Rejoin) != 1 {
+		w.fail("promote names no single version for the way back: %+v", promoted)
+	}
+	return promoted.Rejoin[0].Version
 }
 
 // takeOver gives the model of a promoted bucket what clients had at the source. Without a source, the last run has
