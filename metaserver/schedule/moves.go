@@ -139,7 +139,7 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 
 // describeFullNodes names the next step, because a move takes no detour, and so this wait does not end by itself.
 func describeFullNodes(list string) string {
-	return "these nodes are full: " + list + "; free space on them, add a node, or lower their share with `ashlar layout plan --weight`"
+	return "these nodes are full: " + list + " (free space there, or change the layout: docs/operate/scale.md)"
 }
 
 func formatNodes(nodes []uint32) (out []string) {

@@ -646,7 +646,7 @@ func TestLowerWeightEndsTheWaitOfADrainForAFullNode(t *testing.T) {
 			b.changeLayout(pb.NodeChange_DRAIN, drained)
 			work()
 			why, err := schedule.ExplainNode(b.table, b.sight(), drained)
-			if err != nil || !strings.Contains(why, "full: 2;") || !strings.Contains(why, "--weight") {
+			if err != nil || !strings.Contains(why, "full: 2 (") || !strings.Contains(why, "change the layout") {
 				t.Fatalf("the drain waits for %q, %v", why, err)
 			}
 			weigh(filled, 50)
