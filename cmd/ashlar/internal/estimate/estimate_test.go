@@ -207,9 +207,12 @@ func TestAForcedSampleSeesDuplicates(t *testing.T) {
 // TestMemoryAtTenTimesTheSize has many files and a large one, and looks at the heap when all are read.
 func TestMemoryAtTenTimesTheSize(t *testing.T) {
 	tier.Need(t, tier.Full)
+	// Each core has an encoder, which takes 8 MiB at its first large block. Random bytes reach it only by chance.
+	// So there is one core, and the first file is compressible.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	heapAfter := func(files int) (heap int64) {
 		cfg := newConfig(t)
-		cfg.MaxBlocks = 500
+		cfg.MaxBlocks, cfg.Parallel = 500, 1
 		measure := readerFunc(func([]byte) (int, error) {
 			var m runtime.MemStats
 			runtime.GC() // Pools take two.
@@ -219,6 +222,9 @@ func TestMemoryAtTenTimesTheSize(t *testing.T) {
 			return 0, io.EOF
 		})
 		r := mustRun(t, cfg, generate(files+1, func(i int) io.Reader {
+			if i == 0 {
+				return bytes.NewReader(make([]byte, protocol.DefaultBlockSize))
+			}
 			if i < files {
 				return bytes.NewReader(noise(uint64(i), 4200))
 			}
