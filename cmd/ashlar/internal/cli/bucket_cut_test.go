@@ -2,20 +2,27 @@ package cli_test
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/tier"
 )
+
+// fixedNoise depends only on the size. Bytes decide the cuts, and so the count of blocks and the advice of an estimate.
+func fixedNoise(size int) []byte {
+	content := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(size >> 20)}).Read(content)
+	return content
+}
 
 // TestCommandsCutByContent: the setting comes from a setup file, and each command that writes finds the same blocks.
 func TestCommandsCutByContent(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	s, dir, content := newCarrySite(t), t.TempDir(), draw.Bytes(8<<20)
+	s, dir, content := newCarrySite(t), t.TempDir(), fixedNoise(8<<20)
 	write := func(name string, content []byte) string {
 		s.must(nil, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		return filepath.Join(dir, name)

@@ -11,12 +11,11 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/estimate"
-	"github.com/ashlar/ashlar/internal/draw"
 )
 
 func writeEstimatedFolder(t *testing.T) string {
-	dir, content := t.TempDir(), draw.Bytes(6<<20)
-	for name, content := range map[string][]byte{"monday": content, "tuesday": append([]byte("new"), content...), "note.txt": []byte("inline"), "x.tmp": draw.Bytes(1 << 20)} {
+	dir, content := t.TempDir(), fixedNoise(6<<20)
+	for name, content := range map[string][]byte{"monday": content, "tuesday": append([]byte("new"), content...), "note.txt": []byte("inline"), "x.tmp": fixedNoise(1 << 20)} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
