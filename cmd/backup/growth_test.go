@@ -44,8 +44,11 @@ func TestGrowth(t *testing.T) {
 // backUpState stores a backup of s in a real cluster. It gets an index early, as that of a petabyte does. The result
 // is the number of allocations, which stands for the work of all servers and does not depend on the machine's speed.
 func backUpState(t *testing.T, s *madeup.State, meta *metaserver.Server, slot int) int {
-	snapshot, clock, before := filepath.Join(t.TempDir(), "snapshot"), madeup.StartStopwatch(), countAllocations()
+	snapshot := filepath.Join(t.TempDir(), "snapshot")
 	s.Must(s.Table.Checkpoint(snapshot))
+	resume := s.Pause()
+	defer resume()
+	clock, before := madeup.StartStopwatch(), countAllocations()
 	m, err := backup.Make(t.Context(), meta, slot, backup.Options{MostListed: 20, Write: func(_ context.Context, w io.Writer) error {
 		return bundle.Write(w, snapshot, bundle.Header{Cluster: meta.Cluster()})
 	}})

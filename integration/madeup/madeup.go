@@ -37,18 +37,15 @@ type State struct {
 	// hashes are those of all blocks, sorted.
 	hashes  []protocol.Hash
 	t       *testing.T
+	dir     string
 	machine *state.Machine
 	index   uint64
 }
 
 // New returns a cluster without blocks, which ends with the test.
 func New(t *testing.T) *State {
-	db, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(t.TempDir(), "table"), Create: true, CacheBytes: 1 << 30})
-	s := &State{Table: db, t: t}
-	s.Must(err)
-	t.Cleanup(func() { s.Must(db.Close()) })
-	s.machine, err = state.Open(db)
-	s.Must(err)
+	s := &State{t: t, dir: filepath.Join(t.TempDir(), "table")}
+	s.open()
 	s.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
 		Cluster: idOf("cluster", 0), Settings: &record.Settings{Redundancy: Copies, Quorum: 2, FeatureLevel: state.FeatureLevel},
 	}}})
@@ -59,6 +56,21 @@ func New(t *testing.T) *State {
 		}}})
 	}
 	return s
+}
+
+func (s *State) open() {
+	db, err := table.OpenPebble(table.PebbleConfig{Dir: s.dir, Create: s.Table == nil, CacheBytes: 1 << 30})
+	s.Must(err)
+	s.t.Cleanup(func() { s.Must(db.Close()) })
+	s.Table = db
+	s.machine, err = state.Open(db)
+	s.Must(err)
+}
+
+// Pause closes the table, so that the flushes and compactions of earlier writes do not count as other work.
+func (s *State) Pause() (resume func()) {
+	s.Must(s.Table.Close())
+	return s.open
 }
 
 func idOf(kind string, n int) []byte {
