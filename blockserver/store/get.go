@@ -74,6 +74,12 @@ func (s *Store) openNewestCopy(ctx context.Context, h protocol.Hash) (*Block, er
 	case unknown != nil:
 		return nil, unknown
 	}
+	// A read does not hold h's lock, so the file may be moved and not yet noted as quarantined.
+	unlock, err := s.moving.lock(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	return nil, s.explainAbsence(h)
 }
 

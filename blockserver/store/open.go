@@ -21,7 +21,7 @@ func Open(cfg Config) (*Store, error) {
 	if err := cfg.Marks.Check(); err != nil {
 		return nil, err
 	}
-	s := &Store{log: cfg.Logger, marks: cfg.Marks, locks: newLocks(), sound: newSound(), failed: make(chan struct{}, 1)}
+	s := &Store{log: cfg.Logger, marks: cfg.Marks, locks: newLocks(), moving: newLocks(), sound: newSound(), failed: make(chan struct{}, 1)}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}

@@ -78,6 +78,11 @@ func (s *Store) Quarantine(h protocol.Hash) error {
 // name, so that a later store uses no lower one. If the version cannot be read, the highest
 // one that the disk has met is used.
 func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, error) {
+	unlock, err := s.moving.lock(context.Background(), h)
+	if err != nil {
+		return protocol.Version{}, err
+	}
+	defer unlock()
 	s.sound.remove(h)
 	v, size, err := d.readVersionAndSize(h)
 	if err != nil {

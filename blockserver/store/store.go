@@ -125,6 +125,8 @@ type Store struct {
 	locks  *locks
 	sound  *sound
 	codecs *codecs
+	// moving has the lock of a block while its file is on its way to quarantine.
+	moving *locks
 
 	// admission is the current registration. It is nil before SetRegistration and after
 	// EndRegistration.

@@ -1,0 +1,64 @@
+package store_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// stallsAfterRename holds back every rename's return while resume is open.
+type stallsAfterRename struct {
+	durable.FS
+	resume chan struct{}
+}
+
+func (f *stallsAfterRename) Rename(from, to string) error {
+	err := f.FS.Rename(from, to)
+	if f.resume != nil {
+		<-f.resume
+	}
+	return err
+}
+
+// TestReadDuringQuarantine: a file that is on its way to quarantine is never reported as not found.
+func TestReadDuringQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, plain := &stallsAfterRename{FS: crashfs.New(crashfs.Config{})}, []byte("bad")
+		s, err := tryOpenSmall(disk)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		if _, err := putBlock(s, plain, 1); err != nil {
+			t.Fatal(err)
+		}
+		expectRead := func(ctx context.Context, plain []byte, want protocol.Kind) {
+			if _, err := s.Get(ctx, protocol.HashOf(plain)); protocol.KindOf(err) != want {
+				t.Errorf("%v, not %v", err, want)
+			}
+		}
+		synctest.Wait()
+		disk.resume = make(chan struct{})
+		moved := make(chan error)
+		go func() { moved <- s.Quarantine(protocol.HashOf(plain)) }()
+		synctest.Wait()
+
+		impatient, cancel := context.WithCancel(t.Context())
+		go expectRead(impatient, plain, protocol.Canceled)
+		go expectRead(t.Context(), plain, protocol.Quarantined)
+		expectRead(t.Context(), []byte("another"), protocol.NotFound)
+		synctest.Wait()
+		cancel()
+		synctest.Wait()
+
+		close(disk.resume)
+		if err := <-moved; err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+	})
+}
