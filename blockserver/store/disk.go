@@ -72,6 +72,8 @@ type disk struct {
 	// retired means that the disk has failed and the node is registered without it
 	// (missing.go).
 	retired atomic.Bool
+	// halfMoved has the hashes whose move to quarantine ended with the failure of the disk.
+	halfMoved sync.Map
 
 	mu     sync.Mutex
 	marker marker

@@ -96,6 +96,9 @@ func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, erro
 		d.countChange(&change)
 	}
 	if err != nil {
+		if d.checkUsable() != nil {
+			d.halfMoved.Store(h, nil)
+		}
 		return protocol.Version{}, err
 	}
 	d.mu.Lock()

@@ -62,3 +62,24 @@ func TestReadDuringQuarantine(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+// TestReadAfterAFailedQuarantine: a crash may bring the file back, so it is neither absent nor set aside.
+func TestReadAfterAFailedQuarantine(t *testing.T) {
+	for _, verb := range []crashfs.Verb{crashfs.VerbRename, crashfs.VerbSyncDir} {
+		w, h := openWorld(t), protocol.HashOf(crashBlocks[0])
+		w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+			if op.Verb == verb {
+				return &crashfs.Fault{Err: errIO, After: true}
+			}
+			return nil
+		})
+		move := w.store.Quarantine(h)
+		_, stat := w.store.Stat(h)
+		_, verify := w.store.Verify(t.Context(), h)
+		for what, err := range map[string]error{"move": move, "stat": stat, "verify": verify} {
+			if protocol.KindOf(err) != protocol.Disk {
+				t.Errorf("%s with a failing %s: %v", what, verb, err)
+			}
+		}
+	}
+}
