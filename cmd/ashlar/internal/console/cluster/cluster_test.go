@@ -55,7 +55,7 @@ func TestPages(t *testing.T) {
 	t.Run("picture", func(t *testing.T) {
 		operator.Await("/cluster", "Every block has its copies").
 			Expect(200, "4 nodes on 1 machine, in 4 zones", "Metaserver: leader", "Node 4", "zone-4", "No bucket follows another cluster")
-		operator.Await(page, "Disks").Expect(200, c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
+		operator.Await(page, "Disks", c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
 		operator.Get("/cluster/add").Expect(200, "ashlar token create --machine", "No node waits")
 	})
 
@@ -97,7 +97,7 @@ func TestPages(t *testing.T) {
 	t.Run("a drain says what it waits for, and ends", func(t *testing.T) {
 		tier.Need(t, tier.Full)
 		must(t, c.Cluster.KillBlockserver(1))
-		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No response", "Nodes to watch")
+		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed), "No response", "Nodes to watch")
 		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "stopped responding")
 
 		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not respond", killed))

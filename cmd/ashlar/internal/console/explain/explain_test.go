@@ -70,7 +70,7 @@ func TestCodedObject(t *testing.T) {
 	must(t, err)
 
 	const whole = "Every block has all its copies or pieces"
-	p := operator.Await(addressOf("one"), whole).Expect(200, "2 of 2 coded")
+	p := operator.Await(addressOf("one"), whole, "2 of 2 coded")
 	operator.Get(findLinks(p, shortHash)[0]).Expect(200, "2+1, sealed, whole", "This block data Node", "parity Node")
 
 	operator.Get("/audit").Expect(200, "code from off to 2+1").ExpectNo(">sealed</span>")
@@ -144,7 +144,7 @@ func TestExplain(t *testing.T) {
 	// Nodes fail.
 	node := c.Cluster.NodeOf(0)
 	must(t, c.Cluster.KillBlockserver(0))
-	operator.Await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not respond", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy on a node that does not respond")
+	operator.Await(addressOf(name), "too few good copies: 7 of the 7 blocks", fmt.Sprintf("2 of 3 Node %d does not respond", node), "Copy on a node that does not respond")
 	must(t, c.Cluster.KillBlockserver(1))
 	must(t, c.Cluster.KillBlockserver(2))
 	operator.Await(addressOf(name), "No trusted copy is reachable: 7 of the 7 blocks")
