@@ -34,7 +34,7 @@ func (s *Store) MissingDisks() []MissingDisk {
 var errElsewhere = errors.New("it is not known until the disk is back or forgotten")
 
 // MayBeOnMissingDisk reports whether err means that no working disk has the block, but a
-// missing or failed one may have it.
+// missing or retired one may have it.
 func MayBeOnMissingDisk(err error) bool { return errors.Is(err, errElsewhere) }
 
 // CheckNoDiskMissing returns a Disk error while a disk of this node is missing or retired.

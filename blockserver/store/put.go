@@ -132,7 +132,7 @@ func (s *Store) prepareParcel(ctx context.Context, r PutRequest, buf *[]byte) (p
 func (s *Store) putLocked(ctx context.Context, adm *admission, p parcel, r PutRequest) (*held, error) {
 	v := r.Version
 	for _, d := range s.disks {
-		v = v.Max(d.quarantinedVersionOrZero(p.hash))
+		v = v.Max(d.versionOfBadCopies(p.hash))
 	}
 	for _, c := range s.findCopiesOnDisks(p.hash, true) {
 		if c.disk.checkUsable() != nil {

@@ -50,7 +50,7 @@ func (s *Store) Verify(ctx context.Context, h protocol.Hash) (Info, error) {
 }
 
 // Quarantine moves every copy of h to quarantine durably, whatever its bytes are. If there
-// is no copy, the error is NotFound, or Quarantined if that was done before.
+// is no copy, the error is NotFound, Disk, or Quarantined if that was done before.
 func (s *Store) Quarantine(h protocol.Hash) error {
 	if err := s.beginOperation(context.Background()); err != nil {
 		return err
@@ -198,8 +198,12 @@ func (d *disk) isQuarantined(h protocol.Hash) bool {
 	return found
 }
 
-func (d *disk) quarantinedVersionOrZero(h protocol.Hash) protocol.Version {
+// versionOfBadCopies returns a version that no bad copy of h on d is above; zero if there is none.
+func (d *disk) versionOfBadCopies(h protocol.Hash) protocol.Version {
 	v, _ := d.findQuarantined(h)
+	if _, found := d.halfMoved.Load(h); found {
+		return v.Max(d.highestSeen())
+	}
 	return v
 }
 

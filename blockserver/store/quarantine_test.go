@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
+	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -81,5 +82,38 @@ func TestReadAfterAFailedQuarantine(t *testing.T) {
 				t.Errorf("%s with a failing %s: %v", what, verb, err)
 			}
 		}
+	}
+}
+
+// TestVersionOutlivesAFailedQuarantine: the next copy, on another disk, is not below what was acknowledged.
+func TestVersionOutlivesAFailedQuarantine(t *testing.T) {
+	disks, plain := []*crashfs.FS{crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{})}, []byte("bad")
+	s, err := openRegistered(store.Config{Dirs: []store.Dir{{Path: "a", FS: disks[0]}, {Path: "b", FS: disks[1]}}, Journal: smallJournal})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	h := protocol.HashOf(plain)
+	put := func(counter uint64) store.Info {
+		if _, err := putBlock(s, plain, counter); err != nil {
+			t.Fatal(err)
+		}
+		info, err := s.Stat(h)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info
+	}
+	disks[put(9).Disk].SetHook(func(op crashfs.Op) *crashfs.Fault {
+		if op.Verb == crashfs.VerbRename {
+			return &crashfs.Fault{Err: errIO, After: true}
+		}
+		return nil
+	})
+	if err := s.Quarantine(h); err == nil {
+		t.Fatal("the move did not fail")
+	}
+	if got := put(3).Version; got.Less(version(9)) {
+		t.Errorf("the version fell to %v", got)
 	}
 }

@@ -77,17 +77,17 @@ func (s *Store) touchLocked(ctx context.Context, h protocol.Hash, v protocol.Ver
 // Disk if a missing disk may have it, or a crash may bring its file back.
 func (s *Store) explainAbsence(h protocol.Hash) error {
 	for _, d := range s.disks {
+		if _, found := d.halfMoved.Load(h); found && !d.retired.Load() {
+			return protocol.Errorf(protocol.Disk, "block %s was found bad and could not be set aside: %w", h, d.checkUsable())
+		}
+	}
+	for _, d := range s.disks {
 		if d.isQuarantined(h) {
 			return protocol.Errorf(protocol.Quarantined, "block %s was found bad and set aside", h)
 		}
 	}
 	if err := s.CheckNoDiskMissing(); err != nil {
 		return protocol.Errorf(protocol.Disk, "block %s is not on the disks that work: %w", h, err)
-	}
-	for _, d := range s.disks {
-		if _, found := d.halfMoved.Load(h); found {
-			return protocol.Errorf(protocol.Disk, "block %s was found bad and could not be set aside: %w", h, d.checkUsable())
-		}
 	}
 	return protocol.Errorf(protocol.NotFound, "block %s is not here", h)
 }
