@@ -47,6 +47,9 @@ func (s *Store) Delete(ctx context.Context, h protocol.Hash, below protocol.Vers
 		if d.retired.Load() {
 			continue
 		}
+		if _, found := d.halfMoved.Load(h); found {
+			return Deleted{}, d.checkUsable() // the file may have a higher version, and a crash may bring it back
+		}
 		if v, found := d.findQuarantined(h); found && v.Less(below) {
 			if err := d.removeQuarantined(h); err != nil {
 				return Deleted{}, err

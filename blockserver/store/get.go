@@ -30,7 +30,8 @@ type Block struct {
 
 // Get opens the copy of the highest version for reading. ctx also bounds how long
 // AppendPlain waits. If the only copy has a bad header, it is moved to quarantine. The
-// errors are those of Stat, and Canceled. Both wait for a move to quarantine that has begun.
+// errors are those of Stat, and Canceled. If they find no file, both wait for its move to
+// quarantine to end.
 func (s *Store) Get(ctx context.Context, h protocol.Hash) (*Block, error) {
 	b, err := s.openNewestCopy(ctx, h)
 	if protocol.KindOf(err) != protocol.Corrupt {

@@ -117,3 +117,45 @@ func TestVersionOutlivesAFailedQuarantine(t *testing.T) {
 		t.Errorf("the version fell to %v", got)
 	}
 }
+
+// TestDeleteAfterAFailedQuarantine: the moved file does not go with an older copy in quarantine,
+// because only its name has the version.
+func TestDeleteAfterAFailedQuarantine(t *testing.T) {
+	for name, wrap := range map[string]func(durable.FS) durable.FS{"journal": nil, "no journal": bare} {
+		t.Run(name, func(t *testing.T) {
+			w, h := &world{t: t, disk: crashfs.New(crashfs.Config{}), wrap: wrap}, protocol.HashOf(crashBlocks[0])
+			defer w.close()
+			fail := func(verb crashfs.Verb, fault crashfs.Fault) {
+				w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+					if op.Verb == verb {
+						return &fault
+					}
+					return nil
+				})
+			}
+			if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }, func() error { return w.quarantine(0) }); err != nil {
+				t.Fatal(err)
+			}
+			fail(crashfs.VerbReadDir, crashfs.Fault{Err: errIO})
+			if err := w.put(0, 9); err != nil || w.store.Disk(0).Quarantined != 1 {
+				t.Fatalf("the older copy did not stay in quarantine: %v, %+v", err, w.store.Disk(0))
+			}
+			fail(crashfs.VerbRename, crashfs.Fault{Err: errIO, After: true})
+			if err := w.quarantine(0); err == nil {
+				t.Fatal("the move did not fail")
+			}
+			w.disk.SetHook(nil)
+			if _, err := w.store.Delete(t.Context(), h, version(5)); protocol.KindOf(err) != protocol.Disk {
+				t.Errorf("delete: %v", err)
+			}
+
+			w.disk = w.disk.Restart()
+			if err := runInOrder(w.open, w.register); err != nil {
+				t.Fatal(err)
+			}
+			if claim, err := putBlock(w.store, crashBlocks[0], 4); err != nil || claim.Version.Less(version(9)) {
+				t.Errorf("the next put has version %v: %v", claim.Version, err)
+			}
+		})
+	}
+}
