@@ -281,23 +281,8 @@ func TestUnreadableNotes(t *testing.T) {
 	}
 }
 
-// countLeft counts the blocks that the disk still has, in their places or in quarantine. A
-// power cut may take both names of a file that is being moved.
-func (b *bed) countLeft(blocks []protocol.Hash) (left uint64) {
-	b.t.Helper()
-	moved, err := b.disk.ReadDir("quarantine")
-	b.must(err)
-	for _, h := range blocks {
-		_, err := b.disk.Stat(blockName(h))
-		if err == nil || slices.ContainsFunc(moved, func(e durable.Entry) bool { return strings.HasPrefix(e.Name, h.String()) }) {
-			left++
-		}
-	}
-	return left
-}
-
 // TestCrashAnywhere cuts the power at every operation of a pass that changes something. The
-// next start must find all bad files that are left, and no others.
+// next start must find all bad files, and no others.
 func TestCrashAnywhere(t *testing.T) {
 	b := newBed(t)
 	b.must(b.open())
@@ -347,12 +332,11 @@ func TestCrashAnywhere(t *testing.T) {
 	for at := 1; at <= verbs; at++ {
 		cut(at)
 		b.disk = b.disk.Crash(uint64(at))
-		left := b.countLeft(bad)
 		b.must(b.open())
 		b.must(b.scrub.Start())
 		b.runUntil("a pass after the crash", isPassDone)
-		if s := b.scrub.Status()[0]; s.Waiting != left || left+1 < uint64(len(bad)) || b.store.Disk(0).Blocks != 3 {
-			t.Fatalf("cut at %d: %+v, %d bad files and %d blocks left", at, s, left, b.store.Disk(0).Blocks)
+		if s := b.scrub.Status()[0]; s.Waiting != uint64(len(bad)) || b.store.Disk(0).Blocks != 3 {
+			t.Fatalf("cut at %d: %+v, %d blocks left", at, s, b.store.Disk(0).Blocks)
 		}
 		b.must(b.store.Close())
 	}

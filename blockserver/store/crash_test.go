@@ -285,13 +285,13 @@ func TestSetAsideAfterHalfACrash(t *testing.T) {
 	if err := runInOrder(w.open, w.register, func() error { return w.put(0, 9) }, w.restart); err != nil {
 		t.Fatal(err)
 	}
-	// The first sync of a directory is the one of quarantine/.
+	// The first two syncs of a directory are those of quarantine/: for the version, and after the rename.
 	syncs := 0
 	w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
 		if op.Verb != crashfs.VerbSyncDir {
 			return nil
 		}
-		if syncs++; syncs == 1 {
+		if syncs++; syncs <= 2 {
 			return nil
 		}
 		return &crashfs.Fault{Err: crashfs.ErrCrashed}

@@ -88,6 +88,9 @@ func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, erro
 	if err != nil {
 		return protocol.Version{}, err
 	}
+	if err := d.recordVersion(h, v); err != nil {
+		return protocol.Version{}, err
+	}
 	change := entry{event: setAside, hash: h, version: v, length: size}
 	move := func() error { return d.moveToQuarantine(h, v) }
 	if d.journal != nil {
@@ -98,14 +101,34 @@ func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, erro
 	if err != nil {
 		if d.checkUsable() != nil {
 			d.halfMoved.Store(h, nil)
+		} else {
+			d.noteQuarantined(h, v, 0) // so that a delete removes the empty file too
 		}
 		return protocol.Version{}, err
 	}
-	d.mu.Lock()
 	d.noteQuarantined(h, v, size)
-	d.mu.Unlock()
 	d.foundBad.Add(1)
 	return v, nil
+}
+
+// recordVersion makes the name in quarantine durable as an empty file, which the move replaces.
+// Otherwise a crash during the move could leave neither name, and so lose the version.
+// A file system that is too full for that gets no such record, because repair waits for the move.
+func (d *disk) recordVersion(h protocol.Hash, v protocol.Version) error {
+	name := d.quarantineName(h, v)
+	_, err := d.fs.Stat(name)
+	if durable.IsAbsent(err) {
+		err = d.writeTmpFile(name, true)
+	} else if err != nil {
+		err = d.wrapError("stat", err)
+	}
+	if protocol.KindOf(err) == protocol.Full {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return d.syncDir(dirQuarantine)
 }
 
 // moveToQuarantine moves h's file to quarantine, durably.
@@ -135,8 +158,10 @@ type badCopy struct {
 	size    int64
 }
 
-// noteQuarantined records a file in quarantine. The caller holds d.mu.
+// noteQuarantined records a file in quarantine.
 func (d *disk) noteQuarantined(h protocol.Hash, v protocol.Version, size int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	bad := d.quarantined[h]
 	d.quarantined[h] = badCopy{version: bad.version.Max(v), size: bad.size + size}
 }
@@ -166,8 +191,6 @@ func (d *disk) loadQuarantine() error {
 	if err != nil {
 		return d.wrapError("list "+dirQuarantine, err)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	for _, e := range entries {
 		digits, version, _ := strings.Cut(e.Name, "-")
 		name, err1 := protocol.ParseHash(digits)

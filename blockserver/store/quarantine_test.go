@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"context"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -68,8 +70,12 @@ func TestReadDuringQuarantine(t *testing.T) {
 func TestReadAfterAFailedQuarantine(t *testing.T) {
 	for _, verb := range []crashfs.Verb{crashfs.VerbRename, crashfs.VerbSyncDir} {
 		w, h := openWorld(t), protocol.HashOf(crashBlocks[0])
+		var renamed atomic.Bool
 		w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
-			if op.Verb == verb {
+			if op.Verb == crashfs.VerbRename {
+				renamed.Store(true)
+			}
+			if op.Verb == verb && renamed.Load() {
 				return &crashfs.Fault{Err: errIO, After: true}
 			}
 			return nil
@@ -157,5 +163,42 @@ func TestDeleteAfterAFailedQuarantine(t *testing.T) {
 				t.Errorf("the next put has version %v: %v", claim.Version, err)
 			}
 		})
+	}
+}
+
+// TestQuarantineOnAFullDisk: the move needs no new file.
+func TestQuarantineOnAFullDisk(t *testing.T) {
+	w, h := openWorld(t), protocol.HashOf(crashBlocks[0])
+	w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+		if op.Verb == crashfs.VerbCreate {
+			return &crashfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	if err := w.store.Quarantine(h); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.store.Stat(h); protocol.KindOf(err) != protocol.Quarantined {
+		t.Errorf("after the move: %v", err)
+	}
+}
+
+// TestDeleteAfterARefusedQuarantine: the record of the version goes with the block.
+func TestDeleteAfterARefusedQuarantine(t *testing.T) {
+	w := openWorld(t)
+	w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+		if op.Verb == crashfs.VerbRename {
+			return &crashfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	if err := w.quarantine(0); protocol.KindOf(err) != protocol.Full {
+		t.Fatalf("the move: %v", err)
+	}
+	if err := w.delete(0, 4); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := w.disk.ReadDir("quarantine"); err != nil || len(left) > 0 {
+		t.Errorf("quarantine has %v: %v", left, err)
 	}
 }

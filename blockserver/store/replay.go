@@ -217,6 +217,9 @@ func (d *disk) checkSettled(e entry, sync bool) error {
 		return nil
 	case protocol.KindOf(err) == protocol.Corrupt:
 		d.countChange(&uncounted)
+		if err := d.recordVersion(e.hash, e.version); err != nil {
+			return err
+		}
 		return d.moveToQuarantine(e.hash, e.version)
 	case isBadFile(err):
 		return nil // a single read may fail by chance; the next one or the scrub decides

@@ -31,6 +31,8 @@ type fact struct {
 	// may exist.
 	deleted protocol.Version
 	trying  bool
+	// deleting means that it was a delete. Only that may make the store forget the version.
+	deleting bool
 }
 
 // world runs a script of operations on a store and records the facts that must hold.
@@ -138,7 +140,7 @@ func (w *world) touch(block int, counter uint64) error {
 func (w *world) delete(block int, below uint64) error {
 	f := &w.facts[block]
 	if f.version.Less(version(below)) {
-		f.trying = true
+		f.trying, f.deleting = true, true
 	}
 	d, err := w.store.Delete(context.Background(), protocol.HashOf(crashBlocks[block]), version(below))
 	switch {
@@ -273,7 +275,7 @@ func (w *world) checkAfterCrash() error {
 		if err := w.checkBlock(block); err != nil {
 			return fmt.Errorf("block %d: %w (%+v)", block, err, f)
 		}
-		if (f.present || f.aside) && !f.trying {
+		if (f.present || f.aside) && !f.deleting {
 			// The store must remember the version, even that of a copy in quarantine.
 			if err := w.put(block, 1); err != nil || w.facts[block].version.Less(f.version) {
 				return fmt.Errorf("block %d was at %s, put at %s, %v", block, f.version, w.facts[block].version, err)
