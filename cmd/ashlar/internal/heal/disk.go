@@ -101,7 +101,9 @@ func (h *healer) listDisk(d *disk) iter.Seq2[protocol.Hash, section] {
 			return more
 		})
 		for hash, sections := range d.elsewhere {
-			more = more && yield(hash, sections[0])
+			for _, s := range sections {
+				more = more && yield(hash, s)
+			}
 		}
 	}
 }

@@ -178,7 +178,12 @@ func TestParityThatTheMetadataDoesNotKnow(t *testing.T) {
 	pieces := coded.putStripe(content)
 	b.put("docs", "x", content)
 	b.lose(pieces[0], pieces[2])
-	b.healAll(Config{Disks: []string{coded.diskWith(pieces[3]), coded.diskWith(pieces[4])}}, map[string]uint64{"stripes": 2})
+	// One piece is in quarantine, behind the empty file of an interrupted move.
+	second := coded.diskWith(pieces[4])
+	aside := filepath.Join(second, "quarantine", pieces[4].String())
+	writeFile(t, aside+"-1.4", nil)
+	must(t, os.Rename(blockPath(second, pieces[4]), aside+"-1.5"))
+	b.healAll(Config{Disks: []string{coded.diskWith(pieces[3]), second}}, map[string]uint64{"stripes": 2})
 	b.expectContent("docs", "x", content)
 }
 
