@@ -48,6 +48,12 @@ func newCodedBed(t *testing.T, nodes int, metaFlags ...string) *codedBed {
 	c, ctx := startCluster(t, cluster.Config{Metaservers: 1, Blockservers: nodes, MetaFlags: metaFlags})
 	b := &codedBed{random: chance.New(t), contents: map[string][]byte{}}
 	b.connect(t, ctx, c)
+	for _, m := range c.Block {
+		// A backup of the metadata may have stored the first blocks before this node registered.
+		if n := b.nodeInfo(m).GetNode(); n.GetState() == pb.NodeState_NODE_STATE_JOINING {
+			b.changeLayout("a late node is added", &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_ADD})
+		}
+	}
 	setCode(t, ctx, b.sdk, codedBucket, sixThree)
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})
 	return b
@@ -193,7 +199,8 @@ func (b *codedBed) destroy(m *cluster.Member) uint32 {
 	return id
 }
 
-// giveUp removes nodes without waiting for their pieces to be made again.
+// giveUp removes nodes, and waits until the counters no longer have their copies. It does not wait for their pieces to be
+// made again.
 func (b *codedBed) giveUp(nodes ...uint32) {
 	b.t.Helper()
 	for _, id := range nodes {
@@ -201,6 +208,12 @@ func (b *codedBed) giveUp(nodes ...uint32) {
 			b.t.Fatalf("remove node %d: %v", id, err)
 		}
 	}
+	wait.Within(b.t, b.ctx, "the records to forget the removed nodes", func() bool {
+		list, err := b.Nodes(b.ctx, false, true)
+		return err == nil && !slices.ContainsFunc(list, func(n *pb.NodeInfo) bool {
+			return slices.Contains(nodes, n.GetNode().GetNode()) && n.GetCopies() > 0
+		})
+	})
 }
 
 // checkNothingRemains deletes all objects. Then no row and no file may be left.
