@@ -1,10 +1,12 @@
 package secure_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -147,6 +149,14 @@ func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.File
 func isWhole(ctx context.Context, c *cluster.Cluster, files trust.Files) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	// The leader may not have missed a server that is still starting.
+	for _, m := range c.Members() {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", cmp.Or(m.Admin, m.Address))
+		if err != nil {
+			return false
+		}
+		_ = conn.Close()
+	}
 	sdk, err := client.Open(ctx, client.Config{Endpoints: c.Endpoints(), TLS: files})
 	if err != nil {
 		return false

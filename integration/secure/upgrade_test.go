@@ -78,7 +78,7 @@ func TestUpgrade(t *testing.T) {
 		if err := m.Start(); err != nil {
 			t.Fatal(err)
 		}
-		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
+		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isReady(ctx, m) && isWhole(ctx, c, trust.Files{}) })
 	}
 
 	read(t, ctx, client.Config{Endpoints: c.Endpoints(), TLS: turnOnTLS(t, ctx, c)}, before)
