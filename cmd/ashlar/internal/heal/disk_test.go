@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"bytes"
 	"maps"
 	"os"
 	"path/filepath"
@@ -184,6 +185,28 @@ func TestParityThatTheMetadataDoesNotKnow(t *testing.T) {
 	writeFile(t, aside+"-1.4", nil)
 	must(t, os.Rename(blockPath(second, pieces[4]), aside+"-1.5"))
 	b.healAll(Config{Disks: []string{coded.diskWith(pieces[3]), second}}, map[string]uint64{"stripes": 2})
+	b.expectContent("docs", "x", content)
+}
+
+// The first disk has a copy of parity with a flipped bit in its description of the stripe.
+func TestRottenParityHidesNoGoodParity(t *testing.T) {
+	b := newBed(t, 1)
+	content := b.newContent(2 * blockSize)
+	b.put("docs", "x", content)
+	hashes := b.hashesOf("docs", "x")
+	described, blocks, err := parity.Encode(1, 2<<8|2, hashes, [][]byte{b.c.CompressBlock(content[:blockSize]), b.c.CompressBlock(content[blockSize:])})
+	must(t, err)
+	for i, block := range blocks {
+		b.put("parity", strconv.Itoa(i), block, client.WithBlockSize(2*blockSize))
+	}
+	first, second := protocol.HashOf(blocks[0]), protocol.HashOf(blocks[1])
+	rotten := b.diskWith(first)
+	file, err := os.ReadFile(blockPath(rotten, first))
+	must(t, err)
+	file[bytes.Index(file, described.Data[0].Form[:])] ^= 1
+	writeFile(t, blockPath(rotten, first), file)
+	b.lose(hashes...)
+	b.healAll(Config{Disks: []string{rotten, b.diskWith(first, second)}}, map[string]uint64{"stripes": 2})
 	b.expectContent("docs", "x", content)
 }
 

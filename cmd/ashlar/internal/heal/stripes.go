@@ -160,7 +160,11 @@ func (r *round) findParity(ctx context.Context) (found bool, err error) {
 				return false, err
 			}
 			described, position, err := parity.ParseHeader(r.readStart(stream, d, hash, file))
-			if err != nil {
+			if err != nil || !slices.ContainsFunc(described.Data, func(b parity.Block) bool { return r.wants(b.Hash) }) {
+				continue
+			}
+			// The description in a bad file would keep good parity from its stripe.
+			if len(r.decode(hash, r.readFrames(d, hash, file)).plain) == 0 {
 				continue
 			}
 			for _, data := range described.Data {
