@@ -202,3 +202,46 @@ func TestDeleteAfterARefusedQuarantine(t *testing.T) {
 		t.Errorf("quarantine has %v: %v", left, err)
 	}
 }
+
+// TestReplayOfAMoveWithoutARecord: the disk was too full for the record of the version, and the
+// process ended before the move. A power cut during the replay does not lose the version.
+func TestReplayOfAMoveWithoutARecord(t *testing.T) {
+	first := &world{t: t, disk: crashfs.New(crashfs.Config{})}
+	if err := runInOrder(first.open, first.register, func() error { return first.put(0, 9) }, first.restart); err != nil {
+		t.Fatal(err)
+	}
+	first.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+		switch op.Verb {
+		case crashfs.VerbCreate:
+			return &crashfs.Fault{Err: syscall.ENOSPC}
+		case crashfs.VerbRename:
+			return &crashfs.Fault{Err: crashfs.ErrCrashed}
+		}
+		return nil
+	})
+	if err := first.quarantine(0); err == nil {
+		t.Fatal("the move did not fail")
+	}
+	for seed := range uint64(16) {
+		w := &world{t: t, disk: first.disk.SyncedCopy()}
+		var renamed atomic.Bool
+		w.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+			if op.Verb != crashfs.VerbRename {
+				return nil
+			}
+			renamed.Store(true)
+			return &crashfs.Fault{Err: crashfs.ErrCrashed, After: true}
+		})
+		if err := w.open(); err == nil || !renamed.Load() {
+			t.Fatalf("seed %d: the replay did not end in the move: %v", seed, err)
+		}
+		w.disk = w.disk.Crash(seed)
+		if err := runInOrder(w.open, w.register); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		if claim, err := putBlock(w.store, crashBlocks[0], 4); err != nil || claim.Version.Less(version(9)) {
+			t.Errorf("seed %d: the next put has version %v: %v", seed, claim.Version, err)
+		}
+		_ = w.close()
+	}
+}

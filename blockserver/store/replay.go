@@ -199,11 +199,18 @@ func (d *disk) redoChange(e entry, sync bool) error {
 		if _, err := d.fs.Stat(d.blockName(e.hash)); durable.IsAbsent(err) {
 			return nil
 		}
-		return d.moveToQuarantine(e.hash, e.version)
+		return d.quarantineInReplay(e)
 	case settled:
 		return d.checkSettled(e, sync)
 	}
 	return nil
+}
+
+func (d *disk) quarantineInReplay(e entry) error {
+	if err := d.recordVersion(e.hash, e.version); err != nil {
+		return err
+	}
+	return d.moveToQuarantine(e.hash, e.version)
 }
 
 // checkSettled corrects the counts if the crash came before the name of a large block was durable.
@@ -217,10 +224,7 @@ func (d *disk) checkSettled(e entry, sync bool) error {
 		return nil
 	case protocol.KindOf(err) == protocol.Corrupt:
 		d.countChange(&uncounted)
-		if err := d.recordVersion(e.hash, e.version); err != nil {
-			return err
-		}
-		return d.moveToQuarantine(e.hash, e.version)
+		return d.quarantineInReplay(e)
 	case isBadFile(err):
 		return nil // a single read may fail by chance; the next one or the scrub decides
 	case err != nil:

@@ -28,7 +28,8 @@
 //
 // Invariants, by name (reclamation.md, Rules of a block server):
 //   - Version only grows: after a store or touch at u, a hash that was present at u₀ is at
-//     max(u₀, u). Torn writes, quarantine and a move to another disk do not change that.
+//     max(u₀, u). Torn writes, quarantine and a move to another disk do not change that;
+//     recordVersion has the one exception.
 //   - Verified before acknowledged: by the operation itself, by its caller in this
 //     process (PutRequest.Verified), or earlier in this start.
 //   - Durable before acknowledged: the bytes, the name and the count; a small block has all
