@@ -190,24 +190,32 @@ func TestParityThatTheMetadataDoesNotKnow(t *testing.T) {
 
 // The first disk has a copy of parity with a flipped bit in its description of the stripe.
 func TestRottenParityHidesNoGoodParity(t *testing.T) {
-	b := newBed(t, 1)
-	content := b.newContent(2 * blockSize)
-	b.put("docs", "x", content)
-	hashes := b.hashesOf("docs", "x")
-	described, blocks, err := parity.Encode(1, 2<<8|2, hashes, [][]byte{b.c.CompressBlock(content[:blockSize]), b.c.CompressBlock(content[blockSize:])})
-	must(t, err)
-	for i, block := range blocks {
-		b.put("parity", strconv.Itoa(i), block, client.WithBlockSize(2*blockSize))
+	for _, goodCopy := range []string{"disk", "node"} {
+		t.Run(goodCopy, func(t *testing.T) {
+			b := newBed(t, 1)
+			content := b.newContent(2 * blockSize)
+			b.put("docs", "x", content)
+			hashes := b.hashesOf("docs", "x")
+			described, blocks, err := parity.Encode(1, 2<<8|2, hashes, [][]byte{b.c.CompressBlock(content[:blockSize]), b.c.CompressBlock(content[blockSize:])})
+			must(t, err)
+			for i, block := range blocks {
+				b.put("parity", strconv.Itoa(i), block, client.WithBlockSize(2*blockSize))
+			}
+			first, second := protocol.HashOf(blocks[0]), protocol.HashOf(blocks[1])
+			disks := []string{b.diskWith(first), b.diskWith(second)}
+			if goodCopy == "disk" {
+				disks = append(disks, b.diskWith(first))
+				must(t, os.Remove(b.filesOf(first)[0]))
+			}
+			file, err := os.ReadFile(blockPath(disks[0], first))
+			must(t, err)
+			file[bytes.Index(file, described.Data[0].Form[:])] ^= 1
+			writeFile(t, blockPath(disks[0], first), file)
+			b.lose(hashes...)
+			b.heal(Config{Disks: disks})
+			b.expectContent("docs", "x", content)
+		})
 	}
-	first, second := protocol.HashOf(blocks[0]), protocol.HashOf(blocks[1])
-	rotten := b.diskWith(first)
-	file, err := os.ReadFile(blockPath(rotten, first))
-	must(t, err)
-	file[bytes.Index(file, described.Data[0].Form[:])] ^= 1
-	writeFile(t, blockPath(rotten, first), file)
-	b.lose(hashes...)
-	b.healAll(Config{Disks: []string{rotten, b.diskWith(first, second)}}, map[string]uint64{"stripes": 2})
-	b.expectContent("docs", "x", content)
 }
 
 // The stripe of 2+3 has lost both data blocks, and a gateway has spoiled its first parity block.

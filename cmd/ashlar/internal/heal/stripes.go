@@ -64,7 +64,7 @@ func (r *round) decodeStripes(ctx context.Context) error {
 	if err := r.decodeMissing(ctx, f); err != nil || r.open.Load() == 0 {
 		return err
 	}
-	if found, err := r.findParity(ctx); err != nil || !found {
+	if found, err := r.findParity(ctx, f); err != nil || !found {
 		return err
 	}
 	return r.decodeMissing(ctx, f)
@@ -128,14 +128,7 @@ func (r *round) addPiece(ctx context.Context, f fleet, d *parity.Decoder, s *str
 	if r.wants(hash) {
 		return
 	}
-	readers := r.diskReaders(hash)
-	if b := r.byHash[hash]; b != nil && b.read != nil && b.source != "stripes" {
-		readers = append(readers, b.read) // a dry run has not stored it
-	}
-	for _, node := range f.responding {
-		readers = append(readers, r.nodeReader(hash, node))
-	}
-	for _, read := range readers {
+	for _, read := range r.pieceReaders(f, hash) {
 		c := read(ctx)
 		piece := c.plain
 		if position < len(s.Data) {
@@ -147,8 +140,30 @@ func (r *round) addPiece(ctx context.Context, f fleet, d *parity.Decoder, s *str
 	}
 }
 
+// pieceReaders returns a reader for each place that may have a piece.
+func (r *round) pieceReaders(f fleet, hash protocol.Hash) []reader {
+	readers := r.diskReaders(hash)
+	if b := r.byHash[hash]; b != nil && b.read != nil && b.source != "stripes" {
+		readers = append(readers, b.read) // a dry run has not stored it
+	}
+	for _, node := range f.responding {
+		readers = append(readers, r.nodeReader(hash, node))
+	}
+	return readers
+}
+
+// readPlain returns the verified bytes of a piece, or none.
+func (r *round) readPlain(ctx context.Context, f fleet, hash protocol.Hash) []byte {
+	for _, read := range r.pieceReaders(f, hash) {
+		if plain := read(ctx).plain; len(plain) > 0 {
+			return plain
+		}
+	}
+	return nil
+}
+
 // findParity looks on the disks for parity of the missing blocks that the metadata does not know, as after a restore.
-func (r *round) findParity(ctx context.Context) (found bool, err error) {
+func (r *round) findParity(ctx context.Context, f fleet) (found bool, err error) {
 	stream, err := newDecoder(1)
 	if err != nil {
 		return false, err
@@ -159,12 +174,13 @@ func (r *round) findParity(ctx context.Context) (found bool, err error) {
 			if err := canceled(ctx); err != nil {
 				return false, err
 			}
-			described, position, err := parity.ParseHeader(r.readStart(stream, d, hash, file))
-			if err != nil || !slices.ContainsFunc(described.Data, func(b parity.Block) bool { return r.wants(b.Hash) }) {
+			unverified, _, err := parity.ParseHeader(r.readStart(stream, d, hash, file))
+			if err != nil || !slices.ContainsFunc(unverified.Data, func(b parity.Block) bool { return r.wants(b.Hash) }) {
 				continue
 			}
 			// The description in a bad file would keep good parity from its stripe.
-			if len(r.decode(hash, r.readFrames(d, hash, file)).plain) == 0 {
+			described, position, err := parity.ParseHeader(r.readPlain(ctx, f, hash))
+			if err != nil {
 				continue
 			}
 			for _, data := range described.Data {
