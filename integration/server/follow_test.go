@@ -50,7 +50,9 @@ func TestARequestCanBeFollowed(t *testing.T) {
 
 	t.Run("S3", func(t *testing.T) {
 		wrongDigest := http.Header{"Content-Md5": {"1B2M2Y8AsgTpgAmY7PhCfg=="}}
-		a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/docs/new", Header: wrongDigest, Body: randomBytes(24 << 20)})
+		// The gateway cannot hold all of it, so it stores blocks before it reads the end.
+		body := randomBytes((client.MaxBlocksInFlight + 2) * protocol.DefaultBlockSize)
+		a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/docs/new", Header: wrongDigest, Body: body})
 		must(t, err)
 		id := findMatch(t, string(a.Body), `BadDigest.*<RequestId>(\w+)<`)
 		awaitLogged(t, m, id, map[string]int{"": 1, "blockserver": 3})
