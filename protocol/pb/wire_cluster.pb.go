@@ -71,7 +71,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type Finding_Severity int32
@@ -125,7 +125,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -1799,7 +1799,8 @@ type FindingsAnswer struct {
 	// Only the leader knows.
 	FreeSpace *FreeSpace `protobuf:"bytes,460,opt,name=free_space,json=freeSpace,proto3" json:"free_space,omitempty"`
 	// That of the responding metaserver, as in BlockserverStatus.
-	Release       string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	Release       string        `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	Exports       []*LastExport `protobuf:"bytes,750,rep,name=exports,proto3" json:"exports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1883,6 +1884,135 @@ func (x *FindingsAnswer) GetRelease() string {
 	return ""
 }
 
+func (x *FindingsAnswer) GetExports() []*LastExport {
+	if x != nil {
+		return x.Exports
+	}
+	return nil
+}
+
+// LastExport describes the last complete run of `ashlar export` to one target. Times are for reports only.
+type LastExport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// HOST:FOLDER, or a URL without credentials.
+	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// 0 if no run is complete yet.
+	StartedUnixMs int64 `protobuf:"varint,2,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
+	// When the record was written, by a metaserver's clock.
+	RecordedUnixMs int64 `protobuf:"varint,3,opt,name=recorded_unix_ms,json=recordedUnixMs,proto3" json:"recorded_unix_ms,omitempty"`
+	// The expected time between two runs; 0 if the runs are not regular.
+	EveryMs int64 `protobuf:"varint,4,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	// every_ms was given by the operator, and not derived from earlier_starts_unix_ms.
+	EveryStated         bool    `protobuf:"varint,5,opt,name=every_stated,json=everyStated,proto3" json:"every_stated,omitempty"`
+	EarlierStartsUnixMs []int64 `protobuf:"varint,6,rep,packed,name=earlier_starts_unix_ms,json=earlierStartsUnixMs,proto3" json:"earlier_starts_unix_ms,omitempty"`
+	Buckets             uint64  `protobuf:"varint,7,opt,name=buckets,proto3" json:"buckets,omitempty"`
+	Versions            uint64  `protobuf:"varint,8,opt,name=versions,proto3" json:"versions,omitempty"`
+	Bytes               uint64  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Encrypted           bool    `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *LastExport) Reset() {
+	*x = LastExport{}
+	mi := &file_wire_cluster_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastExport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastExport) ProtoMessage() {}
+
+func (x *LastExport) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
+func (*LastExport) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *LastExport) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *LastExport) GetStartedUnixMs() int64 {
+	if x != nil {
+		return x.StartedUnixMs
+	}
+	return 0
+}
+
+func (x *LastExport) GetRecordedUnixMs() int64 {
+	if x != nil {
+		return x.RecordedUnixMs
+	}
+	return 0
+}
+
+func (x *LastExport) GetEveryMs() int64 {
+	if x != nil {
+		return x.EveryMs
+	}
+	return 0
+}
+
+func (x *LastExport) GetEveryStated() bool {
+	if x != nil {
+		return x.EveryStated
+	}
+	return false
+}
+
+func (x *LastExport) GetEarlierStartsUnixMs() []int64 {
+	if x != nil {
+		return x.EarlierStartsUnixMs
+	}
+	return nil
+}
+
+func (x *LastExport) GetBuckets() uint64 {
+	if x != nil {
+		return x.Buckets
+	}
+	return 0
+}
+
+func (x *LastExport) GetVersions() uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *LastExport) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *LastExport) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
 // FreeSpace says how much more the blockservers can store.
 type FreeSpace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1896,7 +2026,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2038,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2051,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -1952,7 +2082,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2094,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2107,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2019,7 +2149,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2161,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2174,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Survival) GetText() string {
@@ -2095,7 +2225,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2237,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2250,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2159,7 +2289,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2301,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2314,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2402,7 +2532,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\"9\n" +
 	"\x0fFindingsRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xc9\x02\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xfb\x02\n" +
 	"\x0eFindingsAnswer\x12.\n" +
 	"\bfindings\x18\x01 \x03(\v2\x12.ashlar.v1.FindingR\bfindings\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -2412,7 +2542,21 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\fsurvives_now\x18\x05 \x01(\v2\x13.ashlar.v1.SurvivalR\vsurvivesNow\x124\n" +
 	"\n" +
 	"free_space\x18\xcc\x03 \x01(\v2\x14.ashlar.v1.FreeSpaceR\tfreeSpace\x12\x19\n" +
-	"\arelease\x18\xe7\x04 \x01(\tR\arelease\"N\n" +
+	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x120\n" +
+	"\aexports\x18\xee\x05 \x03(\v2\x15.ashlar.v1.LastExportR\aexports\"\xd3\x02\n" +
+	"\n" +
+	"LastExport\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12&\n" +
+	"\x0fstarted_unix_ms\x18\x02 \x01(\x03R\rstartedUnixMs\x12(\n" +
+	"\x10recorded_unix_ms\x18\x03 \x01(\x03R\x0erecordedUnixMs\x12\x19\n" +
+	"\bevery_ms\x18\x04 \x01(\x03R\aeveryMs\x12!\n" +
+	"\fevery_stated\x18\x05 \x01(\bR\veveryStated\x123\n" +
+	"\x16earlier_starts_unix_ms\x18\x06 \x03(\x03R\x13earlierStartsUnixMs\x12\x18\n" +
+	"\abuckets\x18\a \x01(\x04R\abuckets\x12\x1a\n" +
+	"\bversions\x18\b \x01(\x04R\bversions\x12\x14\n" +
+	"\x05bytes\x18\t \x01(\x04R\x05bytes\x12\x1c\n" +
+	"\tencrypted\x18\n" +
+	" \x01(\bR\tencrypted\"N\n" +
 	"\tFreeSpace\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x01 \x01(\x04R\tfreeBytes\x12\"\n" +
@@ -2461,7 +2605,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wire_cluster_proto_goTypes = []any{
 	(LossOutcome_Data)(0),         // 0: ashlar.v1.LossOutcome.Data
 	(Finding_Severity)(0),         // 1: ashlar.v1.Finding.Severity
@@ -2480,61 +2624,63 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*MemberTransferAnswer)(nil),  // 14: ashlar.v1.MemberTransferAnswer
 	(*FindingsRequest)(nil),       // 15: ashlar.v1.FindingsRequest
 	(*FindingsAnswer)(nil),        // 16: ashlar.v1.FindingsAnswer
-	(*FreeSpace)(nil),             // 17: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 18: ashlar.v1.Fit
-	(*Survival)(nil),              // 19: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 20: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 21: ashlar.v1.Finding
-	(Level)(0),                    // 22: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 23: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 24: ashlar.v1.Version
-	(*BlockNode)(nil),             // 25: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 26: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 27: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 28: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 29: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 30: ashlar.v1.WrongParity
+	(*LastExport)(nil),            // 17: ashlar.v1.LastExport
+	(*FreeSpace)(nil),             // 18: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 19: ashlar.v1.Fit
+	(*Survival)(nil),              // 20: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 21: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 22: ashlar.v1.Finding
+	(Level)(0),                    // 23: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 24: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 25: ashlar.v1.Version
+	(*BlockNode)(nil),             // 26: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 27: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 28: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 29: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 30: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 31: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	22, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	23, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	24, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	24, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	24, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	23, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	24, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	25, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	25, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	25, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	3,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	4,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	25, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	24, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	26, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	27, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	28, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	29, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	30, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	29, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	26, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	25, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	27, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	28, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	29, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	30, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	31, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	30, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	8,  // 15: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	8,  // 16: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	24, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	29, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	22, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	25, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	30, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	23, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	4,  // 20: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	22, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	21, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	19, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	19, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	17, // 26: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	18, // 27: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	20, // 28: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	20, // 29: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	20, // 30: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	20, // 31: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	0,  // 32: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	1,  // 33: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	23, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	22, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	25, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	20, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	20, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	18, // 26: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	17, // 27: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	19, // 28: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	21, // 29: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	21, // 30: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	21, // 31: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	21, // 32: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	0,  // 33: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	1,  // 34: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -2554,7 +2700,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
