@@ -163,6 +163,8 @@ const (
 	PathScrub = "/v1/scrub"
 	// PathContents lists the blocks of all objects, for `ashlar heal`.
 	PathContents = "/v1/contents"
+	// PathReferences lists the block references of a bucket, for `ashlar du --unique`.
+	PathReferences = "/v1/references"
 	// PathDamaged lists the objects that cannot be read whole.
 	PathDamaged = "/v1/damaged"
 	// PathFindings lists what an operator should know about the cluster.
