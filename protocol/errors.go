@@ -100,7 +100,7 @@ const (
 	NeedsVersioning Kind = 41
 	// TicketRefused: a gateway's delegation ticket has expired, or its key has. The gateway requests a new ticket.
 	TicketRefused Kind = 42
-	// QuotaExceeded: the write would take a bucket above its quota. The detail says what uses the space.
+	// QuotaExceeded: the write would take a bucket or its owner above a quota. The detail names the quota.
 	QuotaExceeded Kind = 43
 	// Conflict: an import would replace or hide an object that was written in this cluster.
 	Conflict Kind = 44

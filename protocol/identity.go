@@ -10,7 +10,9 @@ const (
 	// limits are per tenant and per user.
 	MaxUserKeys        = 200_000
 	MaxUserKeysOfOwner = 50_000
-	MaxKeysOfUser      = 1000
+	// MaxLimits bounds the owners, users and keys that have a quota or a rate limit.
+	MaxLimits     = 10_000
+	MaxKeysOfUser = 1000
 	// MaxGroupsOfUser bounds a user's explicit group memberships, and also those that come from its identity provider.
 	MaxGroupsOfUser = 64
 	// MaxAttachedPolicies and MaxInlinePolicies bound the policies of one user, group or role.

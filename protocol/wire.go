@@ -101,6 +101,8 @@ const (
 	PathUsageGet         = "/v1/usage/get"
 	PathUsageList        = "/v1/usage/list"
 	PathQuotaCheck       = "/v1/quota/check"
+	PathOwnerUsage       = "/v1/usage/owners"
+	PathRateLimits       = "/v1/limit/rates"
 	PathFeedRead         = "/v1/feed/read"
 	PathFeedGet          = "/v1/feed/get"
 	PathFeedReader       = "/v1/feed/reader"

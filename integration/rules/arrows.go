@@ -111,7 +111,7 @@ var rooms = []room{
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
-	{"internal/identities", []string{"protocol", "protocol/pb"}},
+	{"internal/identities", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},

@@ -1,8 +1,10 @@
 // Package identities has what clients and metaservers both know about users, groups, roles, named policies and
-// providers: their names and ids, and the versions of a policy. All five are a pb.Identity.
+// providers: their names and ids, and the versions of a policy. All five are a pb.Identity, and so are the limits of
+// owners, users and keys.
 package identities
 
 import (
+	"cmp"
 	"encoding/base32"
 	"slices"
 	"strings"
@@ -18,6 +20,7 @@ const (
 	Role     = pb.IdentityKind_IDENTITY_KIND_ROLE
 	Policy   = pb.IdentityKind_IDENTITY_KIND_POLICY
 	Provider = pb.IdentityKind_IDENTITY_KIND_PROVIDER
+	Limit    = pb.IdentityKind_IDENTITY_KIND_LIMIT
 )
 
 const (
@@ -30,19 +33,21 @@ const (
 )
 
 var kinds = [...]struct{ name, idPrefix string }{
-	{"identity", ""}, User: {"user", "ASHU"}, Group: {"group", "ASHG"}, Role: {"role", "ASHR"}, Policy: {"policy", "ASHP"}, Provider: {"provider", "ASHO"},
+	{"identity", ""},
+	User: {"user", "ASHU"}, Group: {"group", "ASHG"}, Role: {"role", "ASHR"}, Policy: {"policy", "ASHP"}, Provider: {"provider", "ASHO"},
+	Limit: {"limit", "ASHL"},
 }
 
-// CheckKind returns InvalidArgument unless kind is a user, group, role, policy or provider.
+// CheckKind returns InvalidArgument unless kind is a user, group, role, policy, provider or limit.
 func CheckKind(kind pb.IdentityKind) error {
-	if kind < User || kind > Provider {
-		return protocol.Errorf(protocol.InvalidArgument, "an identity must be a user, group, role, policy or provider, not of kind %d", kind)
+	if kind < User || kind > Limit {
+		return protocol.Errorf(protocol.InvalidArgument, "an identity must be a user, group, role, policy, provider or limit, not of kind %d", kind)
 	}
 	return nil
 }
 
 func known(kind pb.IdentityKind) pb.IdentityKind {
-	if kind < User || kind > Provider {
+	if kind < User || kind > Limit {
 		return 0
 	}
 	return kind
@@ -54,6 +59,9 @@ func KindName(kind pb.IdentityKind) string { return kinds[known(kind)].name }
 // CheckName returns InvalidArgument unless an identity of this kind can have the name. These are the names of AWS's IAM.
 // A provider may also be named like its address.
 func CheckName(kind pb.IdentityKind, name string) error {
+	if kind == Limit {
+		return checkLimitName(name)
+	}
 	limit, marks := MaxName, "_+=,.@-"
 	if kind == Provider {
 		limit, marks = MaxProviderName, marks+"/:~%[]"
@@ -78,7 +86,7 @@ func MakeID(kind pb.IdentityKind, random [RandomSize]byte) string {
 
 // KindOfID returns the kind of the identities that have such ids, or 0 if id is not that of an identity.
 func KindOfID(id string) pb.IdentityKind {
-	for kind := User; kind <= Provider && len(id) == IDLength; kind++ {
+	for kind := User; kind <= Limit && len(id) == IDLength; kind++ {
 		if digits, ok := strings.CutPrefix(id, kinds[kind].idPrefix); ok {
 			if random, err := base32.StdEncoding.DecodeString(digits); err == nil && len(random) == RandomSize {
 				return kind
@@ -94,7 +102,13 @@ func Ref(x *pb.Identity) *pb.IdentityRef {
 }
 
 // Title names x in a message, for example: user "ann".
-func Title(x *pb.Identity) string { return KindName(x.GetKind()) + " " + protocol.Quote(x.GetName()) }
+func Title(x *pb.Identity) string {
+	if x.GetKind() == Limit {
+		scope, subject := SplitLimit(x.GetName())
+		return "limit of the " + scope + " " + protocol.Quote(cmp.Or(subject, x.GetOwner()))
+	}
+	return KindName(x.GetKind()) + " " + protocol.Quote(x.GetName())
+}
 
 // Document returns the default version of a named policy.
 func Document(policy *pb.Identity) string {

@@ -321,7 +321,9 @@ type BucketInfo struct {
 	AdoptionCursor string     `protobuf:"bytes,10,opt,name=adoption_cursor,json=adoptionCursor,proto3" json:"adoption_cursor,omitempty"`
 	Versioning     Versioning `protobuf:"varint,30,opt,name=versioning,proto3,enum=ashlar.v1.Versioning" json:"versioning,omitempty"`
 	// Not set: there is none. Zero bytes or objects: no limit on those.
-	Quota            *Amount           `protobuf:"bytes,35,opt,name=quota,proto3" json:"quota,omitempty"`
+	Quota *Amount `protobuf:"bytes,35,opt,name=quota,proto3" json:"quota,omitempty"`
+	// The owner has a quota on bytes or objects. Only set in the response to a request for one bucket.
+	OwnerHasQuota    bool              `protobuf:"varint,800,opt,name=owner_has_quota,json=ownerHasQuota,proto3" json:"owner_has_quota,omitempty"`
 	ObjectLock       bool              `protobuf:"varint,50,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	DefaultRetention *DefaultRetention `protobuf:"bytes,51,opt,name=default_retention,json=defaultRetention,proto3" json:"default_retention,omitempty"`
 	// Set if the bucket is read-only, and shows this snapshot.
@@ -473,6 +475,13 @@ func (x *BucketInfo) GetQuota() *Amount {
 		return x.Quota
 	}
 	return nil
+}
+
+func (x *BucketInfo) GetOwnerHasQuota() bool {
+	if x != nil {
+		return x.OwnerHasQuota
+	}
+	return false
 }
 
 func (x *BucketInfo) GetObjectLock() bool {
@@ -2048,7 +2057,7 @@ var File_wire_bucket_proto protoreflect.FileDescriptor
 const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x11wire_bucket.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\x96\t\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x0fwire_lock.proto\x1a\x10wire_quota.proto\x1a\x13wire_snapshot.proto\"\xbf\t\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -2070,7 +2079,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\n" +
 	"versioning\x18\x1e \x01(\x0e2\x15.ashlar.v1.VersioningR\n" +
 	"versioning\x12'\n" +
-	"\x05quota\x18# \x01(\v2\x11.ashlar.v1.AmountR\x05quota\x12\x1f\n" +
+	"\x05quota\x18# \x01(\v2\x11.ashlar.v1.AmountR\x05quota\x12'\n" +
+	"\x0fowner_has_quota\x18\xa0\x06 \x01(\bR\rownerHasQuota\x12\x1f\n" +
 	"\vobject_lock\x182 \x01(\bR\n" +
 	"objectLock\x12H\n" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +

@@ -48,6 +48,18 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OwnerHasQuota {
+		i--
+		if m.OwnerHasQuota {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x32
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Compression != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Compression))
 		i--
@@ -1871,6 +1883,9 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if m.Compression != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Compression))
 	}
+	if m.OwnerHasQuota {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3142,6 +3157,26 @@ func (m *BucketInfo) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 800:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OwnerHasQuota", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OwnerHasQuota = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

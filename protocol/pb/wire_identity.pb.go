@@ -32,6 +32,8 @@ const (
 	IdentityKind_IDENTITY_KIND_ROLE     IdentityKind = 3
 	IdentityKind_IDENTITY_KIND_POLICY   IdentityKind = 4
 	IdentityKind_IDENTITY_KIND_PROVIDER IdentityKind = 5
+	// From feature level 5 on: the quota and the rate limits of an owner, a user or a key.
+	IdentityKind_IDENTITY_KIND_LIMIT IdentityKind = 6
 )
 
 // Enum value maps for IdentityKind.
@@ -43,6 +45,7 @@ var (
 		3: "IDENTITY_KIND_ROLE",
 		4: "IDENTITY_KIND_POLICY",
 		5: "IDENTITY_KIND_PROVIDER",
+		6: "IDENTITY_KIND_LIMIT",
 	}
 	IdentityKind_value = map[string]int32{
 		"IDENTITY_KIND_UNKNOWN":  0,
@@ -51,6 +54,7 @@ var (
 		"IDENTITY_KIND_ROLE":     3,
 		"IDENTITY_KIND_POLICY":   4,
 		"IDENTITY_KIND_PROVIDER": 5,
+		"IDENTITY_KIND_LIMIT":    6,
 	}
 )
 
@@ -133,8 +137,10 @@ type Identity struct {
 	// Set by the cluster: the highest number so far. No number is used twice.
 	LastVersion uint32 `protobuf:"varint,62,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`
 	// Set by the cluster: every owner has this policy, and nobody can change it.
-	BuiltIn       bool      `protobuf:"varint,63,opt,name=built_in,json=builtIn,proto3" json:"built_in,omitempty"`
-	Provider      *Provider `protobuf:"bytes,70,opt,name=provider,proto3" json:"provider,omitempty"`
+	BuiltIn  bool      `protobuf:"varint,63,opt,name=built_in,json=builtIn,proto3" json:"built_in,omitempty"`
+	Provider *Provider `protobuf:"bytes,70,opt,name=provider,proto3" json:"provider,omitempty"`
+	// A limit. Its name is "owner", "user/NAME" or "key/ID". The limits of keys belong to the owner "ashlar".
+	Limit         *Limit `protobuf:"bytes,800,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,6 +374,13 @@ func (x *Identity) GetBuiltIn() bool {
 func (x *Identity) GetProvider() *Provider {
 	if x != nil {
 		return x.Provider
+	}
+	return nil
+}
+
+func (x *Identity) GetLimit() *Limit {
+	if x != nil {
+		return x.Limit
 	}
 	return nil
 }
@@ -1103,7 +1116,7 @@ func (x *IdentityGetAnswer) GetVersion() *Version {
 // not listed.
 type IdentityListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unknown: all kinds.
+	// Unknown: all kinds, but limits only with all_owners.
 	Kind IdentityKind `protobuf:"varint,1,opt,name=kind,proto3,enum=ashlar.v1.IdentityKind" json:"kind,omitempty"`
 	// Empty: the caller's owner.
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -1661,7 +1674,7 @@ var File_wire_identity_proto protoreflect.FileDescriptor
 const file_wire_identity_proto_rawDesc = "" +
 	"\n" +
 	"\x13wire_identity.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0ewire_key.proto\"\xf1\b\n" +
+	"wire.proto\x1a\x0ewire_key.proto\x1a\x10wire_quota.proto\"\x9a\t\n" +
 	"\bIdentity\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.ashlar.v1.IdentityKindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -1692,7 +1705,8 @@ const file_wire_identity_proto_rawDesc = "" +
 	"\x0fdefault_version\x18= \x01(\rR\x0edefaultVersion\x12!\n" +
 	"\flast_version\x18> \x01(\rR\vlastVersion\x12\x19\n" +
 	"\bbuilt_in\x18? \x01(\bR\abuiltIn\x12/\n" +
-	"\bprovider\x18F \x01(\v2\x13.ashlar.v1.ProviderR\bprovider\">\n" +
+	"\bprovider\x18F \x01(\v2\x13.ashlar.v1.ProviderR\bprovider\x12'\n" +
+	"\x05limit\x18\xa0\x06 \x01(\v2\x10.ashlar.v1.LimitR\x05limit\">\n" +
 	"\fInlinePolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\tR\bdocument\"k\n" +
@@ -1790,14 +1804,15 @@ const file_wire_identity_proto_rawDesc = "" +
 	"\asubject\x18\x04 \x01(\tR\asubject\x12\x10\n" +
 	"\x03key\x18\x05 \x01(\tR\x03key\x12\x10\n" +
 	"\x03ids\x18\x06 \x03(\tR\x03ids\x12*\n" +
-	"\x06issued\x18\a \x01(\v2\x12.ashlar.v1.VersionR\x06issued*\xa8\x01\n" +
+	"\x06issued\x18\a \x01(\v2\x12.ashlar.v1.VersionR\x06issued*\xc1\x01\n" +
 	"\fIdentityKind\x12\x19\n" +
 	"\x15IDENTITY_KIND_UNKNOWN\x10\x00\x12\x16\n" +
 	"\x12IDENTITY_KIND_USER\x10\x01\x12\x17\n" +
 	"\x13IDENTITY_KIND_GROUP\x10\x02\x12\x16\n" +
 	"\x12IDENTITY_KIND_ROLE\x10\x03\x12\x18\n" +
 	"\x14IDENTITY_KIND_POLICY\x10\x04\x12\x1a\n" +
-	"\x16IDENTITY_KIND_PROVIDER\x10\x05B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x16IDENTITY_KIND_PROVIDER\x10\x05\x12\x17\n" +
+	"\x13IDENTITY_KIND_LIMIT\x10\x06B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_identity_proto_rawDescOnce sync.Once
@@ -1838,6 +1853,7 @@ var file_wire_identity_proto_goTypes = []any{
 	(*Meta)(nil),                    // 21: ashlar.v1.Meta
 	(*Version)(nil),                 // 22: ashlar.v1.Version
 	(*Grant)(nil),                   // 23: ashlar.v1.Grant
+	(*Limit)(nil),                   // 24: ashlar.v1.Limit
 }
 var file_wire_identity_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.Identity.kind:type_name -> ashlar.v1.IdentityKind
@@ -1852,30 +1868,31 @@ var file_wire_identity_proto_depIdxs = []int32{
 	5,  // 9: ashlar.v1.Identity.mirror:type_name -> ashlar.v1.Mirror
 	3,  // 10: ashlar.v1.Identity.policy_versions:type_name -> ashlar.v1.PolicyVersion
 	6,  // 11: ashlar.v1.Identity.provider:type_name -> ashlar.v1.Provider
-	0,  // 12: ashlar.v1.IdentityRef.kind:type_name -> ashlar.v1.IdentityKind
-	1,  // 13: ashlar.v1.IdentityPutRequest.identity:type_name -> ashlar.v1.Identity
-	22, // 14: ashlar.v1.IdentityPutRequest.if_version:type_name -> ashlar.v1.Version
-	1,  // 15: ashlar.v1.IdentityPutAnswer.identity:type_name -> ashlar.v1.Identity
-	22, // 16: ashlar.v1.IdentityPutAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 17: ashlar.v1.IdentityGetRequest.identity:type_name -> ashlar.v1.IdentityRef
-	1,  // 18: ashlar.v1.IdentityGetAnswer.identity:type_name -> ashlar.v1.Identity
-	22, // 19: ashlar.v1.IdentityGetAnswer.version:type_name -> ashlar.v1.Version
-	0,  // 20: ashlar.v1.IdentityListRequest.kind:type_name -> ashlar.v1.IdentityKind
-	7,  // 21: ashlar.v1.IdentityListRequest.using:type_name -> ashlar.v1.IdentityRef
-	1,  // 22: ashlar.v1.IdentityListAnswer.identities:type_name -> ashlar.v1.Identity
-	22, // 23: ashlar.v1.IdentityListAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 24: ashlar.v1.IdentityDeleteRequest.identity:type_name -> ashlar.v1.IdentityRef
-	22, // 25: ashlar.v1.IdentityDeleteRequest.if_version:type_name -> ashlar.v1.Version
-	22, // 26: ashlar.v1.IdentityDeleteAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 27: ashlar.v1.SessionsRevokeRequest.identity:type_name -> ashlar.v1.IdentityRef
-	22, // 28: ashlar.v1.SessionsRevokeAnswer.version:type_name -> ashlar.v1.Version
-	22, // 29: ashlar.v1.IdentitySettingsAnswer.version:type_name -> ashlar.v1.Version
-	22, // 30: ashlar.v1.Actor.issued:type_name -> ashlar.v1.Version
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	24, // 12: ashlar.v1.Identity.limit:type_name -> ashlar.v1.Limit
+	0,  // 13: ashlar.v1.IdentityRef.kind:type_name -> ashlar.v1.IdentityKind
+	1,  // 14: ashlar.v1.IdentityPutRequest.identity:type_name -> ashlar.v1.Identity
+	22, // 15: ashlar.v1.IdentityPutRequest.if_version:type_name -> ashlar.v1.Version
+	1,  // 16: ashlar.v1.IdentityPutAnswer.identity:type_name -> ashlar.v1.Identity
+	22, // 17: ashlar.v1.IdentityPutAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 18: ashlar.v1.IdentityGetRequest.identity:type_name -> ashlar.v1.IdentityRef
+	1,  // 19: ashlar.v1.IdentityGetAnswer.identity:type_name -> ashlar.v1.Identity
+	22, // 20: ashlar.v1.IdentityGetAnswer.version:type_name -> ashlar.v1.Version
+	0,  // 21: ashlar.v1.IdentityListRequest.kind:type_name -> ashlar.v1.IdentityKind
+	7,  // 22: ashlar.v1.IdentityListRequest.using:type_name -> ashlar.v1.IdentityRef
+	1,  // 23: ashlar.v1.IdentityListAnswer.identities:type_name -> ashlar.v1.Identity
+	22, // 24: ashlar.v1.IdentityListAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 25: ashlar.v1.IdentityDeleteRequest.identity:type_name -> ashlar.v1.IdentityRef
+	22, // 26: ashlar.v1.IdentityDeleteRequest.if_version:type_name -> ashlar.v1.Version
+	22, // 27: ashlar.v1.IdentityDeleteAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 28: ashlar.v1.SessionsRevokeRequest.identity:type_name -> ashlar.v1.IdentityRef
+	22, // 29: ashlar.v1.SessionsRevokeAnswer.version:type_name -> ashlar.v1.Version
+	22, // 30: ashlar.v1.IdentitySettingsAnswer.version:type_name -> ashlar.v1.Version
+	22, // 31: ashlar.v1.Actor.issued:type_name -> ashlar.v1.Version
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_wire_identity_proto_init() }
@@ -1885,6 +1902,7 @@ func file_wire_identity_proto_init() {
 	}
 	file_wire_proto_init()
 	file_wire_key_proto_init()
+	file_wire_quota_proto_init()
 	file_wire_identity_proto_msgTypes[7].OneofWrappers = []any{}
 	file_wire_identity_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}

@@ -1280,7 +1280,9 @@ type KeyTicketAnswer struct {
 	// For how long the session lasts at most; 0 for a key.
 	SessionLeftMs uint64 `protobuf:"varint,12,opt,name=session_left_ms,json=sessionLeftMs,proto3" json:"session_left_ms,omitempty"`
 	// For folders_in: the prefixes that a grant or policy names, and that the sender may list or write to.
-	Folders       []string `protobuf:"bytes,680,rep,name=folders,proto3" json:"folders,omitempty"`
+	Folders []string `protobuf:"bytes,680,rep,name=folders,proto3" json:"folders,omitempty"`
+	// The subjects, as in RateLimit, whose limits apply to the signer, or without an id to the sender.
+	LimitSubjects []string `protobuf:"bytes,800,rep,name=limit_subjects,json=limitSubjects,proto3" json:"limit_subjects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1402,6 +1404,13 @@ func (x *KeyTicketAnswer) GetSessionLeftMs() uint64 {
 func (x *KeyTicketAnswer) GetFolders() []string {
 	if x != nil {
 		return x.Folders
+	}
+	return nil
+}
+
+func (x *KeyTicketAnswer) GetLimitSubjects() []string {
+	if x != nil {
+		return x.LimitSubjects
 	}
 	return nil
 }
@@ -2143,7 +2152,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"folders_in\x18\xa8\x05 \x01(\tR\tfoldersIn\x12\"\n" +
 	"\ffirst_ticket\x18\xbc\x05 \x01(\fR\vfirstTicket\x12\x1e\n" +
 	"\n" +
-	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\"\xcc\x04\n" +
+	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\"\xf4\x04\n" +
 	"\x0fKeyTicketAnswer\x12<\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\".ashlar.v1.KeyTicketAnswer.OutcomeR\aoutcome\x12\x1f\n" +
 	"\vis_operator\x18\x02 \x01(\bR\n" +
@@ -2160,7 +2169,8 @@ const file_wire_key_proto_rawDesc = "" +
 	" \x01(\tR\asession\x12\x18\n" +
 	"\asubject\x18\v \x01(\tR\asubject\x12&\n" +
 	"\x0fsession_left_ms\x18\f \x01(\x04R\rsessionLeftMs\x12\x19\n" +
-	"\afolders\x18\xa8\x05 \x03(\tR\afolders\"\x8b\x01\n" +
+	"\afolders\x18\xa8\x05 \x03(\tR\afolders\x12&\n" +
+	"\x0elimit_subjects\x18\xa0\x06 \x03(\tR\rlimitSubjects\"\x8b\x01\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x11\n" +
 	"\rNOT_A_GATEWAY\x10\x01\x12\t\n" +

@@ -1154,6 +1154,17 @@ func (m *KeyTicketAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LimitSubjects) > 0 {
+		for iNdEx := len(m.LimitSubjects) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.LimitSubjects[iNdEx])
+			copy(dAtA[i:], m.LimitSubjects[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.LimitSubjects[iNdEx])))
+			i--
+			dAtA[i] = 0x32
+			i--
+			dAtA[i] = 0x82
+		}
+	}
 	if len(m.Folders) > 0 {
 		for iNdEx := len(m.Folders) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Folders[iNdEx])
@@ -2334,6 +2345,12 @@ func (m *KeyTicketAnswer) SizeVT() (n int) {
 	}
 	if len(m.Folders) > 0 {
 		for _, s := range m.Folders {
+			l = len(s)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if len(m.LimitSubjects) > 0 {
+		for _, s := range m.LimitSubjects {
 			l = len(s)
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
@@ -6001,6 +6018,38 @@ func (m *KeyTicketAnswer) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.Folders = append(m.Folders, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
+		case 800:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LimitSubjects", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LimitSubjects = append(m.LimitSubjects, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -434,6 +434,448 @@ func (x *QuotaCheckAnswer) GetVersion() *Version {
 	return nil
 }
 
+// Limit restricts an owner, a user or a key. 0 means no limit. It needs feature level 5.
+type Limit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only for an owner: the sum over its buckets of BucketUsage.total, and the number of its buckets.
+	QuotaBytes   uint64 `protobuf:"varint,1,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	QuotaObjects uint64 `protobuf:"varint,2,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"`
+	QuotaBuckets uint64 `protobuf:"varint,3,opt,name=quota_buckets,json=quotaBuckets,proto3" json:"quota_buckets,omitempty"`
+	// Each gateway enforces these by itself.
+	RequestsPerSecond uint64 `protobuf:"varint,4,opt,name=requests_per_second,json=requestsPerSecond,proto3" json:"requests_per_second,omitempty"`
+	BytesPerSecond    uint64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Limit) Reset() {
+	*x = Limit{}
+	mi := &file_wire_quota_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limit) ProtoMessage() {}
+
+func (x *Limit) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limit.ProtoReflect.Descriptor instead.
+func (*Limit) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Limit) GetQuotaBytes() uint64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
+func (x *Limit) GetQuotaObjects() uint64 {
+	if x != nil {
+		return x.QuotaObjects
+	}
+	return 0
+}
+
+func (x *Limit) GetQuotaBuckets() uint64 {
+	if x != nil {
+		return x.QuotaBuckets
+	}
+	return 0
+}
+
+func (x *Limit) GetRequestsPerSecond() uint64 {
+	if x != nil {
+		return x.RequestsPerSecond
+	}
+	return 0
+}
+
+func (x *Limit) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+// OwnerUsage is the usage that counts for an owner's quota.
+type OwnerUsage struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Owner   string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Bytes   uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Objects uint64                 `protobuf:"varint,3,opt,name=objects,proto3" json:"objects,omitempty"`
+	Buckets uint64                 `protobuf:"varint,4,opt,name=buckets,proto3" json:"buckets,omitempty"`
+	// Not set: the owner has none.
+	Limit         *Limit `protobuf:"bytes,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerUsage) Reset() {
+	*x = OwnerUsage{}
+	mi := &file_wire_quota_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerUsage) ProtoMessage() {}
+
+func (x *OwnerUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerUsage.ProtoReflect.Descriptor instead.
+func (*OwnerUsage) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *OwnerUsage) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *OwnerUsage) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *OwnerUsage) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *OwnerUsage) GetBuckets() uint64 {
+	if x != nil {
+		return x.Buckets
+	}
+	return 0
+}
+
+func (x *OwnerUsage) GetLimit() *Limit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+// OwnerUsageRequest lists the owners that have usage or a limit, by name. It needs the grant identity.
+type OwnerUsageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only this owner. Empty: all for an operator, and otherwise the caller's.
+	Owner         string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerUsageRequest) Reset() {
+	*x = OwnerUsageRequest{}
+	mi := &file_wire_quota_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerUsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerUsageRequest) ProtoMessage() {}
+
+func (x *OwnerUsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerUsageRequest.ProtoReflect.Descriptor instead.
+func (*OwnerUsageRequest) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *OwnerUsageRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *OwnerUsageRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type OwnerUsageAnswer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Owners []*OwnerUsage          `protobuf:"bytes,1,rep,name=owners,proto3" json:"owners,omitempty"`
+	// Not empty: more follows.
+	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	// As in UsageAnswer.
+	Counting      bool `protobuf:"varint,3,opt,name=counting,proto3" json:"counting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerUsageAnswer) Reset() {
+	*x = OwnerUsageAnswer{}
+	mi := &file_wire_quota_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerUsageAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerUsageAnswer) ProtoMessage() {}
+
+func (x *OwnerUsageAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerUsageAnswer.ProtoReflect.Descriptor instead.
+func (*OwnerUsageAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *OwnerUsageAnswer) GetOwners() []*OwnerUsage {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+func (x *OwnerUsageAnswer) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *OwnerUsageAnswer) GetCounting() bool {
+	if x != nil {
+		return x.Counting
+	}
+	return false
+}
+
+// RateLimitsRequest asks for all rate limits. It is for gateways and operators.
+type RateLimitsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The field changed of the last response.
+	Known         *Version `protobuf:"bytes,1,opt,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RateLimitsRequest) Reset() {
+	*x = RateLimitsRequest{}
+	mi := &file_wire_quota_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RateLimitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RateLimitsRequest) ProtoMessage() {}
+
+func (x *RateLimitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RateLimitsRequest.ProtoReflect.Descriptor instead.
+func (*RateLimitsRequest) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RateLimitsRequest) GetKnown() *Version {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+type RateLimitsAnswer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Limits []*RateLimit           `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
+	// The last change of any limit.
+	Changed *Version `protobuf:"bytes,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	// This metaserver has nothing newer than the known version, and lists no limits.
+	Unchanged     bool `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RateLimitsAnswer) Reset() {
+	*x = RateLimitsAnswer{}
+	mi := &file_wire_quota_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RateLimitsAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RateLimitsAnswer) ProtoMessage() {}
+
+func (x *RateLimitsAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RateLimitsAnswer.ProtoReflect.Descriptor instead.
+func (*RateLimitsAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RateLimitsAnswer) GetLimits() []*RateLimit {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *RateLimitsAnswer) GetChanged() *Version {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+func (x *RateLimitsAnswer) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+type RateLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// owner/OWNER, user/NAME/OWNER with the name in lower case, or key/ID.
+	Subject           string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	RequestsPerSecond uint64 `protobuf:"varint,2,opt,name=requests_per_second,json=requestsPerSecond,proto3" json:"requests_per_second,omitempty"`
+	BytesPerSecond    uint64 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *RateLimit) Reset() {
+	*x = RateLimit{}
+	mi := &file_wire_quota_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RateLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RateLimit) ProtoMessage() {}
+
+func (x *RateLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
+func (*RateLimit) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RateLimit) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *RateLimit) GetRequestsPerSecond() uint64 {
+	if x != nil {
+		return x.RequestsPerSecond
+	}
+	return 0
+}
+
+func (x *RateLimit) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
 var File_wire_quota_proto protoreflect.FileDescriptor
 
 const file_wire_quota_proto_rawDesc = "" +
@@ -471,7 +913,38 @@ const file_wire_quota_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\"@\n" +
 	"\x10QuotaCheckAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversionB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xcc\x01\n" +
+	"\x05Limit\x12\x1f\n" +
+	"\vquota_bytes\x18\x01 \x01(\x04R\n" +
+	"quotaBytes\x12#\n" +
+	"\rquota_objects\x18\x02 \x01(\x04R\fquotaObjects\x12#\n" +
+	"\rquota_buckets\x18\x03 \x01(\x04R\fquotaBuckets\x12.\n" +
+	"\x13requests_per_second\x18\x04 \x01(\x04R\x11requestsPerSecond\x12(\n" +
+	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\"\x94\x01\n" +
+	"\n" +
+	"OwnerUsage\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x18\n" +
+	"\aobjects\x18\x03 \x01(\x04R\aobjects\x12\x18\n" +
+	"\abuckets\x18\x04 \x01(\x04R\abuckets\x12&\n" +
+	"\x05limit\x18\x05 \x01(\v2\x10.ashlar.v1.LimitR\x05limit\"?\n" +
+	"\x11OwnerUsageRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"q\n" +
+	"\x10OwnerUsageAnswer\x12-\n" +
+	"\x06owners\x18\x01 \x03(\v2\x15.ashlar.v1.OwnerUsageR\x06owners\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x1a\n" +
+	"\bcounting\x18\x03 \x01(\bR\bcounting\"=\n" +
+	"\x11RateLimitsRequest\x12(\n" +
+	"\x05known\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05known\"\x8c\x01\n" +
+	"\x10RateLimitsAnswer\x12,\n" +
+	"\x06limits\x18\x01 \x03(\v2\x14.ashlar.v1.RateLimitR\x06limits\x12,\n" +
+	"\achanged\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\achanged\x12\x1c\n" +
+	"\tunchanged\x18\x03 \x01(\bR\tunchanged\"\x7f\n" +
+	"\tRateLimit\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12.\n" +
+	"\x13requests_per_second\x18\x02 \x01(\x04R\x11requestsPerSecond\x12(\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecondB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_quota_proto_rawDescOnce sync.Once
@@ -485,7 +958,7 @@ func file_wire_quota_proto_rawDescGZIP() []byte {
 	return file_wire_quota_proto_rawDescData
 }
 
-var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_wire_quota_proto_goTypes = []any{
 	(*Amount)(nil),            // 0: ashlar.v1.Amount
 	(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
@@ -493,8 +966,15 @@ var file_wire_quota_proto_goTypes = []any{
 	(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
 	(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
 	(*QuotaCheckAnswer)(nil),  // 5: ashlar.v1.QuotaCheckAnswer
-	(Level)(0),                // 6: ashlar.v1.Level
-	(*Version)(nil),           // 7: ashlar.v1.Version
+	(*Limit)(nil),             // 6: ashlar.v1.Limit
+	(*OwnerUsage)(nil),        // 7: ashlar.v1.OwnerUsage
+	(*OwnerUsageRequest)(nil), // 8: ashlar.v1.OwnerUsageRequest
+	(*OwnerUsageAnswer)(nil),  // 9: ashlar.v1.OwnerUsageAnswer
+	(*RateLimitsRequest)(nil), // 10: ashlar.v1.RateLimitsRequest
+	(*RateLimitsAnswer)(nil),  // 11: ashlar.v1.RateLimitsAnswer
+	(*RateLimit)(nil),         // 12: ashlar.v1.RateLimit
+	(Level)(0),                // 13: ashlar.v1.Level
+	(*Version)(nil),           // 14: ashlar.v1.Version
 }
 var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
@@ -506,16 +986,21 @@ var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 6: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
 	0,  // 7: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
 	0,  // 8: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	6,  // 9: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	7,  // 10: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	13, // 9: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	14, // 10: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
 	1,  // 11: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	7,  // 12: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	7,  // 13: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 12: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	14, // 13: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	6,  // 14: ashlar.v1.OwnerUsage.limit:type_name -> ashlar.v1.Limit
+	7,  // 15: ashlar.v1.OwnerUsageAnswer.owners:type_name -> ashlar.v1.OwnerUsage
+	14, // 16: ashlar.v1.RateLimitsRequest.known:type_name -> ashlar.v1.Version
+	12, // 17: ashlar.v1.RateLimitsAnswer.limits:type_name -> ashlar.v1.RateLimit
+	14, // 18: ashlar.v1.RateLimitsAnswer.changed:type_name -> ashlar.v1.Version
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_wire_quota_proto_init() }
@@ -530,7 +1015,7 @@ func file_wire_quota_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_quota_proto_rawDesc), len(file_wire_quota_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -152,6 +152,7 @@ type Command struct {
 	//	*Command_RunSchedule
 	//	*Command_ForkBucket
 	//	*Command_CountUsage
+	//	*Command_CountOwners
 	//	*Command_DeletePrefix
 	//	*Command_DeletePrefixStep
 	//	*Command_CancelPrefixJob
@@ -801,6 +802,15 @@ func (x *Command) GetCountUsage() *CountUsage {
 	if x != nil {
 		if x, ok := x.Body.(*Command_CountUsage); ok {
 			return x.CountUsage
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCountOwners() *CountOwners {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CountOwners); ok {
+			return x.CountOwners
 		}
 	}
 	return nil
@@ -1494,6 +1504,10 @@ type Command_CountUsage struct {
 	CountUsage *CountUsage `protobuf:"bytes,165,opt,name=count_usage,json=countUsage,proto3,oneof"` // from feature level 3 on
 }
 
+type Command_CountOwners struct {
+	CountOwners *CountOwners `protobuf:"bytes,800,opt,name=count_owners,json=countOwners,proto3,oneof"` // from feature level 5 on
+}
+
 type Command_DeletePrefix struct {
 	DeletePrefix *pb.DeletePrefixRequest `protobuf:"bytes,41,opt,name=delete_prefix,json=deletePrefix,proto3,oneof"`
 }
@@ -1803,6 +1817,8 @@ func (*Command_RunSchedule) isCommand_Body() {}
 func (*Command_ForkBucket) isCommand_Body() {}
 
 func (*Command_CountUsage) isCommand_Body() {}
+
+func (*Command_CountOwners) isCommand_Body() {}
 
 func (*Command_DeletePrefix) isCommand_Body() {}
 
@@ -2349,6 +2365,12 @@ type Cluster struct {
 	UsageCursor  []byte `protobuf:"bytes,166,opt,name=usage_cursor,json=usageCursor,proto3" json:"usage_cursor,omitempty"`
 	// A bucket has had a quota.
 	QuotasUsed bool `protobuf:"varint,167,opt,name=quotas_used,json=quotasUsed,proto3" json:"quotas_used,omitempty"`
+	// From feature level 5 on: the usage of owners includes all buckets, or else those up to this name.
+	OwnersCounted bool   `protobuf:"varint,800,opt,name=owners_counted,json=ownersCounted,proto3" json:"owners_counted,omitempty"`
+	OwnersCursor  string `protobuf:"bytes,801,opt,name=owners_cursor,json=ownersCursor,proto3" json:"owners_cursor,omitempty"`
+	// From feature level 5 on: how many identities are limits, and the last change of one.
+	Limits        uint32      `protobuf:"varint,802,opt,name=limits,proto3" json:"limits,omitempty"`
+	LimitsChanged *pb.Version `protobuf:"bytes,803,opt,name=limits_changed,json=limitsChanged,proto3" json:"limits_changed,omitempty"`
 	// From feature level 3 on: how many rows of Feed there are, and the bytes of all their events.
 	Feeds     uint32 `protobuf:"varint,210,opt,name=feeds,proto3" json:"feeds,omitempty"`
 	FeedBytes uint64 `protobuf:"varint,211,opt,name=feed_bytes,json=feedBytes,proto3" json:"feed_bytes,omitempty"`
@@ -2659,6 +2681,34 @@ func (x *Cluster) GetQuotasUsed() bool {
 		return x.QuotasUsed
 	}
 	return false
+}
+
+func (x *Cluster) GetOwnersCounted() bool {
+	if x != nil {
+		return x.OwnersCounted
+	}
+	return false
+}
+
+func (x *Cluster) GetOwnersCursor() string {
+	if x != nil {
+		return x.OwnersCursor
+	}
+	return ""
+}
+
+func (x *Cluster) GetLimits() uint32 {
+	if x != nil {
+		return x.Limits
+	}
+	return 0
+}
+
+func (x *Cluster) GetLimitsChanged() *pb.Version {
+	if x != nil {
+		return x.LimitsChanged
+	}
+	return nil
 }
 
 func (x *Cluster) GetFeeds() uint32 {
@@ -2976,7 +3026,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xf39\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xb8:\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -3052,7 +3102,8 @@ const file_record_proto_rawDesc = "" +
 	"\vfork_bucket\x18\xd6\x03 \x01(\v2\x1c.ashlar.v1.BucketForkRequestH\x00R\n" +
 	"forkBucket\x12@\n" +
 	"\vcount_usage\x18\xa5\x01 \x01(\v2\x1c.ashlar.record.v1.CountUsageH\x00R\n" +
-	"countUsage\x12E\n" +
+	"countUsage\x12C\n" +
+	"\fcount_owners\x18\xa0\x06 \x01(\v2\x1d.ashlar.record.v1.CountOwnersH\x00R\vcountOwners\x12E\n" +
 	"\rdelete_prefix\x18) \x01(\v2\x1e.ashlar.v1.DeletePrefixRequestH\x00R\fdeletePrefix\x12R\n" +
 	"\x12delete_prefix_step\x18* \x01(\v2\".ashlar.record.v1.DeletePrefixStepH\x00R\x10deletePrefixStep\x12O\n" +
 	"\x11cancel_prefix_job\x18+ \x01(\v2!.ashlar.record.v1.CancelPrefixJobH\x00R\x0fcancelPrefixJob\x12E\n" +
@@ -3142,7 +3193,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xf4\x17\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\x97\x19\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3179,7 +3230,11 @@ const file_record_proto_rawDesc = "" +
 	"\rusage_counted\x18\xa5\x01 \x01(\bR\fusageCounted\x12\"\n" +
 	"\fusage_cursor\x18\xa6\x01 \x01(\fR\vusageCursor\x12 \n" +
 	"\vquotas_used\x18\xa7\x01 \x01(\bR\n" +
-	"quotasUsed\x12\x15\n" +
+	"quotasUsed\x12&\n" +
+	"\x0eowners_counted\x18\xa0\x06 \x01(\bR\rownersCounted\x12$\n" +
+	"\rowners_cursor\x18\xa1\x06 \x01(\tR\fownersCursor\x12\x17\n" +
+	"\x06limits\x18\xa2\x06 \x01(\rR\x06limits\x12:\n" +
+	"\x0elimits_changed\x18\xa3\x06 \x01(\v2\x12.ashlar.v1.VersionR\rlimitsChanged\x12\x15\n" +
 	"\x05feeds\x18\xd2\x01 \x01(\rR\x05feeds\x12\x1e\n" +
 	"\n" +
 	"feed_bytes\x18\xd3\x01 \x01(\x04R\tfeedBytes\x12>\n" +
@@ -3305,78 +3360,79 @@ var file_record_proto_goTypes = []any{
 	(*RunSchedule)(nil),                 // 56: ashlar.record.v1.RunSchedule
 	(*pb.BucketForkRequest)(nil),        // 57: ashlar.v1.BucketForkRequest
 	(*CountUsage)(nil),                  // 58: ashlar.record.v1.CountUsage
-	(*pb.DeletePrefixRequest)(nil),      // 59: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixStep)(nil),            // 60: ashlar.record.v1.DeletePrefixStep
-	(*CancelPrefixJob)(nil),             // 61: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 62: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 63: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 64: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 65: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 66: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 67: ashlar.record.v1.Tick
-	(*PutJoinToken)(nil),                // 68: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 69: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 70: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 71: ashlar.record.v1.PutKey
-	(*RotateKey)(nil),                   // 72: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 73: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 74: ashlar.record.v1.NoteKeyUses
-	(*pb.UploadCopyRequest)(nil),        // 75: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 76: ashlar.v1.CertificateRevokeRequest
-	(*ReplaceAuthority)(nil),            // 77: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 78: ashlar.record.v1.DropOldAuthority
-	(*RecoveryKey)(nil),                 // 79: ashlar.record.v1.RecoveryKey
-	(*pb.CopyPrefixRequest)(nil),        // 80: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixStep)(nil),              // 81: ashlar.record.v1.CopyPrefixStep
-	(*pb.HoldRequest)(nil),              // 82: ashlar.v1.HoldRequest
-	(*ReleaseHold)(nil),                 // 83: ashlar.record.v1.ReleaseHold
-	(*BeginBackup)(nil),                 // 84: ashlar.record.v1.BeginBackup
-	(*CompleteBackup)(nil),              // 85: ashlar.record.v1.CompleteBackup
-	(*ReleaseBackup)(nil),               // 86: ashlar.record.v1.ReleaseBackup
-	(*ImportKey)(nil),                   // 87: ashlar.record.v1.ImportKey
-	(*PutStandbyKey)(nil),               // 88: ashlar.record.v1.PutStandbyKey
-	(*NoteKeyExport)(nil),               // 89: ashlar.record.v1.NoteKeyExport
-	(*PutIdentity)(nil),                 // 90: ashlar.record.v1.PutIdentity
-	(*RemoveIdentity)(nil),              // 91: ashlar.record.v1.RemoveIdentity
-	(*EndSessions)(nil),                 // 92: ashlar.record.v1.EndSessions
-	(*BeginEpoch)(nil),                  // 93: ashlar.record.v1.BeginEpoch
-	(*SignIn)(nil),                      // 94: ashlar.record.v1.SignIn
-	(*SetIdentitySettings)(nil),         // 95: ashlar.record.v1.SetIdentitySettings
-	(*SetKey)(nil),                      // 96: ashlar.record.v1.SetKey
-	(*SetRedundancy)(nil),               // 97: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),           // 98: ashlar.record.v1.RequireEncryption
-	(*AddStripes)(nil),                  // 99: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 100: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 101: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 102: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 103: ashlar.record.v1.ConvertStep
-	(*CheckStripes)(nil),                // 104: ashlar.record.v1.CheckStripes
-	(*pb.NewBuckets)(nil),               // 105: ashlar.v1.NewBuckets
-	(*AccessCheck)(nil),                 // 106: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 107: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 108: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 109: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 110: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 111: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 112: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 113: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 114: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 115: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 116: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 117: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 118: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 119: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 120: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 121: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 122: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 123: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 124: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 125: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 126: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 127: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 128: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 129: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 130: ashlar.v1.WrongParity
+	(*CountOwners)(nil),                 // 59: ashlar.record.v1.CountOwners
+	(*pb.DeletePrefixRequest)(nil),      // 60: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixStep)(nil),            // 61: ashlar.record.v1.DeletePrefixStep
+	(*CancelPrefixJob)(nil),             // 62: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 63: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 64: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 65: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 66: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 67: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 68: ashlar.record.v1.Tick
+	(*PutJoinToken)(nil),                // 69: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 70: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 71: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 72: ashlar.record.v1.PutKey
+	(*RotateKey)(nil),                   // 73: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 74: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 75: ashlar.record.v1.NoteKeyUses
+	(*pb.UploadCopyRequest)(nil),        // 76: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 77: ashlar.v1.CertificateRevokeRequest
+	(*ReplaceAuthority)(nil),            // 78: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 79: ashlar.record.v1.DropOldAuthority
+	(*RecoveryKey)(nil),                 // 80: ashlar.record.v1.RecoveryKey
+	(*pb.CopyPrefixRequest)(nil),        // 81: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixStep)(nil),              // 82: ashlar.record.v1.CopyPrefixStep
+	(*pb.HoldRequest)(nil),              // 83: ashlar.v1.HoldRequest
+	(*ReleaseHold)(nil),                 // 84: ashlar.record.v1.ReleaseHold
+	(*BeginBackup)(nil),                 // 85: ashlar.record.v1.BeginBackup
+	(*CompleteBackup)(nil),              // 86: ashlar.record.v1.CompleteBackup
+	(*ReleaseBackup)(nil),               // 87: ashlar.record.v1.ReleaseBackup
+	(*ImportKey)(nil),                   // 88: ashlar.record.v1.ImportKey
+	(*PutStandbyKey)(nil),               // 89: ashlar.record.v1.PutStandbyKey
+	(*NoteKeyExport)(nil),               // 90: ashlar.record.v1.NoteKeyExport
+	(*PutIdentity)(nil),                 // 91: ashlar.record.v1.PutIdentity
+	(*RemoveIdentity)(nil),              // 92: ashlar.record.v1.RemoveIdentity
+	(*EndSessions)(nil),                 // 93: ashlar.record.v1.EndSessions
+	(*BeginEpoch)(nil),                  // 94: ashlar.record.v1.BeginEpoch
+	(*SignIn)(nil),                      // 95: ashlar.record.v1.SignIn
+	(*SetIdentitySettings)(nil),         // 96: ashlar.record.v1.SetIdentitySettings
+	(*SetKey)(nil),                      // 97: ashlar.record.v1.SetKey
+	(*SetRedundancy)(nil),               // 98: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),           // 99: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 100: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 101: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 102: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 103: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 104: ashlar.record.v1.ConvertStep
+	(*CheckStripes)(nil),                // 105: ashlar.record.v1.CheckStripes
+	(*pb.NewBuckets)(nil),               // 106: ashlar.v1.NewBuckets
+	(*AccessCheck)(nil),                 // 107: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 108: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 109: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 110: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 111: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 112: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 113: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 114: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 115: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 116: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 117: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 118: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 119: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 120: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 121: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 122: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 123: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 124: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 125: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 126: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 127: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 128: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 129: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 130: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 131: ashlar.v1.WrongParity
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3436,105 +3492,107 @@ var file_record_proto_depIdxs = []int32{
 	56,  // 54: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
 	57,  // 55: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
 	58,  // 56: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	59,  // 57: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
-	60,  // 58: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	61,  // 59: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	62,  // 60: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	63,  // 61: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	64,  // 62: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	65,  // 63: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	66,  // 64: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	67,  // 65: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	68,  // 66: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	69,  // 67: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	70,  // 68: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	71,  // 69: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	72,  // 70: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	73,  // 71: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	74,  // 72: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	75,  // 73: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	76,  // 74: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	77,  // 75: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	78,  // 76: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	79,  // 77: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	80,  // 78: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
-	81,  // 79: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	82,  // 80: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	83,  // 81: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
-	84,  // 82: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
-	85,  // 83: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
-	86,  // 84: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	87,  // 85: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
-	88,  // 86: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
-	89,  // 87: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
-	90,  // 88: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
-	91,  // 89: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
-	92,  // 90: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
-	93,  // 91: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
-	94,  // 92: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
-	95,  // 93: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
-	96,  // 94: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
-	97,  // 95: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	98,  // 96: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
-	99,  // 97: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	100, // 98: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	101, // 99: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	101, // 100: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	101, // 101: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	102, // 102: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	103, // 103: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	104, // 104: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
-	105, // 105: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
-	106, // 106: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	107, // 107: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	5,   // 108: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	108, // 109: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	109, // 110: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	110, // 111: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	111, // 112: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	112, // 113: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	113, // 114: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	114, // 115: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 116: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	115, // 117: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	116, // 118: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	117, // 119: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	118, // 120: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	119, // 121: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	120, // 122: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	121, // 123: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	122, // 124: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	5,   // 125: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 126: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	123, // 127: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 128: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	124, // 129: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 130: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	125, // 131: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	123, // 132: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 133: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 134: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 135: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 136: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	126, // 137: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 138: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	127, // 139: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 140: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	123, // 141: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 142: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 143: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	128, // 144: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	129, // 145: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 146: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	5,   // 147: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	5,   // 148: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	105, // 149: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	130, // 150: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	151, // [151:151] is the sub-list for method output_type
-	151, // [151:151] is the sub-list for method input_type
-	151, // [151:151] is the sub-list for extension type_name
-	151, // [151:151] is the sub-list for extension extendee
-	0,   // [0:151] is the sub-list for field type_name
+	59,  // 57: ashlar.record.v1.Command.count_owners:type_name -> ashlar.record.v1.CountOwners
+	60,  // 58: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	61,  // 59: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
+	62,  // 60: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	63,  // 61: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	64,  // 62: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	65,  // 63: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	66,  // 64: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	67,  // 65: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	68,  // 66: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	69,  // 67: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	70,  // 68: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	71,  // 69: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	72,  // 70: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	73,  // 71: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	74,  // 72: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	75,  // 73: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	76,  // 74: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	77,  // 75: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	78,  // 76: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	79,  // 77: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	80,  // 78: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	81,  // 79: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	82,  // 80: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	83,  // 81: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	84,  // 82: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	85,  // 83: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
+	86,  // 84: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
+	87,  // 85: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
+	88,  // 86: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	89,  // 87: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
+	90,  // 88: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
+	91,  // 89: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
+	92,  // 90: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
+	93,  // 91: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
+	94,  // 92: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
+	95,  // 93: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
+	96,  // 94: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
+	97,  // 95: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
+	98,  // 96: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	99,  // 97: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	100, // 98: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	101, // 99: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	102, // 100: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	102, // 101: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	102, // 102: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	103, // 103: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	104, // 104: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	105, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
+	106, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
+	107, // 107: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	108, // 108: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	5,   // 109: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	109, // 110: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	110, // 111: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	111, // 112: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	112, // 113: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	113, // 114: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	114, // 115: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	115, // 116: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 117: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	116, // 118: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	117, // 119: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	118, // 120: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	119, // 121: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	120, // 122: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	121, // 123: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	122, // 124: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	123, // 125: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	5,   // 126: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	5,   // 127: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	124, // 128: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	5,   // 129: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	125, // 130: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	5,   // 131: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	126, // 132: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	124, // 133: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	5,   // 134: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	5,   // 135: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	5,   // 136: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	5,   // 137: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	5,   // 138: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	127, // 139: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	5,   // 140: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	128, // 141: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	5,   // 142: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	124, // 143: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	5,   // 144: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	5,   // 145: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	129, // 146: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	130, // 147: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	5,   // 148: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	5,   // 149: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	5,   // 150: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	106, // 151: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	131, // 152: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	153, // [153:153] is the sub-list for method output_type
+	153, // [153:153] is the sub-list for method input_type
+	153, // [153:153] is the sub-list for extension type_name
+	153, // [153:153] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3618,6 +3676,7 @@ func file_record_proto_init() {
 		(*Command_RunSchedule)(nil),
 		(*Command_ForkBucket)(nil),
 		(*Command_CountUsage)(nil),
+		(*Command_CountOwners)(nil),
 		(*Command_DeletePrefix)(nil),
 		(*Command_DeletePrefixStep)(nil),
 		(*Command_CancelPrefixJob)(nil),

@@ -115,6 +115,113 @@ func (x *Usage) GetNumbers() []uint64 {
 	return nil
 }
 
+// CountOwners adds the next buckets to the usage of their owners. It needs feature level 5.
+type CountOwners struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Buckets to count, at most.
+	Count         uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountOwners) Reset() {
+	*x = CountOwners{}
+	mi := &file_record_quota_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountOwners) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountOwners) ProtoMessage() {}
+
+func (x *CountOwners) ProtoReflect() protoreflect.Message {
+	mi := &file_record_quota_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountOwners.ProtoReflect.Descriptor instead.
+func (*CountOwners) Descriptor() ([]byte, []int) {
+	return file_record_quota_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CountOwners) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// OwnerUsage is the usage of an owner's buckets. The owner's name is the key of the row.
+type OwnerUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`
+	Buckets       uint64                 `protobuf:"varint,3,opt,name=buckets,proto3" json:"buckets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerUsage) Reset() {
+	*x = OwnerUsage{}
+	mi := &file_record_quota_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerUsage) ProtoMessage() {}
+
+func (x *OwnerUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_record_quota_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerUsage.ProtoReflect.Descriptor instead.
+func (*OwnerUsage) Descriptor() ([]byte, []int) {
+	return file_record_quota_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OwnerUsage) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *OwnerUsage) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *OwnerUsage) GetBuckets() uint64 {
+	if x != nil {
+		return x.Buckets
+	}
+	return 0
+}
+
 var File_record_quota_proto protoreflect.FileDescriptor
 
 const file_record_quota_proto_rawDesc = "" +
@@ -124,7 +231,14 @@ const file_record_quota_proto_rawDesc = "" +
 	"CountUsage\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\"!\n" +
 	"\x05Usage\x12\x18\n" +
-	"\anumbers\x18\x01 \x03(\x04R\anumbersB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\anumbers\x18\x01 \x03(\x04R\anumbers\"#\n" +
+	"\vCountOwners\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\"V\n" +
+	"\n" +
+	"OwnerUsage\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x18\n" +
+	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x18\n" +
+	"\abuckets\x18\x03 \x01(\x04R\abucketsB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_quota_proto_rawDescOnce sync.Once
@@ -138,10 +252,12 @@ func file_record_quota_proto_rawDescGZIP() []byte {
 	return file_record_quota_proto_rawDescData
 }
 
-var file_record_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_record_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_record_quota_proto_goTypes = []any{
-	(*CountUsage)(nil), // 0: ashlar.record.v1.CountUsage
-	(*Usage)(nil),      // 1: ashlar.record.v1.Usage
+	(*CountUsage)(nil),  // 0: ashlar.record.v1.CountUsage
+	(*Usage)(nil),       // 1: ashlar.record.v1.Usage
+	(*CountOwners)(nil), // 2: ashlar.record.v1.CountOwners
+	(*OwnerUsage)(nil),  // 3: ashlar.record.v1.OwnerUsage
 }
 var file_record_quota_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -162,7 +278,7 @@ func file_record_quota_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_quota_proto_rawDesc), len(file_record_quota_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
