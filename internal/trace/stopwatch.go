@@ -26,10 +26,12 @@ const (
 	Raft
 	// Disk is the time in which a blockserver reads, verifies or writes a block.
 	Disk
+	// RateLimit is the wait for a client's rate limit.
+	RateLimit
 	phases
 )
 
-var phaseNames = [phases]string{"client", "queue", "metaservers", "blockservers", "raft", "disk"}
+var phaseNames = [phases]string{"client", "queue", "metaservers", "blockservers", "raft", "disk", "rate_limit"}
 
 // Stopwatch measures for how long a request is in each phase. Parallel work in one phase counts once, but different
 // phases may overlap. The zero Stopwatch is ready, and safe for concurrent use. A nil one measures nothing.
