@@ -188,6 +188,10 @@ const (
 	PathKeyVerify  = "/v1/key/verify"
 	// PathGateways takes the reports of S3 gateways, and lists them.
 	PathGateways = "/v1/gateways"
+	// PathLoadReport takes the request counts and trace lines of a gateway. PathLoad and PathLoadTrace return them to operators.
+	PathLoadReport = "/v1/load/report"
+	PathLoad       = "/v1/load"
+	PathLoadTrace  = "/v1/load/trace"
 	// PathKeyExport exports access keys to a replication site. That site uses the next three paths to store, list and
 	// activate them.
 	PathKeyExport      = "/v1/key/export"

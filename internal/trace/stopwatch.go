@@ -94,19 +94,24 @@ func (w *Stopwatch) Spent(p Phase) time.Duration {
 	return w.spent[p]
 }
 
+// Breakdown calls add with the time of each phase that took at least least, and with the rest of took as "other".
+func (w *Stopwatch) Breakdown(took, least time.Duration, add func(phase string, spent time.Duration)) {
+	for p := range phases {
+		spent := w.Spent(p)
+		if took -= spent; spent >= least {
+			add(phaseNames[p], spent)
+		}
+	}
+	if took >= least {
+		add("other", took)
+	}
+}
+
 // Explain returns for a log how a request has spent its time: each phase that took a millisecond, and the rest as other.
 func (w *Stopwatch) Explain(took time.Duration) slog.Attr {
 	var parts []slog.Attr
-	add := func(name string, d time.Duration) {
-		if d >= time.Millisecond {
-			parts = append(parts, slog.Duration(name, d.Round(time.Millisecond)))
-		}
-	}
-	for p := range phases {
-		spent := w.Spent(p)
-		add(phaseNames[p], spent)
-		took -= spent
-	}
-	add("other", took)
+	w.Breakdown(took, time.Millisecond, func(phase string, spent time.Duration) {
+		parts = append(parts, slog.Duration(phase, spent.Round(time.Millisecond)))
+	})
 	return slog.GroupAttrs("in", parts...)
 }

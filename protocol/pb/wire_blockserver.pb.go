@@ -819,8 +819,11 @@ type DiskStatus struct {
 	// Equal for all folders on one disk, whichever server has them; 0: not known.
 	Device uint64 `protobuf:"varint,17,opt,name=device,proto3" json:"device,omitempty"`
 	// How long one read or sync takes, while the disk is slow and its load does not explain that; otherwise 0.
-	SlowMs     uint32            `protobuf:"varint,660,opt,name=slow_ms,json=slowMs,proto3" json:"slow_ms,omitempty"`
-	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	SlowMs uint32 `protobuf:"varint,660,opt,name=slow_ms,json=slowMs,proto3" json:"slow_ms,omitempty"`
+	// The reads and writes of blocks since the node started, and the sum of their latencies.
+	Operations   uint64            `protobuf:"varint,770,opt,name=operations,proto3" json:"operations,omitempty"`
+	OperationsUs uint64            `protobuf:"varint,771,opt,name=operations_us,json=operationsUs,proto3" json:"operations_us,omitempty"`
+	Encryption   *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// Absent if the disk has failed, and from earlier releases.
 	Room          *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -979,6 +982,20 @@ func (x *DiskStatus) GetDevice() uint64 {
 func (x *DiskStatus) GetSlowMs() uint32 {
 	if x != nil {
 		return x.SlowMs
+	}
+	return 0
+}
+
+func (x *DiskStatus) GetOperations() uint64 {
+	if x != nil {
+		return x.Operations
+	}
+	return 0
+}
+
+func (x *DiskStatus) GetOperationsUs() uint64 {
+	if x != nil {
+		return x.OperationsUs
 	}
 	return 0
 }
@@ -1820,7 +1837,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12<\n" +
 	"\x0funchanged_below\x18\x80\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0eunchangedBelow\x12\x13\n" +
-	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xda\x04\n" +
+	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xa1\x05\n" +
 	"\n" +
 	"DiskStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -1844,7 +1861,11 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x05scrub\x18\x0f \x01(\v2\x10.ashlar.v1.ScrubR\x05scrub\x12\x16\n" +
 	"\x06shared\x18\x10 \x01(\bR\x06shared\x12\x16\n" +
 	"\x06device\x18\x11 \x01(\x04R\x06device\x12\x18\n" +
-	"\aslow_ms\x18\x94\x05 \x01(\rR\x06slowMs\x12<\n" +
+	"\aslow_ms\x18\x94\x05 \x01(\rR\x06slowMs\x12\x1f\n" +
+	"\n" +
+	"operations\x18\x82\x06 \x01(\x04R\n" +
+	"operations\x12$\n" +
+	"\roperations_us\x18\x83\x06 \x01(\x04R\foperationsUs\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x12(\n" +

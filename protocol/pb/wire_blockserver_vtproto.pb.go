@@ -582,6 +582,20 @@ func (m *DiskStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OperationsUs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OperationsUs))
+		i--
+		dAtA[i] = 0x30
+		i--
+		dAtA[i] = 0x98
+	}
+	if m.Operations != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Operations))
+		i--
+		dAtA[i] = 0x30
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.SlowMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SlowMs))
 		i--
@@ -1698,6 +1712,12 @@ func (m *DiskStatus) SizeVT() (n int) {
 	}
 	if m.SlowMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.SlowMs))
+	}
+	if m.Operations != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Operations))
+	}
+	if m.OperationsUs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.OperationsUs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3928,6 +3948,44 @@ func (m *DiskStatus) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.SlowMs |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 770:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Operations", wireType)
+			}
+			m.Operations = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Operations |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 771:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OperationsUs", wireType)
+			}
+			m.OperationsUs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OperationsUs |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

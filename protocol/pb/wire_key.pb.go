@@ -1160,8 +1160,10 @@ type KeyTicketRequest struct {
 	// Without an id: a bucket in which the sender asks for its own folders.
 	FoldersIn string `protobuf:"bytes,680,opt,name=folders_in,json=foldersIn,proto3" json:"folders_in,omitempty"`
 	// For an S3 request that may outlast its credentials: the ticket with which it began, and how long ago that was.
-	FirstTicket   []byte `protobuf:"bytes,700,opt,name=first_ticket,json=firstTicket,proto3" json:"first_ticket,omitempty"`
-	RunningMs     uint64 `protobuf:"varint,701,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	FirstTicket []byte `protobuf:"bytes,700,opt,name=first_ticket,json=firstTicket,proto3" json:"first_ticket,omitempty"`
+	RunningMs   uint64 `protobuf:"varint,701,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	// Set from release 0.5 on, so that the leader can name the gateways that are too old to report their load.
+	SupportsLoad  bool `protobuf:"varint,770,opt,name=supports_load,json=supportsLoad,proto3" json:"supports_load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1257,6 +1259,13 @@ func (x *KeyTicketRequest) GetRunningMs() uint64 {
 		return x.RunningMs
 	}
 	return 0
+}
+
+func (x *KeyTicketRequest) GetSupportsLoad() bool {
+	if x != nil {
+		return x.SupportsLoad
+	}
+	return false
 }
 
 type KeyTicketAnswer struct {
@@ -2140,7 +2149,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x10KeySigningAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12!\n" +
 	"\fsigning_keys\x18\x02 \x03(\fR\vsigningKeys\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xfa\x01\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa0\x02\n" +
 	"\x10KeyTicketRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05texts\x18\x02 \x03(\fR\x05texts\x12\x1c\n" +
@@ -2152,7 +2161,8 @@ const file_wire_key_proto_rawDesc = "" +
 	"folders_in\x18\xa8\x05 \x01(\tR\tfoldersIn\x12\"\n" +
 	"\ffirst_ticket\x18\xbc\x05 \x01(\fR\vfirstTicket\x12\x1e\n" +
 	"\n" +
-	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\"\xf4\x04\n" +
+	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\x12$\n" +
+	"\rsupports_load\x18\x82\x06 \x01(\bR\fsupportsLoad\"\xf4\x04\n" +
 	"\x0fKeyTicketAnswer\x12<\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\".ashlar.v1.KeyTicketAnswer.OutcomeR\aoutcome\x12\x1f\n" +
 	"\vis_operator\x18\x02 \x01(\bR\n" +

@@ -1052,6 +1052,18 @@ func (m *KeyTicketRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SupportsLoad {
+		i--
+		if m.SupportsLoad {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.RunningMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RunningMs))
 		i--
@@ -2285,6 +2297,9 @@ func (m *KeyTicketRequest) SizeVT() (n int) {
 	}
 	if m.RunningMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.RunningMs))
+	}
+	if m.SupportsLoad {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5580,6 +5595,26 @@ func (m *KeyTicketRequest) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 770:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SupportsLoad", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SupportsLoad = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -158,6 +158,7 @@ type QueryAnswer struct {
 	Parent        string `protobuf:"bytes,6,opt,name=parent,proto3" json:"parent,omitempty"`
 	Session       string `protobuf:"bytes,7,opt,name=session,proto3" json:"session,omitempty"`
 	Subject       string `protobuf:"bytes,8,opt,name=subject,proto3" json:"subject,omitempty"`
+	Owner         string `protobuf:"bytes,770,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +245,13 @@ func (x *QueryAnswer) GetSession() string {
 func (x *QueryAnswer) GetSubject() string {
 	if x != nil {
 		return x.Subject
+	}
+	return ""
+}
+
+func (x *QueryAnswer) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -732,7 +740,7 @@ const file_wire_signin_proto_rawDesc = "" +
 	"\aservice\x18\b \x01(\tR\aservice\x12\x1c\n" +
 	"\tsignature\x18\t \x01(\fR\tsignature\x12%\n" +
 	"\x05facts\x18\n" +
-	" \x03(\v2\x0f.ashlar.v1.MetaR\x05facts\"\xc8\x01\n" +
+	" \x03(\v2\x0f.ashlar.v1.MetaR\x05facts\"\xdf\x01\n" +
 	"\vQueryAnswer\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x16\n" +
@@ -741,7 +749,8 @@ const file_wire_signin_proto_rawDesc = "" +
 	"\x06key_id\x18\x05 \x01(\tR\x05keyId\x12\x16\n" +
 	"\x06parent\x18\x06 \x01(\tR\x06parent\x12\x18\n" +
 	"\asession\x18\a \x01(\tR\asession\x12\x18\n" +
-	"\asubject\x18\b \x01(\tR\asubject\"\x13\n" +
+	"\asubject\x18\b \x01(\tR\asubject\x12\x15\n" +
+	"\x05owner\x18\x82\x06 \x01(\tR\x05owner\"\x13\n" +
 	"\x11SignInListRequest\"K\n" +
 	"\x10SignInListAnswer\x127\n" +
 	"\tproviders\x18\x01 \x03(\v2\x19.ashlar.v1.SignInProviderR\tproviders\"]\n" +
