@@ -16,3 +16,6 @@ func FromStandbyID(standbyID string) string {
 	}
 	return ""
 }
+
+// ExportedToFiles marks the audit row of a key's secret that `ashlar export` has read, and not a second site.
+const ExportedToFiles = "for an export"

@@ -69,6 +69,7 @@ import (
 //	   jobs and undeletes keep to conditions on SSE-C (access_guard.go)
 //	   identities and keys say who has disabled them (identity_keys.go); sign-ins leave a reserve (identity_reserve.go)
 //	   tombstones of keys and identities go if nothing can bring their ids back (key_tombstones.go)
+//	   the audit row of an exported secret says if it was read for an export (replication_standby.go)
 //	   a write-time stripe whose parity the leader has verified is sealed by its commit (stripe_writetime.go)
 const FeatureLevel = 5
 

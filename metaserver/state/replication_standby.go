@@ -143,7 +143,11 @@ func (a *applier) noteKeyExport(q *record.NoteKeyExport) *record.Result {
 	}
 	a.noteShared()
 	a.takeVersion()
-	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, q.Id, row)
+	var purpose []string
+	if q.ToFiles {
+		purpose = []string{identities.ExportedToFiles}
+	}
+	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, q.Id, row, purpose...)
 	return a.success()
 }
 

@@ -617,7 +617,9 @@ type KeyExportRequest struct {
 	// Asks for one key with its secret instead. The audit log records that.
 	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	// Lists identities instead of keys, after the field next of the previous page. With an id, it asks for one.
-	Identities    bool `protobuf:"varint,4,opt,name=identities,proto3" json:"identities,omitempty"`
+	Identities bool `protobuf:"varint,4,opt,name=identities,proto3" json:"identities,omitempty"`
+	// The secret is for `ashlar export`. The audit row says so, because a failback must not take it for a replication.
+	ToFiles       bool `protobuf:"varint,760,opt,name=to_files,json=toFiles,proto3" json:"to_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +678,13 @@ func (x *KeyExportRequest) GetId() string {
 func (x *KeyExportRequest) GetIdentities() bool {
 	if x != nil {
 		return x.Identities
+	}
+	return false
+}
+
+func (x *KeyExportRequest) GetToFiles() bool {
+	if x != nil {
+		return x.ToFiles
 	}
 	return false
 }
@@ -1131,14 +1140,15 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x18\n" +
 	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x16\n" +
 	"\x06source\x18\x03 \x01(\fR\x06source\x12/\n" +
-	"\bidentity\x18\x04 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\"r\n" +
+	"\bidentity\x18\x04 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\"\x8e\x01\n" +
 	"\x10KeyExportRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
 	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"identities\x18\x04 \x01(\bR\n" +
-	"identities\"\xae\x01\n" +
+	"identities\x12\x1a\n" +
+	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xae\x01\n" +
 	"\x0fKeyExportAnswer\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x16\n" +

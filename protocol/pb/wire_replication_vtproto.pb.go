@@ -597,6 +597,18 @@ func (m *KeyExportRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ToFiles {
+		i--
+		if m.ToFiles {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2f
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.Identities {
 		i--
 		if m.Identities {
@@ -1266,6 +1278,9 @@ func (m *KeyExportRequest) SizeVT() (n int) {
 	}
 	if m.Identities {
 		n += 2
+	}
+	if m.ToFiles {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3088,6 +3103,26 @@ func (m *KeyExportRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Identities = bool(v != 0)
+		case 760:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ToFiles", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ToFiles = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

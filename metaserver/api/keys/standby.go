@@ -23,7 +23,7 @@ func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExpo
 	case q.GetIdentities():
 		return v.exportIdentities(ctx, q.GetAfter())
 	case q.GetId() != "":
-		return v.exportSecret(ctx, q.GetId())
+		return v.exportSecret(ctx, q.GetId(), q.GetToFiles())
 	case !q.GetRevoked():
 		list, err := v.List(ctx, &pb.KeyListRequest{After: q.GetAfter()})
 		return &pb.KeyExportAnswer{Keys: list.GetKeys(), More: list.GetMore()}, err
@@ -52,13 +52,13 @@ func (v *Verbs) exportIdentities(ctx context.Context, after string) (*pb.KeyExpo
 	})
 }
 
-func (v *Verbs) noteExport(ctx context.Context, id string) (protocol.Version, error) {
-	noted, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_NoteKeyExport{NoteKeyExport: &record.NoteKeyExport{Id: id}}})
+func (v *Verbs) noteExport(ctx context.Context, note *record.NoteKeyExport) (protocol.Version, error) {
+	noted, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_NoteKeyExport{NoteKeyExport: note}})
 	return state.VersionFromPB(noted.GetVersion()), err
 }
 
 func (v *Verbs) exportIdentity(ctx context.Context, id string) (*pb.KeyExportAnswer, error) {
-	noted, err := v.noteExport(ctx, identities.StandbyID(id))
+	noted, err := v.noteExport(ctx, &record.NoteKeyExport{Id: identities.StandbyID(id)})
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +77,12 @@ func (v *Verbs) exportIdentity(ctx context.Context, id string) (*pb.KeyExportAns
 	})
 }
 
-func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswer, error) {
+func (v *Verbs) exportSecret(ctx context.Context, id string, toFiles bool) (*pb.KeyExportAnswer, error) {
 	sealer, err := v.cfg.Sealer()
 	if err != nil {
 		return nil, err
 	}
-	noted, err := v.noteExport(ctx, id)
+	noted, err := v.noteExport(ctx, &record.NoteKeyExport{Id: id, ToFiles: toFiles})
 	if err != nil {
 		return nil, err
 	}

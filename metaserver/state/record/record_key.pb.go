@@ -392,8 +392,10 @@ func (x *PutStandbyKey) GetRow() *StandbyKey {
 }
 
 type NoteKeyExport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// As in KeyExportRequest.
+	ToFiles       bool `protobuf:"varint,760,opt,name=to_files,json=toFiles,proto3" json:"to_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +435,13 @@ func (x *NoteKeyExport) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *NoteKeyExport) GetToFiles() bool {
+	if x != nil {
+		return x.ToFiles
+	}
+	return false
 }
 
 // AccessCheck says on what the proposer has allowed a command (state/access_guard.go).
@@ -1062,9 +1071,10 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"O\n" +
 	"\rPutStandbyKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
-	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\"\x1f\n" +
+	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\";\n" +
 	"\rNoteKeyExport\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xc2\x02\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\bto_files\x18\xf8\x05 \x01(\bR\atoFiles\"\xc2\x02\n" +
 	"\vAccessCheck\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x18\n" +
 	"\abuckets\x18\x02 \x03(\tR\abuckets\x129\n" +

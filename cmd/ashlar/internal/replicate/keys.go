@@ -399,6 +399,9 @@ func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, err
 		if err != nil {
 			return nil, err
 		}
+		if slices.Contains(row.GetChanged(), identities.ExportedToFiles) {
+			continue
+		}
 		unsent[cmp.Or(row.GetKey(), identities.StandbyID(row.GetIdentity().GetId()))] = row.GetKind() != pb.AuditKind_AUDIT_KIND_KEY_EXPORTED
 	}
 	return unsent, nil
