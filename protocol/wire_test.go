@@ -48,6 +48,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathPastCopy, "/v1/past/copy"},
 		{PathBucketFork, "/v1/bucket/fork"},
 		{PathImport, "/v1/import"},
+		{PathReferences, "/v1/references"},
 		{PathCursorList, "/v1/import/cursors"},
 		{PathLastResort, "/v1/cluster/last-resort"},
 		{PathFirstLock, "/v1/first-lock"},

@@ -27,8 +27,7 @@ const (
 type KeptBy int32
 
 const (
-	// Only with a snapshot: the object is current, or another snapshot retains it too.
-	KeptBy_KEPT_BY_OTHER      KeptBy = 0
+	KeptBy_KEPT_BY_NONE       KeptBy = 0
 	KeptBy_KEPT_BY_CURRENT    KeptBy = 1
 	KeptBy_KEPT_BY_UPLOAD     KeptBy = 2
 	KeptBy_KEPT_BY_NONCURRENT KeptBy = 3
@@ -41,7 +40,7 @@ const (
 // Enum value maps for KeptBy.
 var (
 	KeptBy_name = map[int32]string{
-		0: "KEPT_BY_OTHER",
+		0: "KEPT_BY_NONE",
 		1: "KEPT_BY_CURRENT",
 		2: "KEPT_BY_UPLOAD",
 		3: "KEPT_BY_NONCURRENT",
@@ -50,7 +49,7 @@ var (
 		6: "KEPT_BY_LOCK",
 	}
 	KeptBy_value = map[string]int32{
-		"KEPT_BY_OTHER":      0,
+		"KEPT_BY_NONE":       0,
 		"KEPT_BY_CURRENT":    1,
 		"KEPT_BY_UPLOAD":     2,
 		"KEPT_BY_NONCURRENT": 3,
@@ -91,7 +90,7 @@ type ReferencesRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Prefix string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// If set, only the objects that this snapshot retains are listed.
+	// If set, only the objects that this snapshot and no other retains are listed, without the current ones.
 	Snapshot string `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The next of the previous page.
 	After *ReferencesCursor `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
@@ -394,7 +393,7 @@ func (x *BlockReference) GetKeptBy() KeptBy {
 	if x != nil {
 		return x.KeptBy
 	}
-	return KeptBy_KEPT_BY_OTHER
+	return KeptBy_KEPT_BY_NONE
 }
 
 func (x *BlockReference) GetRedundancy() uint32 {
@@ -618,9 +617,9 @@ const file_wire_references_proto_rawDesc = "" +
 	"\n" +
 	"shard_size\x18\x02 \x01(\rR\tshardSize\x12\x19\n" +
 	"\bown_size\x18\x03 \x01(\rR\aownSize\x12\x1b\n" +
-	"\tdata_size\x18\x04 \x01(\x04R\bdataSize*\x97\x01\n" +
-	"\x06KeptBy\x12\x11\n" +
-	"\rKEPT_BY_OTHER\x10\x00\x12\x13\n" +
+	"\tdata_size\x18\x04 \x01(\x04R\bdataSize*\x96\x01\n" +
+	"\x06KeptBy\x12\x10\n" +
+	"\fKEPT_BY_NONE\x10\x00\x12\x13\n" +
 	"\x0fKEPT_BY_CURRENT\x10\x01\x12\x12\n" +
 	"\x0eKEPT_BY_UPLOAD\x10\x02\x12\x16\n" +
 	"\x12KEPT_BY_NONCURRENT\x10\x03\x12\x11\n" +
