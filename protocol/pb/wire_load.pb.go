@@ -130,7 +130,7 @@ func (x LoadRequest_Order) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoadRequest_Order.Descriptor instead.
 func (LoadRequest_Order) EnumDescriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{3, 0}
+	return file_wire_load_proto_rawDescGZIP(), []int{4, 0}
 }
 
 type GatewayLoad_State int32
@@ -185,7 +185,7 @@ func (x GatewayLoad_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GatewayLoad_State.Descriptor instead.
 func (GatewayLoad_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{6, 0}
+	return file_wire_load_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // LoadRow counts the requests of one key, user, bucket, address or operation. In a LoadAnswer, the counts are
@@ -362,7 +362,9 @@ type LoadReportRequest struct {
 	// One for each trace that the gateway runs.
 	Traces []*TraceBatch `protobuf:"bytes,6,rep,name=traces,proto3" json:"traces,omitempty"`
 	// The gateway shuts down.
-	IsLast        bool `protobuf:"varint,7,opt,name=is_last,json=isLast,proto3" json:"is_last,omitempty"`
+	IsLast bool `protobuf:"varint,7,opt,name=is_last,json=isLast,proto3" json:"is_last,omitempty"`
+	// Sent once to a new leader: the list from the previous one.
+	FormerPeers   *GatewayPeers `protobuf:"bytes,8,opt,name=former_peers,json=formerPeers,proto3" json:"former_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,10 +448,19 @@ func (x *LoadReportRequest) GetIsLast() bool {
 	return false
 }
 
+func (x *LoadReportRequest) GetFormerPeers() *GatewayPeers {
+	if x != nil {
+		return x.FormerPeers
+	}
+	return nil
+}
+
 type LoadReportAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The traces that the gateway is to run.
-	Traces        []*TraceRequest `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
+	Traces []*TraceRequest `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
+	// Set if the list has changed.
+	Peers         *GatewayPeers `protobuf:"bytes,2,opt,name=peers,proto3" json:"peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +502,66 @@ func (x *LoadReportAnswer) GetTraces() []*TraceRequest {
 	return nil
 }
 
+func (x *LoadReportAnswer) GetPeers() *GatewayPeers {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+// GatewayPeers lists the gateways that the leader of a term knows, so that the next leader can tell which are missing.
+type GatewayPeers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Gateways      []*GatewayLoad         `protobuf:"bytes,2,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GatewayPeers) Reset() {
+	*x = GatewayPeers{}
+	mi := &file_wire_load_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GatewayPeers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GatewayPeers) ProtoMessage() {}
+
+func (x *GatewayPeers) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_load_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GatewayPeers.ProtoReflect.Descriptor instead.
+func (*GatewayPeers) Descriptor() ([]byte, []int) {
+	return file_wire_load_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *GatewayPeers) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *GatewayPeers) GetGateways() []*GatewayLoad {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
 type LoadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Order LoadRequest_Order      `protobuf:"varint,1,opt,name=order,proto3,enum=ashlar.v1.LoadRequest_Order" json:"order,omitempty"`
@@ -502,7 +573,7 @@ type LoadRequest struct {
 
 func (x *LoadRequest) Reset() {
 	*x = LoadRequest{}
-	mi := &file_wire_load_proto_msgTypes[3]
+	mi := &file_wire_load_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +585,7 @@ func (x *LoadRequest) String() string {
 func (*LoadRequest) ProtoMessage() {}
 
 func (x *LoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[3]
+	mi := &file_wire_load_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +598,7 @@ func (x *LoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRequest.ProtoReflect.Descriptor instead.
 func (*LoadRequest) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{3}
+	return file_wire_load_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LoadRequest) GetOrder() LoadRequest_Order {
@@ -557,7 +628,7 @@ type LoadAnswer struct {
 
 func (x *LoadAnswer) Reset() {
 	*x = LoadAnswer{}
-	mi := &file_wire_load_proto_msgTypes[4]
+	mi := &file_wire_load_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +640,7 @@ func (x *LoadAnswer) String() string {
 func (*LoadAnswer) ProtoMessage() {}
 
 func (x *LoadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[4]
+	mi := &file_wire_load_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +653,7 @@ func (x *LoadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadAnswer.ProtoReflect.Descriptor instead.
 func (*LoadAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{4}
+	return file_wire_load_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LoadAnswer) GetRows() []*LoadRow {
@@ -627,7 +698,7 @@ type LoadSources struct {
 
 func (x *LoadSources) Reset() {
 	*x = LoadSources{}
-	mi := &file_wire_load_proto_msgTypes[5]
+	mi := &file_wire_load_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +710,7 @@ func (x *LoadSources) String() string {
 func (*LoadSources) ProtoMessage() {}
 
 func (x *LoadSources) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[5]
+	mi := &file_wire_load_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +723,7 @@ func (x *LoadSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadSources.ProtoReflect.Descriptor instead.
 func (*LoadSources) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{5}
+	return file_wire_load_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LoadSources) GetGateways() []*GatewayLoad {
@@ -685,13 +756,14 @@ type GatewayLoad struct {
 	Key           string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	SilentMs      uint64 `protobuf:"varint,5,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
 	Requests      uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
+	Instance      uint64 `protobuf:"fixed64,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GatewayLoad) Reset() {
 	*x = GatewayLoad{}
-	mi := &file_wire_load_proto_msgTypes[6]
+	mi := &file_wire_load_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +775,7 @@ func (x *GatewayLoad) String() string {
 func (*GatewayLoad) ProtoMessage() {}
 
 func (x *GatewayLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[6]
+	mi := &file_wire_load_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +788,7 @@ func (x *GatewayLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayLoad.ProtoReflect.Descriptor instead.
 func (*GatewayLoad) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{6}
+	return file_wire_load_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GatewayLoad) GetState() GatewayLoad_State {
@@ -761,6 +833,13 @@ func (x *GatewayLoad) GetRequests() uint64 {
 	return 0
 }
 
+func (x *GatewayLoad) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
 type DiskLoad struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Node    uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -778,7 +857,7 @@ type DiskLoad struct {
 
 func (x *DiskLoad) Reset() {
 	*x = DiskLoad{}
-	mi := &file_wire_load_proto_msgTypes[7]
+	mi := &file_wire_load_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +869,7 @@ func (x *DiskLoad) String() string {
 func (*DiskLoad) ProtoMessage() {}
 
 func (x *DiskLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[7]
+	mi := &file_wire_load_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +882,7 @@ func (x *DiskLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskLoad.ProtoReflect.Descriptor instead.
 func (*DiskLoad) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{7}
+	return file_wire_load_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DiskLoad) GetNode() uint32 {
@@ -875,7 +954,7 @@ type TraceFilter struct {
 
 func (x *TraceFilter) Reset() {
 	*x = TraceFilter{}
-	mi := &file_wire_load_proto_msgTypes[8]
+	mi := &file_wire_load_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +966,7 @@ func (x *TraceFilter) String() string {
 func (*TraceFilter) ProtoMessage() {}
 
 func (x *TraceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[8]
+	mi := &file_wire_load_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +979,7 @@ func (x *TraceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceFilter.ProtoReflect.Descriptor instead.
 func (*TraceFilter) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{8}
+	return file_wire_load_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TraceFilter) GetKey() string {
@@ -981,7 +1060,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_wire_load_proto_msgTypes[9]
+	mi := &file_wire_load_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1072,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[9]
+	mi := &file_wire_load_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1085,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{9}
+	return file_wire_load_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TraceRequest) GetId() uint64 {
@@ -1047,7 +1126,7 @@ type TraceAnswer struct {
 
 func (x *TraceAnswer) Reset() {
 	*x = TraceAnswer{}
-	mi := &file_wire_load_proto_msgTypes[10]
+	mi := &file_wire_load_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1138,7 @@ func (x *TraceAnswer) String() string {
 func (*TraceAnswer) ProtoMessage() {}
 
 func (x *TraceAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[10]
+	mi := &file_wire_load_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1151,7 @@ func (x *TraceAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceAnswer.ProtoReflect.Descriptor instead.
 func (*TraceAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{10}
+	return file_wire_load_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TraceAnswer) GetBatch() *TraceBatch {
@@ -1101,7 +1180,7 @@ type TraceBatch struct {
 
 func (x *TraceBatch) Reset() {
 	*x = TraceBatch{}
-	mi := &file_wire_load_proto_msgTypes[11]
+	mi := &file_wire_load_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1192,7 @@ func (x *TraceBatch) String() string {
 func (*TraceBatch) ProtoMessage() {}
 
 func (x *TraceBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[11]
+	mi := &file_wire_load_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1205,7 @@ func (x *TraceBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceBatch.ProtoReflect.Descriptor instead.
 func (*TraceBatch) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{11}
+	return file_wire_load_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TraceBatch) GetId() uint64 {
@@ -1181,7 +1260,7 @@ type TraceLine struct {
 
 func (x *TraceLine) Reset() {
 	*x = TraceLine{}
-	mi := &file_wire_load_proto_msgTypes[12]
+	mi := &file_wire_load_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1272,7 @@ func (x *TraceLine) String() string {
 func (*TraceLine) ProtoMessage() {}
 
 func (x *TraceLine) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[12]
+	mi := &file_wire_load_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1285,7 @@ func (x *TraceLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceLine.ProtoReflect.Descriptor instead.
 func (*TraceLine) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{12}
+	return file_wire_load_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TraceLine) GetUnixUs() int64 {
@@ -1366,7 +1445,7 @@ type TracePhase struct {
 
 func (x *TracePhase) Reset() {
 	*x = TracePhase{}
-	mi := &file_wire_load_proto_msgTypes[13]
+	mi := &file_wire_load_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1457,7 @@ func (x *TracePhase) String() string {
 func (*TracePhase) ProtoMessage() {}
 
 func (x *TracePhase) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_load_proto_msgTypes[13]
+	mi := &file_wire_load_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1470,7 @@ func (x *TracePhase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracePhase.ProtoReflect.Descriptor instead.
 func (*TracePhase) Descriptor() ([]byte, []int) {
-	return file_wire_load_proto_rawDescGZIP(), []int{13}
+	return file_wire_load_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TracePhase) GetName() string {
@@ -1438,7 +1517,7 @@ const file_wire_load_proto_rawDesc = "" +
 	"\n" +
 	"\x06BUCKET\x10\x03\x12\v\n" +
 	"\aADDRESS\x10\x04\x12\r\n" +
-	"\tOPERATION\x10\x05\"\xf0\x01\n" +
+	"\tOPERATION\x10\x05\"\xac\x02\n" +
 	"\x11LoadReportRequest\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x06R\binstance\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
@@ -1447,9 +1526,14 @@ const file_wire_load_proto_rawDesc = "" +
 	"intervalUs\x12&\n" +
 	"\x04rows\x18\x05 \x03(\v2\x12.ashlar.v1.LoadRowR\x04rows\x12-\n" +
 	"\x06traces\x18\x06 \x03(\v2\x15.ashlar.v1.TraceBatchR\x06traces\x12\x17\n" +
-	"\ais_last\x18\a \x01(\bR\x06isLast\"C\n" +
+	"\ais_last\x18\a \x01(\bR\x06isLast\x12:\n" +
+	"\fformer_peers\x18\b \x01(\v2\x17.ashlar.v1.GatewayPeersR\vformerPeers\"r\n" +
 	"\x10LoadReportAnswer\x12/\n" +
-	"\x06traces\x18\x01 \x03(\v2\x17.ashlar.v1.TraceRequestR\x06traces\"\x92\x01\n" +
+	"\x06traces\x18\x01 \x03(\v2\x17.ashlar.v1.TraceRequestR\x06traces\x12-\n" +
+	"\x05peers\x18\x02 \x01(\v2\x17.ashlar.v1.GatewayPeersR\x05peers\"V\n" +
+	"\fGatewayPeers\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x122\n" +
+	"\bgateways\x18\x02 \x03(\v2\x16.ashlar.v1.GatewayLoadR\bgateways\"\x92\x01\n" +
 	"\vLoadRequest\x122\n" +
 	"\x05order\x18\x01 \x01(\x0e2\x1c.ashlar.v1.LoadRequest.OrderR\x05order\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"9\n" +
@@ -1468,14 +1552,15 @@ const file_wire_load_proto_rawDesc = "" +
 	"\vLoadSources\x122\n" +
 	"\bgateways\x18\x01 \x03(\v2\x16.ashlar.v1.GatewayLoadR\bgateways\x12+\n" +
 	"\x11unreachable_zones\x18\x02 \x03(\tR\x10unreachableZones\x12\"\n" +
-	"\ris_new_leader\x18\x03 \x01(\bR\visNewLeader\"\xfa\x01\n" +
+	"\ris_new_leader\x18\x03 \x01(\bR\visNewLeader\"\x96\x02\n" +
 	"\vGatewayLoad\x122\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1c.ashlar.v1.GatewayLoad.StateR\x05state\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x1b\n" +
 	"\tsilent_ms\x18\x05 \x01(\x04R\bsilentMs\x12\x1a\n" +
-	"\brequests\x18\x06 \x01(\x04R\brequests\">\n" +
+	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x1a\n" +
+	"\binstance\x18\a \x01(\x06R\binstance\">\n" +
 	"\x05State\x12\r\n" +
 	"\tREPORTING\x10\x00\x12\v\n" +
 	"\aMISSING\x10\x01\x12\v\n" +
@@ -1557,7 +1642,7 @@ func file_wire_load_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_load_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_load_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wire_load_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wire_load_proto_goTypes = []any{
 	(LoadRow_Table)(0),        // 0: ashlar.v1.LoadRow.Table
 	(LoadRequest_Order)(0),    // 1: ashlar.v1.LoadRequest.Order
@@ -1565,39 +1650,43 @@ var file_wire_load_proto_goTypes = []any{
 	(*LoadRow)(nil),           // 3: ashlar.v1.LoadRow
 	(*LoadReportRequest)(nil), // 4: ashlar.v1.LoadReportRequest
 	(*LoadReportAnswer)(nil),  // 5: ashlar.v1.LoadReportAnswer
-	(*LoadRequest)(nil),       // 6: ashlar.v1.LoadRequest
-	(*LoadAnswer)(nil),        // 7: ashlar.v1.LoadAnswer
-	(*LoadSources)(nil),       // 8: ashlar.v1.LoadSources
-	(*GatewayLoad)(nil),       // 9: ashlar.v1.GatewayLoad
-	(*DiskLoad)(nil),          // 10: ashlar.v1.DiskLoad
-	(*TraceFilter)(nil),       // 11: ashlar.v1.TraceFilter
-	(*TraceRequest)(nil),      // 12: ashlar.v1.TraceRequest
-	(*TraceAnswer)(nil),       // 13: ashlar.v1.TraceAnswer
-	(*TraceBatch)(nil),        // 14: ashlar.v1.TraceBatch
-	(*TraceLine)(nil),         // 15: ashlar.v1.TraceLine
-	(*TracePhase)(nil),        // 16: ashlar.v1.TracePhase
+	(*GatewayPeers)(nil),      // 6: ashlar.v1.GatewayPeers
+	(*LoadRequest)(nil),       // 7: ashlar.v1.LoadRequest
+	(*LoadAnswer)(nil),        // 8: ashlar.v1.LoadAnswer
+	(*LoadSources)(nil),       // 9: ashlar.v1.LoadSources
+	(*GatewayLoad)(nil),       // 10: ashlar.v1.GatewayLoad
+	(*DiskLoad)(nil),          // 11: ashlar.v1.DiskLoad
+	(*TraceFilter)(nil),       // 12: ashlar.v1.TraceFilter
+	(*TraceRequest)(nil),      // 13: ashlar.v1.TraceRequest
+	(*TraceAnswer)(nil),       // 14: ashlar.v1.TraceAnswer
+	(*TraceBatch)(nil),        // 15: ashlar.v1.TraceBatch
+	(*TraceLine)(nil),         // 16: ashlar.v1.TraceLine
+	(*TracePhase)(nil),        // 17: ashlar.v1.TracePhase
 }
 var file_wire_load_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.LoadRow.table:type_name -> ashlar.v1.LoadRow.Table
 	3,  // 1: ashlar.v1.LoadReportRequest.rows:type_name -> ashlar.v1.LoadRow
-	14, // 2: ashlar.v1.LoadReportRequest.traces:type_name -> ashlar.v1.TraceBatch
-	12, // 3: ashlar.v1.LoadReportAnswer.traces:type_name -> ashlar.v1.TraceRequest
-	1,  // 4: ashlar.v1.LoadRequest.order:type_name -> ashlar.v1.LoadRequest.Order
-	3,  // 5: ashlar.v1.LoadAnswer.rows:type_name -> ashlar.v1.LoadRow
-	10, // 6: ashlar.v1.LoadAnswer.disks:type_name -> ashlar.v1.DiskLoad
-	8,  // 7: ashlar.v1.LoadAnswer.sources:type_name -> ashlar.v1.LoadSources
-	9,  // 8: ashlar.v1.LoadSources.gateways:type_name -> ashlar.v1.GatewayLoad
-	2,  // 9: ashlar.v1.GatewayLoad.state:type_name -> ashlar.v1.GatewayLoad.State
-	11, // 10: ashlar.v1.TraceRequest.filter:type_name -> ashlar.v1.TraceFilter
-	14, // 11: ashlar.v1.TraceAnswer.batch:type_name -> ashlar.v1.TraceBatch
-	8,  // 12: ashlar.v1.TraceAnswer.sources:type_name -> ashlar.v1.LoadSources
-	15, // 13: ashlar.v1.TraceBatch.lines:type_name -> ashlar.v1.TraceLine
-	16, // 14: ashlar.v1.TraceLine.phases:type_name -> ashlar.v1.TracePhase
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	15, // 2: ashlar.v1.LoadReportRequest.traces:type_name -> ashlar.v1.TraceBatch
+	6,  // 3: ashlar.v1.LoadReportRequest.former_peers:type_name -> ashlar.v1.GatewayPeers
+	13, // 4: ashlar.v1.LoadReportAnswer.traces:type_name -> ashlar.v1.TraceRequest
+	6,  // 5: ashlar.v1.LoadReportAnswer.peers:type_name -> ashlar.v1.GatewayPeers
+	10, // 6: ashlar.v1.GatewayPeers.gateways:type_name -> ashlar.v1.GatewayLoad
+	1,  // 7: ashlar.v1.LoadRequest.order:type_name -> ashlar.v1.LoadRequest.Order
+	3,  // 8: ashlar.v1.LoadAnswer.rows:type_name -> ashlar.v1.LoadRow
+	11, // 9: ashlar.v1.LoadAnswer.disks:type_name -> ashlar.v1.DiskLoad
+	9,  // 10: ashlar.v1.LoadAnswer.sources:type_name -> ashlar.v1.LoadSources
+	10, // 11: ashlar.v1.LoadSources.gateways:type_name -> ashlar.v1.GatewayLoad
+	2,  // 12: ashlar.v1.GatewayLoad.state:type_name -> ashlar.v1.GatewayLoad.State
+	12, // 13: ashlar.v1.TraceRequest.filter:type_name -> ashlar.v1.TraceFilter
+	15, // 14: ashlar.v1.TraceAnswer.batch:type_name -> ashlar.v1.TraceBatch
+	9,  // 15: ashlar.v1.TraceAnswer.sources:type_name -> ashlar.v1.LoadSources
+	16, // 16: ashlar.v1.TraceBatch.lines:type_name -> ashlar.v1.TraceLine
+	17, // 17: ashlar.v1.TraceLine.phases:type_name -> ashlar.v1.TracePhase
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_load_proto_init() }
@@ -1611,7 +1700,7 @@ func file_wire_load_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_load_proto_rawDesc), len(file_wire_load_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
