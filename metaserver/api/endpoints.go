@@ -131,6 +131,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathBlockInfo, (*API).blockInfo, inspects),
 	forOperators(protocol.PathBlockList, (*API).blockList, inspects),
 	forOperators(protocol.PathContents, (*API).contents, inspects),
+	forOperators(protocol.PathReferences, (*API).references, inspects),
 	forOperators(protocol.PathAudit, (*API).audit, inspects, checkAuditKinds),
 	forOperators(protocol.PathExplain, (*API).explainBlock, inspects),
 	forOperators(protocol.PathDamaged, (*API).damaged, inspects),

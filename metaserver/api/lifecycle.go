@@ -12,15 +12,22 @@ import (
 // on its count of elapsed time and its clock.
 func (a *API) lifecyclePreview(ctx context.Context, q *pb.LifecyclePreviewRequest) (*pb.LifecyclePreviewAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.LifecyclePreviewRequest) (*pb.LifecyclePreviewAnswer, error) {
-		cluster, err := state.ClusterRow(r)
+		now, err := a.readInstant(r)
 		if err != nil {
 			return nil, err
 		}
-		group := a.cfg.Group()
-		return state.PreviewLifecycle(r, q, state.Instant{
-			ElapsedMs: state.Elapsed(cluster, group.Led.Milliseconds(), group.Term), UnixMs: a.cfg.Now().UnixMilli(),
-		})
+		return state.PreviewLifecycle(r, q, now)
 	})
+}
+
+// readInstant returns the leader's current time: the elapsed time that the log counts, and the wall clock.
+func (a *API) readInstant(r state.Reader) (state.Instant, error) {
+	cluster, err := state.ClusterRow(r)
+	if err != nil {
+		return state.Instant{}, err
+	}
+	group := a.cfg.Group()
+	return state.Instant{ElapsedMs: state.Elapsed(cluster, group.Led.Milliseconds(), group.Term), UnixMs: a.cfg.Now().UnixMilli()}, nil
 }
 
 // needsOfLifecyclePreview asks for the rights to list what the response can name. A request with its own rules also needs
