@@ -27,9 +27,9 @@ import (
 
 // listIdentities returns the source's identities. Bucket replication waits for it, so it must terminate regardless of
 // what the source sends.
-func (k *keyCopy) listIdentities(ctx context.Context) (all []*pb.Identity, err error) {
+func listIdentities(ctx context.Context, ask askKeys) (all []*pb.Identity, err error) {
 	for q := (&pb.KeyExportRequest{Identities: true}); ; {
-		resp, err := k.askSource(ctx, q)
+		resp, err := ask(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -51,12 +51,7 @@ func (k *keyCopy) copyIdentities(ctx context.Context, all []*pb.Identity) (faile
 		} else {
 			k.waitingIdentities++
 		}
-		if hasAdmin(x) {
-			k.adminGroups = append(k.adminGroups, protocol.Quote(x.GetName()))
-		}
-		if x.GetProvider().GetHasClientSecret() {
-			k.clientSecrets = append(k.clientSecrets, protocol.Quote(x.GetName()))
-		}
+		k.omitted.noteIdentity(x)
 	}
 	return failed
 }

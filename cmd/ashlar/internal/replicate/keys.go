@@ -14,7 +14,6 @@ import (
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -31,9 +30,9 @@ type keyCopy struct {
 	// stored has the standby keys by id. Keys that the source still has are removed from the map.
 	stored map[string]*pb.StandbyKey
 	source protocol.ID
-	// waiting counts the keys that a promotion would activate. ofCluster names the keys that are never replicated.
-	waiting   int
-	ofCluster []string
+	// waiting counts the keys that a promotion would activate.
+	waiting int
+	omitted omissions
 	// stillValid lists the ids of access keys that the source has revoked, but that stay valid at the target because
 	// they count as the target's own.
 	stillValid []string
@@ -44,9 +43,6 @@ type keyCopy struct {
 	waitingIdentities int
 	// copied holds the target's inactive standby records of the source's identities.
 	copied map[string]*pb.StandbyKey
-	// adminGroups and clientSecrets name the identities that were replicated without their admin permission or their
-	// OIDC client secret.
-	adminGroups, clientSecrets []string
 	// stillInForce lists the identities that the source has deleted or disabled, but that are still active at the
 	// target.
 	stillInForce []string
@@ -67,7 +63,7 @@ func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy
 	if err := listKeys(ctx, k.askSource, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
 		return k, err
 	}
-	all, err := k.listIdentities(ctx) // after the keys, so that it has their users
+	all, err := listIdentities(ctx, k.askSource) // after the keys, so that it has their users
 	if err != nil {
 		return k, err
 	}
@@ -168,10 +164,7 @@ func findRevoked(ctx context.Context, ask askKeys, ids []string) (map[string]boo
 
 func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 	id := key.GetId()
-	if i := slices.IndexFunc(key.GetGrants(), isOfCluster); i >= 0 {
-		if access.Verbs(key.GetGrants()[i].GetVerbs())&access.OfSite == 0 {
-			k.ofCluster = append(k.ofCluster, protocol.Quote(cmp.Or(key.GetName(), id)))
-		}
+	if k.omitted.noteKey(key) {
 		return nil
 	}
 	stored := k.stored[id]
@@ -293,6 +286,7 @@ func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []K
 		return nil, err
 	}
 	keys, err := readStandbyKeys(ctx, p.Target)
+	maps.DeleteFunc(keys, func(_ string, s *pb.StandbyKey) bool { return isFromExport(s) }) // left by an interrupted import
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}

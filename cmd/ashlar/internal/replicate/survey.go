@@ -149,18 +149,10 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 	if len(k.stillValid) > 0 {
 		notes = append(notes, "keys that the source has revoked are valid here until `ashlar key revoke`: "+nameSome(k.stillValid))
 	}
-	if len(k.ofCluster) > 0 {
-		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
-	}
 	if len(k.stillInForce) > 0 {
 		notes = append(notes, "the source has deleted or disabled these, and they stay in force until you do that here: "+nameSome(k.stillInForce))
 	}
-	if len(k.adminGroups) > 0 {
-		notes = append(notes, "groups are copied without the grant admin: "+nameSome(k.adminGroups))
-	}
-	if len(k.clientSecrets) > 0 {
-		notes = append(notes, "providers are copied without their client secret: "+nameSome(k.clientSecrets))
-	}
+	notes = append(notes, k.omitted.describe()...)
 	return k, lack, strings.Join(notes, "; ") // A report has space for one.
 }
 

@@ -1,0 +1,198 @@
+package replicate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// An export stores access keys and identities as JSON Lines. They return by the same steps as in a failover, so the
+// invariant "same rights" holds for them too.
+
+// maxCollectRounds bounds how often CollectIdentities starts again because identities have changed meanwhile.
+const maxCollectRounds = 8
+
+// exportSource takes the place of the source cluster's id in standby keys that come from an export.
+var exportSource = protocol.ID([]byte("an Ashlar export"))
+
+// identityLine has a pb.Identity, or a pb.KeyInfo with its secret.
+type identityLine struct {
+	Identity json.RawMessage `json:"identity,omitempty"`
+	Key      json.RawMessage `json:"key,omitempty"`
+	Secret   string          `json:"secret,omitempty"`
+}
+
+// CollectIdentities returns the identities, limits and access keys of a cluster, with the keys' secrets, as JSON Lines.
+// notes name what never leaves a cluster.
+func CollectIdentities(ctx context.Context, c *client.Client) (data []byte, notes []string, err error) {
+	if err := requireKeyTransfer(ctx, c); err != nil {
+		return nil, nil, err
+	}
+	ask, fetched := admin.New(c).ExportKeys, map[string]*pb.KeyExportAnswer{}
+	before, err := listIdentities(ctx, ask)
+	if err != nil {
+		return nil, nil, err
+	}
+	// Listings are not atomic. A mix of two moments could lack a Deny that has moved from one identity to another.
+	for range maxCollectRounds {
+		var omitted omissions
+		keys, err := fetchSecrets(ctx, ask, fetched, &omitted)
+		if err != nil {
+			return nil, nil, err
+		}
+		after, err := listIdentities(ctx, ask)
+		if err != nil {
+			return nil, nil, err
+		}
+		if slices.EqualFunc(before, after, func(x, y *pb.Identity) bool { return x.GetId() == y.GetId() && isSameIdentity(x, y) }) {
+			for _, x := range after {
+				omitted.noteIdentity(x)
+			}
+			data, err = encodeIdentities(after, keys)
+			return data, omitted.describe(), err
+		}
+		before = after
+	}
+	return nil, nil, protocol.Errorf(protocol.Busy, "users, groups or policies have changed during each of %d attempts to read them; try again",
+		maxCollectRounds)
+}
+
+func requireKeyTransfer(ctx context.Context, c *client.Client) error {
+	ok, err := hasLevel4(ctx, c)
+	if !ok && err == nil {
+		return protocol.Errorf(protocol.Unsupported, "--keys needs feature level 4; upgrade all metaservers")
+	}
+	return err
+}
+
+// fetchSecrets returns each key with its secret. fetched caches them, because each request writes to the audit log.
+func fetchSecrets(ctx context.Context, ask askKeys, fetched map[string]*pb.KeyExportAnswer, omitted *omissions) ([]*pb.KeyExportAnswer, error) {
+	var listed []*pb.KeyInfo
+	if err := listKeys(ctx, ask, func(key *pb.KeyInfo) { listed = append(listed, key) }); err != nil {
+		return nil, err
+	}
+	var keys []*pb.KeyExportAnswer
+	for _, key := range slices.DeleteFunc(listed, omitted.noteKey) {
+		id := key.GetId()
+		if known := fetched[id]; known == nil || !proto.Equal(known.Keys[0].GetVersion(), key.GetVersion()) || known.Keys[0].GetUser() != key.GetUser() {
+			resp, err := ask(ctx, &pb.KeyExportRequest{Id: id, ToFiles: true})
+			switch {
+			case errors.Is(err, client.ErrNotFound): // revoked meanwhile
+				continue
+			case err != nil:
+				return nil, fmt.Errorf("key %s: %w", protocol.Quote(id), err)
+			case len(resp.GetKeys()) != 1:
+				return nil, protocol.Errorf(protocol.Internal, "the response for key %s has %d keys", protocol.Quote(id), len(resp.GetKeys()))
+			}
+			fetched[id] = resp
+		}
+		keys = append(keys, fetched[id])
+	}
+	return keys, nil
+}
+
+func encodeIdentities(all []*pb.Identity, keys []*pb.KeyExportAnswer) ([]byte, error) {
+	out := bytes.NewBuffer([]byte{}) // not nil, even for a cluster without keys
+	encoder, options := json.NewEncoder(out), protojson.MarshalOptions{UseProtoNames: true}
+	for _, x := range all {
+		encoded, err := options.Marshal(withoutAdmin(x))
+		if err = cmp.Or(err, encoder.Encode(identityLine{Identity: encoded})); err != nil {
+			return nil, err
+		}
+	}
+	for _, key := range keys {
+		encoded, err := options.Marshal(key.Keys[0])
+		if err = cmp.Or(err, encoder.Encode(identityLine{Key: encoded, Secret: key.GetSecret()})); err != nil {
+			return nil, err
+		}
+	}
+	return out.Bytes(), nil
+}
+
+// decodeIdentities refuses unknown fields, because one of them may restrict a right.
+func decodeIdentities(data []byte) (all []*pb.KeyStandbyRequest, err error) {
+	for encoded := range bytes.Lines(data) {
+		var line identityLine
+		s := &pb.StandbyKey{Key: &pb.KeyInfo{}, Source: exportSource[:]}
+		switch {
+		case json.Unmarshal(encoded, &line) != nil || (line.Identity == nil) == (line.Key == nil):
+			err = errors.New("it must be a JSON object with either an identity or a key")
+		case line.Key != nil:
+			err = protojson.Unmarshal(line.Key, s.Key)
+		default:
+			s.Identity = &pb.Identity{}
+			err = protojson.Unmarshal(line.Identity, s.Identity)
+			s.Key.Id = identities.StandbyID(s.Identity.GetId())
+		}
+		if err != nil {
+			return nil, protocol.Errorf(protocol.Unsupported, "cannot read line %d of the export's identities; use the release that wrote it: %w",
+				len(all)+1, err)
+		}
+		all = append(all, &pb.KeyStandbyRequest{Standby: s, Secret: line.Secret})
+	}
+	return all, nil
+}
+
+// RestoreIdentities creates the identities and access keys that CollectIdentities has returned. Those that the cluster
+// has changed, revoked or deleted stay so, unless overwrite is set. It is idempotent.
+func RestoreIdentities(ctx context.Context, c *client.Client, data []byte, overwrite bool) (done []KeyPromotion, err error) {
+	all, err := decodeIdentities(data)
+	if err = cmp.Or(err, requireKeyTransfer(ctx, c)); err != nil {
+		return nil, err
+	}
+	replicated, err := forgetKeysOfExports(ctx, c) // of an interrupted import
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(all, func(q *pb.KeyStandbyRequest) bool { return replicated[q.Standby.Key.GetId()] }) {
+		return nil, protocol.Errorf(protocol.Conflict,
+			"this cluster has replicated the same keys or identities from another site; activate them with `ashlar replicate promote`, and leave out --keys")
+	}
+	var standby []*pb.StandbyKey
+	for _, q := range all {
+		switch err := admin.New(c).SetStandbyKey(ctx, q); {
+		case err == nil:
+			standby = append(standby, q.Standby)
+		case !isRefused(err):
+			return done, err
+		default:
+			failed := listWaiting([]*pb.StandbyKey{q.Standby})[0]
+			failed.Outcome, failed.Why = KeyFailed, err.Error()
+			done = append(done, failed)
+		}
+	}
+	more, err := Promoter{Target: c, Overwrite: overwrite}.promoteKeysOf(ctx, standby, client.Version{}, nil)
+	if err == nil {
+		_, err = forgetKeysOfExports(ctx, c)
+	}
+	return append(done, more...), err
+}
+
+// forgetKeysOfExports removes the standby keys that came from an export, and returns the ids of the others.
+func forgetKeysOfExports(ctx context.Context, c *client.Client) (others map[string]bool, err error) {
+	stored, err := readStandbyKeys(ctx, c)
+	others = map[string]bool{}
+	for id, s := range stored {
+		if !isFromExport(s) {
+			others[id] = true
+		} else if err := forgetStandbyKey(ctx, c, id); err != nil {
+			return nil, err
+		}
+	}
+	return others, err
+}
+
+func isFromExport(s *pb.StandbyKey) bool { return bytes.Equal(s.GetSource(), exportSource[:]) }
