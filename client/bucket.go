@@ -29,6 +29,8 @@ type Bucket struct {
 	Version Version
 	// Quota limits Usage.Total. Zero bytes or objects mean no limit.
 	Quota Amount
+	// OwnerHasQuota reports that the owner has a quota on bytes or objects. Listings and the results of changes omit it.
+	OwnerHasQuota bool
 	// State says whether the bucket exists, and where its S3 settings are.
 	State BucketState
 	// Owner is empty for protocol.DefaultOwner.
@@ -288,7 +290,8 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 	return Bucket{
 		Name: b.GetBucket(), TrashKeep: time.Duration(b.GetTrashKeepMs()) * time.Millisecond,
 		Redundancy: int(b.GetRedundancy()), Version: pbversion.From(b.GetVersion()), Quota: amountFromWire(b.GetQuota()),
-		State: BucketState(b.GetState()), Owner: b.GetOwner(), Created: pbversion.From(b.GetCreated()), CreatedAt: timeFromWire(b.GetCreatedUnixMs()),
+		OwnerHasQuota: b.GetOwnerHasQuota(),
+		State:         BucketState(b.GetState()), Owner: b.GetOwner(), Created: pbversion.From(b.GetCreated()), CreatedAt: timeFromWire(b.GetCreatedUnixMs()),
 		Versioning: Versioning(b.GetVersioning()), FeedKeep: time.Duration(b.GetFeedKeepMs()) * time.Millisecond,
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),

@@ -56,7 +56,8 @@ func (f CopyFailure) Err() error {
 	case protocol.Unauthorized:
 		return protocol.Errorf(f.Kind, "a policy denies storing it with the encryption that it has; copy it with an S3 client, which can change that")
 	case protocol.QuotaExceeded:
-		return protocol.Errorf(f.Kind, "it does not fit into the quota of the target's bucket; `ashlar du BUCKET` shows what uses that")
+		return protocol.Errorf(f.Kind,
+			"it does not fit into the quota of the target's bucket or owner; `ashlar du BUCKET` and `ashlar limit list` show the usage")
 	case protocol.InvalidArgument:
 		return protocol.Errorf(f.Kind, "its new name would be empty, longer than %d bytes, or below the source; choose another target", protocol.MaxNameLength)
 	}

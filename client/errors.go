@@ -69,7 +69,7 @@ var (
 	ErrBusy = errorOfKind(protocol.Busy)
 	// ErrFull: the blockservers have no free space.
 	ErrFull = errorOfKind(protocol.Full)
-	// ErrQuotaExceeded: the object does not fit into the quota of its bucket; the error says what uses it.
+	// ErrQuotaExceeded: the object does not fit into the quota of its bucket or of that bucket's owner.
 	ErrQuotaExceeded = errorOfKind(protocol.QuotaExceeded)
 	// ErrBeyondHorizon: the requested point in time cannot be read, because no snapshot has it and the bucket's trash
 	// does not go back that far.

@@ -97,7 +97,8 @@ func quotaToWire(quota *int64) *uint64 {
 }
 
 // CheckQuota returns ErrQuotaExceeded if a put of size bytes under this name would fail with it now. It reserves
-// nothing: the commit decides. Put calls it by itself for long content, if the bucket has a quota. It needs feature level 3.
+// nothing: the commit decides. Put calls it by itself for long content, if the bucket or its owner has a quota.
+// It needs feature level 3.
 func (c *Client) CheckQuota(ctx context.Context, bucket, name string, size int64) error {
 	if err := c.requireUsage(ctx); err != nil {
 		return err

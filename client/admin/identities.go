@@ -59,7 +59,11 @@ func (a *Client) Identity(ctx context.Context, ref *pb.IdentityRef) (*pb.Identit
 
 // ListIdentities returns one page of the identities that q chooses.
 func (a *Client) ListIdentities(ctx context.Context, q *pb.IdentityListRequest) (*pb.IdentityListAnswer, error) {
-	return callIdentities[pb.IdentityListAnswer](ctx, a, protocol.PathIdentityList, q)
+	resp, err := callIdentities[pb.IdentityListAnswer](ctx, a, protocol.PathIdentityList, q)
+	if q.GetKind() == identities.Limit && protocol.KindOf(a.explainLimits(ctx, err)) == protocol.Unsupported {
+		return &pb.IdentityListAnswer{}, nil
+	}
+	return resp, err
 }
 
 // Identities iterates over the identities that q chooses. An error ends the iteration and comes with a nil identity.

@@ -18,8 +18,8 @@ const (
 // checkQuota refuses an object or a part that would exceed the quota, so that the client need not send it. The
 // authoritative check is at the commit.
 func (q *request) checkQuota(bucket, name string, src *content) error {
-	size := src.body.Size
-	if q.row.Quota == (client.Amount{}) || size < minCheckedWaiting || size < minChecked && !strings.EqualFold(q.http.Header.Get("Expect"), "100-continue") {
+	size, hasQuota := src.body.Size, q.row.Quota != (client.Amount{}) || q.row.OwnerHasQuota
+	if !hasQuota || size < minCheckedWaiting || size < minChecked && !strings.EqualFold(q.http.Header.Get("Expect"), "100-continue") {
 		return nil
 	}
 	if err := q.gateway.client.CheckQuota(q.ctx(), bucket, name, size); errors.Is(err, client.ErrQuotaExceeded) {

@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func (w *world) limitedBucket(name string, bytes int64) {
@@ -96,8 +99,20 @@ func (b unwantedBody) Read([]byte) (int, error) {
 }
 
 func testQuotaBeforeBody(t *testing.T, w *world) {
-	const path = "/quota-early/a"
 	w.limitedBucket("quota-early", 1<<20)
+	w.wantRefusalBeforeBody(t, "/quota-early/a")
+}
+
+func TestOwnerQuotaBeforeBody(t *testing.T) {
+	w := newWorld(t)
+	if _, _, err := admin.New(w.c).SetLimit(t.Context(), identities.OwnerLimit(""), func(l *pb.Limit) { l.QuotaBytes = 1 << 20 }); err != nil {
+		t.Fatal(err)
+	}
+	w.must(200, "PUT", "/quota-owner", "")
+	w.wantRefusalBeforeBody(t, "/quota-owner/a")
+}
+
+func (w *world) wantRefusalBeforeBody(t *testing.T, path string) {
 	waiting := &http.Transport{ExpectContinueTimeout: time.Hour}
 	defer waiting.CloseIdleConnections()
 	for _, target := range []string{path, path + "?partNumber=1&uploadId=" + w.beginUpload(path)} {

@@ -193,6 +193,13 @@ groups:
         annotations:
           summary: Bucket {{ $labels.bucket }} uses {{ $value | humanizePercentage }} of its quota.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/use/buckets.md#set-a-quota
+      - alert: AshlarOwnerNearlyFull
+        expr: max by (job, owner) (ashlar_meta_owner_quota_used_ratio) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Owner {{ $labels.owner }} uses {{ $value | humanizePercentage }} of its quota.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/tenants.md#set-a-quota
       - alert: AshlarReplicationLag
         expr: time() - (max by (job, bucket) (ashlar_meta_second_site_current_timestamp_seconds) > 0) > 900
         for: 5m

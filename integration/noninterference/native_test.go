@@ -76,6 +76,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathKeyTicket, reads, &pb.KeyTicketRequest{}, &pb.KeyTicketRequest{Id: "control"})
 	add(protocol.PathQuery, reads, &pb.QueryRequest{Service: "sts", Query: "Action=GetSessionToken"}, &pb.QueryRequest{Service: "iam", Query: "Action=ListUsers"})
 	add(protocol.PathKeyExport, reads, &pb.KeyExportRequest{}, &pb.KeyExportRequest{Id: "control"})
+	add(protocol.PathRateLimits, reads, &pb.RateLimitsRequest{})
 	add(protocol.PathGateways, reads, &pb.GatewaysRequest{})
 	add(protocol.PathKeyOwners, reads, &pb.KeyOwnersRequest{Owners: []string{victim}})
 	add(protocol.PathOwnKeyList, reads, &pb.KeyListRequest{}, &pb.KeyListRequest{Id: "control"})

@@ -31,6 +31,7 @@ func (s *site) checkAll() {
 		for _, p := range s.w.principals {
 			s.checkPrincipal(p)
 		}
+		s.checkLimits()
 	}
 }
 

@@ -3,7 +3,7 @@
 //
 // A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
 // keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies,
-// forks, identities, faults, sites, accidents or promises.
+// forks, identities, limits, faults, sites, accidents or promises.
 //
 // TestStatusPromise uses the same model with one site of a random topology, whose disks, machines, erasure codes and
 // keys change.

@@ -26,7 +26,8 @@ type step struct {
 }
 
 func allSteps() []step {
-	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, identitySteps, faultSteps, siteSteps, accidentSteps, promiseSteps)
+	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, identitySteps, limitSteps,
+		faultSteps, siteSteps, accidentSteps, promiseSteps)
 }
 
 // Few names, so that steps meet.
@@ -56,6 +57,8 @@ type world struct {
 	written map[identity]bool
 	// principals has the users and roles that steps have made, also the deleted ones.
 	principals []*principal
+	// limits has the object quota of tenants, which is also their limit on requests.
+	limits map[string]int
 	// isEncrypted says that new machines get a root key.
 	isEncrypted bool
 	serial      int
@@ -72,7 +75,7 @@ func newWorld(t *testing.T, seed uint64, done *tally) *world {
 			t.Log(strings.Join(w.journal, "\n"))
 		}
 	})
-	w.replication = newReplication()
+	w.replication, w.limits = newReplication(), map[string]int{}
 	w.isEncrypted = *encrypted > 0 && seed%*encrypted == 0
 	if machines.Missing() == nil {
 		var err error

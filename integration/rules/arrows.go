@@ -89,7 +89,7 @@ var rooms = []room{
 		program + "apply", withSDK("metaserver/api/findings", program+"bucketsetting", program+"config",
 			program+"identitysetting", program+"keyfile", program+"report", program+"spell", program+"literal"),
 	},
-	{program + "identitysetting", withSDK(program+"report", program+"literal")},
+	{program + "identitysetting", withSDK(program+"bucketsetting", program+"report", program+"literal")},
 	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},

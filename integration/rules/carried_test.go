@@ -63,6 +63,7 @@ var notProperties = map[string]string{
 	"it says when something happened to a version in this cluster": "record.Object.version record.Object.attributes_changed record.Object.stored_elapsed_ms " +
 		"record.Object.first record.Object.replaced record.Object.born client.Object.Version client.Object.First client.Object.Origin client.Object.Imported",
 	"it says where a bucket has its code from": "record.Bucket.code_by_default record.Bucket.redundancy_inherited",
+	"it belongs to the owner":                  "client.Bucket.OwnerHasQuota",
 	"it belongs to the job of a fork":          "record.Bucket.unfinished_fork client.Bucket.UnfinishedFork",
 	"it belongs to an adoption":                "record.Bucket.frozen record.Bucket.adoption_cursor client.Bucket.State client.Bucket.AdoptionCursor",
 	"it belongs to a delete": "record.Bucket.former_owner record.Bucket.former_trashed record.Bucket.returned record.Trashed.cause record.Trashed.ended record.Trashed.deleted_unix_ms " +

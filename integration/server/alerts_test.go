@@ -85,7 +85,7 @@ func listDays(a, b, c string) []day {
 		{"S3 fails", minutes, []change{{`ashlar_s3_requests_total{code="ServiceUnavailable",job="ashlar"}`, "0+600xN"}}, "S3Errors"},
 		{"stripes are not rebuilt", hours, []change{{"degraded_stripes", "7xN"}}, "StripesDegraded"},
 		{"too few nodes for a code", hours, []change{finding("code-needs-nodes")}, "CodeDoesNotFit"},
-		{"a quota", minutes, []change{{"quota_used", "0.95xN"}}, "BucketNearlyFull"},
+		{"a quota", minutes, []change{{"quota_used", "0.95xN"}}, "BucketNearlyFull OwnerNearlyFull"},
 		{"the replicator has ended", hours, []change{{"second_site_current", "1xN"}}, "ReplicationLag"},
 		{"the first copy stalls", hours, []change{{"second_site_current", "0xN"}, {"second_site_pending", "9xN"}}, "FirstCopyStalled"},
 		{name: "the first copy goes on", lasts: hours, changes: []change{{"second_site_current", "0xN"}, {"second_site_pending_bytes", "1e9-1000xN"}}},

@@ -103,6 +103,7 @@ func TestPrometheus(t *testing.T) {
 // useEveryFeature gives the cluster of m what has metrics only while it is in use.
 func useEveryFeature(m, source *Machine) {
 	m.Run("bucket", "set", loadBucket, "--quota", "1GiB")
+	m.Run("limit", "set", "--owner", "ashlar", "--quota", "1TiB")
 	m.Run("webhook", "set", "idle", "http://127.0.0.1:9/events") // no bucket subscribes
 	m.Run("cluster", "recovery-key")
 	m.Run("cluster", "backup", "--into-blocks")

@@ -51,6 +51,18 @@ func HasQuota(l *pb.Limit) bool {
 // HasRate reports whether l, which may be nil, limits requests or bytes per second.
 func HasRate(l *pb.Limit) bool { return l.GetRequestsPerSecond() > 0 || l.GetBytesPerSecond() > 0 }
 
+// QuotaShare returns the largest fraction that an owner uses of its quotas on bytes and objects, or 0 if it has neither.
+// It ignores the quota on buckets, because an owner that has all its buckets can still write.
+func QuotaShare(u *pb.OwnerUsage) (share float64) {
+	if quota := u.GetLimit().GetQuotaBytes(); quota > 0 {
+		share = float64(u.GetBytes()) / float64(quota)
+	}
+	if quota := u.GetLimit().GetQuotaObjects(); quota > 0 {
+		share = max(share, float64(u.GetObjects())/float64(quota))
+	}
+	return share
+}
+
 func checkLimitName(name string) error {
 	switch scope, subject := SplitLimit(name); {
 	case name == ScopeOwner:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -23,12 +24,16 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 			break
 		}
 	}
+	var subjects []string
+	if holder, ok := rpc.KeyOf(ctx).(*keys.Holder); ok && err == nil && q.GetId() == "" {
+		subjects, err = a.keys.LimitSubjects(ctx, holder)
+	}
 	sender := senderOf(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case !sender.IsGateway():
-		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY}
+		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY, LimitSubjects: subjects}
 		if q.GetId() == "" {
 			for _, g := range listOwnGrants(&sender) {
 				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
@@ -37,7 +42,7 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 		}
 		return ans, err
 	case q.GetId() == "":
-		ans = &pb.KeyTicketAnswer{}
+		ans = &pb.KeyTicketAnswer{LimitSubjects: subjects}
 	default:
 		if ans, err = a.keys.Ticket(ctx, &sender, q); err != nil {
 			return nil, err

@@ -102,6 +102,10 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}); err != nil {
 		return nil, err
 	}
+	if facts.OwnerQuotas, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
+		func(r state.Reader, _ struct{}) ([]*pb.OwnerUsage, error) { return state.OwnersWithQuota(r) }); err != nil {
+		return nil, err
+	}
 	if _, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, &facts, addFeedFacts); err != nil {
 		return nil, err
 	}

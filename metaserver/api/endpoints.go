@@ -172,6 +172,7 @@ var endpoints = []endpoint{
 	forManagers(protocol.PathIdentityList, (*identity.Verbs).List, readsIdentities),
 	forManagers(protocol.PathIdentityDelete, (*identity.Verbs).Delete, managesIdentities),
 	forManagers(protocol.PathSessionsRevoke, (*identity.Verbs).RevokeSessions, managesIdentities),
+	forManagers(protocol.PathOwnerUsage, (*identity.Verbs).OwnerUsage, readsIdentities),
 	forOperators(protocol.PathIdentitySettings, inIdentities((*identity.Verbs).Settings), operates),
 
 	// Console sign-in. Only a signed-in person can manage their own keys (asSignedIn).
@@ -203,6 +204,8 @@ var endpoints = []endpoint{
 	// These two serve gateways (authz_delegation.go).
 	forClients(protocol.PathKeyTicket, (*API).keyTicket, access.Connect, effects{Reveals: access.Sessions, MayReveal: access.Cluster}, nil),
 	forClients(protocol.PathKeyOwners, (*API).keyOwners, access.Connect, effects{MayReveal: access.Cluster}, nil),
+	// Gateways poll this endpoint.
+	forClients(protocol.PathRateLimits, (*API).rateLimits, access.Connect, effects{MayReveal: access.Cluster}, nil),
 	// Any client may list the S3 gateways through this endpoint, but only gateways may use it to announce themselves.
 	forClients(protocol.PathGateways, (*API).listGateways, access.Connect, effects{Reveals: access.Servers}, nil),
 	// STS and IAM. Gateways forward them, and they run with the rights of the client's signature (sts_query.go).

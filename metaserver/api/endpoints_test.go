@@ -29,7 +29,7 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 	// These name no object or bucket to which they do anything.
 	unplaced := []string{
 		protocol.PathBatch, protocol.PathPrefixList, protocol.PathPrefixCancel, protocol.PathUploadCreate, protocol.PathUploadAppend,
-		protocol.PathUploadAbort, protocol.PathPrepare, protocol.PathClaims, protocol.PathReport, protocol.PathHoldRelease,
+		protocol.PathRateLimits, protocol.PathUploadAbort, protocol.PathPrepare, protocol.PathClaims, protocol.PathReport, protocol.PathHoldRelease,
 		protocol.PathSessionOpen, protocol.PathSessionClose, protocol.PathClusterStatus, protocol.PathLayout, protocol.PathCertificateUpdate,
 		protocol.PathKeyTicket, protocol.PathQuery, protocol.PathKeyOwners, protocol.PathKeyExport, protocol.PathFailure,
 		protocol.PathOwnKeyCreate, protocol.PathOwnKeyList, protocol.PathOwnKeyRevoke, protocol.PathGateways,

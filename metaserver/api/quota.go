@@ -56,5 +56,15 @@ func (d *decider) seesUsage(b *pb.BucketUsage) (bool, error) {
 
 // quotaCheck reads the newest state, so that it accounts for quota that a delete has just freed.
 func (a *API) quotaCheck(ctx context.Context, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
-	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, state.CheckQuota)
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
+		return state.CheckQuotaFor(r, q, deciderOf(ctx).caller.Owner)
+	})
+}
+
+// rateLimits reads this metaserver's own state, so the polling of gateways costs no round of Raft.
+func (a *API) rateLimits(ctx context.Context, q *pb.RateLimitsRequest) (*pb.RateLimitsAnswer, error) {
+	if sender := senderOf(ctx); !sender.IsGateway() {
+		return nil, protocol.RefusedGrant.Errorf("only a key with the grant gateway, or an operator, may list the rate limits")
+	}
+	return readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, q, state.RateLimits)
 }

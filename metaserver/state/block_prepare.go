@@ -29,6 +29,11 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		Redundancy: asked.redundancy, Quorum: asked.quorum, HasQuota: hasQuota(bucket), BlockSize: bucket.BlockSize, CutByContent: bucket.CutByContent,
 		DefaultBlockSize: cluster.Settings.GetDefaultBlockSize(), Compression: bucket.Compression,
 	}
+	if !ans.HasQuota {
+		if ans.HasQuota, err = ownerHasQuota(r, cluster, q.Bucket); err != nil {
+			return nil, err
+		}
+	}
 	if bucket.CodeWrites {
 		offerStripes(ans, cluster, protocol.Code(bucket.Code))
 	}

@@ -70,7 +70,7 @@ func (a *applier) draftBucket(bucket string, c *pb.BucketChange) (row *record.Bu
 			"the trash of a deleted bucket %s still has objects of another owner; choose another name, or run `ashlar trash empty %s`",
 			bucket, a.argumentsToEmpty(bucket))
 	}
-	return row, changed, nil
+	return row, changed, a.guardNewOwner(bucket, row.Owner, amount{})
 }
 
 func (a *applier) storeNewBucket(bucket string, row *record.Bucket, c *pb.BucketChange, changed []string) {
@@ -91,6 +91,9 @@ func (a *applier) updateBucket(q *pb.BucketUpdateRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	changed, err := a.changeFields(q.Bucket, row, q.Change)
+	if err == nil {
+		err = a.guardNewOwner(q.Bucket, row.Owner, amount{})
+	}
 	if err != nil {
 		return a.refuseWith(err)
 	}
@@ -167,19 +170,29 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 // recreateForOwner brings back a bucket that was deleted below feature level 4, before the object t returns from its
 // trash. Otherwise the object would make a bucket of the default owner.
 func (a *applier) recreateForOwner(bucket string, t *record.Trashed) {
-	row := a.bucketRow(bucket)
-	owner := row.FormerOwner
-	if owner == "" || a.checkBucketExists(bucket, row, nil) == nil {
+	owner := a.findFormerOwner(bucket, t)
+	if owner == "" {
 		return
 	}
-	if a.level() >= 4 && (row.FormerTrashed > 0 || VersionFromPB(row.Version).Less(VersionFromPB(t.Ended))) {
-		return // Somebody else has put and deleted it since.
-	}
+	row := a.bucketRow(bucket)
 	a.markCreated(row)
 	changed, err := a.changeFields(bucket, row, &pb.BucketChange{Owner: &owner})
 	a.noteError(err)
 	a.storeBucket(bucket, row)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: bucket, Changed: changed})
+}
+
+// findFormerOwner returns the owner for which recreateForOwner recreates the bucket, or "".
+func (a *applier) findFormerOwner(bucket string, t *record.Trashed) string {
+	row := a.bucketRow(bucket)
+	owner := row.FormerOwner
+	if owner == "" || a.checkBucketExists(bucket, row, nil) == nil {
+		return ""
+	}
+	if a.level() >= 4 && (row.FormerTrashed > 0 || VersionFromPB(row.Version).Less(VersionFromPB(t.Ended))) {
+		return "" // Somebody else has put and deleted it since.
+	}
+	return owner
 }
 
 // forgetFormerOwner frees the name of a deleted bucket when the last object has left its trash. Otherwise an

@@ -104,7 +104,7 @@ func (a *applier) guardForkQuota(bucket string, row *record.Bucket, all amount) 
 		return protocol.Errorf(protocol.QuotaExceeded, "the name %s has a quota of %s%s and uses %s, so the fork's %s would not fit; choose another name",
 			bucket, limit.show(limit.of(quotaOf(row))), limit.unit, limit.show(limit.of(used.total())), limit.show(limit.of(all)))
 	}
-	return nil
+	return a.guardNewOwner(bucket, row.Owner, all)
 }
 
 // inheritStorage gives a forked bucket the storage settings of its source, so that the shared blocks need no additional

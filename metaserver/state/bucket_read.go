@@ -30,6 +30,9 @@ func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, erro
 	if err != nil {
 		return nil, err
 	}
+	if info.OwnerHasQuota, err = ownerHasQuota(r, cluster, q.Bucket); err != nil {
+		return nil, err
+	}
 	var seen uint32
 	for _, kind := range q.Settings {
 		if !HasSetting(row, kind) || seen&settingBit(kind) != 0 {

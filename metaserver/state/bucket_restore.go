@@ -34,7 +34,7 @@ func (a *applier) findRestored(bucket string, at *pb.Version) (*record.DeletedBu
 	case isAbsent && err != nil:
 		return nil, err
 	case isAbsent && d != nil:
-		return d, a.guardReturn(bucket)
+		return d, cmp.Or(a.guardNewOwner(bucket, d.Row.GetOwner(), amount{}), a.guardReturn(bucket))
 	case !a.readOwnVersions(bucket).contains(at):
 		return nil, FormerPastError(bucket)
 	case isAbsent && a.findShownDeleted(bucket) != nil:

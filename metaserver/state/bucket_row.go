@@ -58,6 +58,7 @@ func needsRow(row *record.Bucket) bool {
 // bucket's row was last deleted. So no version of a bucket's settings occurs twice.
 func (a *applier) storeBucket(bucket string, row *record.Bucket) {
 	row.Version = VersionToPB(a.takeVersion())
+	a.watchCharge(bucket)
 	a.noteBucketChange(bucket, row)
 	a.countLockBucket(bucket, row)
 	a.followFeedSetting(bucket, row)

@@ -35,6 +35,8 @@ type applier struct {
 	needsDate bool
 	// usageChanges has each bucket whose usage the entry has changed.
 	usageChanges []usageChange
+	// charges has the buckets that may have changed since storeOwnerUsage last ran, as they were then.
+	charges []bucketCharge
 	// index and term are those of the log entry.
 	index, term uint64
 }

@@ -53,6 +53,7 @@ var invariants = []struct {
 	{"join tokens", checkJoinTokens},
 	{"keys", checkKeys},
 	{"identities", checkIdentities},
+	{"owners", checkOwnerUsage},
 	{"holds", checkHolds},
 	{"locks", checkLocks},
 	{"auto settings", checkAutoSettings},

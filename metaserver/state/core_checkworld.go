@@ -37,6 +37,7 @@ type world struct {
 	conversions    tableRows[*record.Conversion]
 	settings       tableRows[*record.Setting]
 	usage          tableRows[*record.Usage]
+	ownerUsage     tableRows[*record.OwnerUsage]
 	feeds          tableRows[*record.Feed]
 	events         tableRows[*record.FeedRow]
 	webhooks       tableRows[*record.Webhook]
@@ -91,6 +92,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.rowSource, &w.settings, key, value, max(len(id), protocol.MinBucketLength+2))
 	case tableUsage:
 		return addRow(&w.rowSource, &w.usage, key, value, len(id))
+	case tableOwnerUsage:
+		return addRow(&w.rowSource, &w.ownerUsage, key, value, len(id))
 	case tableFeeds:
 		return addRow(&w.rowSource, &w.feeds, key, value, len(id))
 	case tableEvents:

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -68,6 +69,10 @@ var commands = []command{
 	&kind[record.CountUsage]{
 		name: "count-usage", level: 3, body: (*record.Command).GetCountUsage, validate: validateCountUsage, apply: (*applier).countUsage,
 		rows: func(q *record.CountUsage) int { return fewRows + rowsOfCount + int(min(q.Count, MaxCountStep)) },
+	},
+	&kind[record.CountOwners]{
+		name: "count-owners", level: 5, body: (*record.Command).GetCountOwners, validate: validateCountOwners, apply: (*applier).countOwners,
+		rows: func(q *record.CountOwners) int { return fewRows + int(min(q.Count, protocol.MaxListPage)) },
 	},
 	&kind[pb.LockRequest]{
 		name: "set-lock", level: 3, body: (*record.Command).GetSetLock, validate: validateSetLock, apply: (*applier).setLock,
@@ -354,9 +359,11 @@ var commands = []command{
 	},
 	&kind[record.PutStandbyKey]{
 		name: "put-standby-key", level: 4, body: (*record.Command).GetPutStandbyKey, validate: validatePutStandbyKey, apply: (*applier).putStandbyKey,
+		levelOf: func(q *record.PutStandbyKey) uint32 { return levelOfIdentity(identities.FromStandbyID(q.Id)) },
 	},
 	&kind[record.NoteKeyExport]{
 		name: "note-key-export", level: 4, body: (*record.Command).GetNoteKeyExport, validate: validateNoteKeyExport, apply: (*applier).noteKeyExport,
+		levelOf: func(q *record.NoteKeyExport) uint32 { return levelOfIdentity(identities.FromStandbyID(q.Id)) },
 	},
 	&kind[record.RotateKey]{
 		name: "rotate-key", level: 2, body: (*record.Command).GetRotateKey, validate: validateRotateKey, apply: (*applier).rotateKey,
@@ -375,11 +382,13 @@ var commands = []command{
 	// Users, groups, roles, named policies and providers.
 	&kind[record.PutIdentity]{
 		name: "put-identity", level: 4, body: (*record.Command).GetPutIdentity, validate: validatePutIdentity, apply: (*applier).putIdentity,
-		rows: func(*record.PutIdentity) int { return rowsOfIdentityChange },
+		levelOf: func(q *record.PutIdentity) uint32 { return levelOfIdentity(q.Identity.GetId()) },
+		rows:    func(*record.PutIdentity) int { return rowsOfIdentityChange },
 	},
 	&kind[record.RemoveIdentity]{
 		name: "remove-identity", level: 4, body: (*record.Command).GetRemoveIdentity,
 		validate: validateRemoveIdentity, apply: (*applier).removeIdentity, rows: rowsOfRemoveIdentity,
+		levelOf: func(q *record.RemoveIdentity) uint32 { return levelOfIdentity(q.Id) },
 	},
 	&kind[record.SignIn]{
 		name: "sign-in", level: 4, body: (*record.Command).GetSignIn, validate: validateSignIn, apply: (*applier).signIn,

@@ -11,12 +11,14 @@ import (
 func sampleLevel5() []*record.Command {
 	var all []*record.Command
 	all = append(all, checkedRemovalCommand(2, 1, 3))
+	all = append(all, sampleLimits()...)
 	return all
 }
 
 // sampleRowsLevel5 returns every row with fields that are new in feature level 5. Only these fields are set.
 func sampleRowsLevel5() []sample {
 	var all []sample
+	all = append(all, sampleRowsOfLimits()...)
 	return all
 }
 

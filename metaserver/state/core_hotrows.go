@@ -21,7 +21,8 @@ type hotRow struct {
 const maxHotRows = 4096
 
 func isHot(key []byte) bool {
-	return key[0] == tableSessions || key[0] == tableBuckets || key[0] == tableUsage || key[0] == tableFeeds || key[0] == tableTimelines
+	return key[0] == tableSessions || key[0] == tableBuckets || key[0] == tableUsage || key[0] == tableFeeds || key[0] == tableTimelines ||
+		key[0] == tableOwnerUsage
 }
 
 // Get implements Reader.

@@ -12,6 +12,7 @@ import (
 //
 //	'#' purpose byte ...             id: the index of identities (identity_rows.go)
 //	'$' account number               record.Owner
+//	'%' owner                        record.OwnerUsage
 //	'@' id                           record.Identity
 //	'A'                              record.Authorities
 //	'B' bucket 0x00 ^version(12)     record.DeletedBucket, by the version at which it began
@@ -72,6 +73,7 @@ import (
 const (
 	tableIdentityIndex  = '#'
 	tableOwners         = '$'
+	tableOwnerUsage     = '%'
 	tableIdentityRows   = '@'
 	tableAuthorities    = 'A'
 	tableDeletedBuckets = 'B'

@@ -44,11 +44,12 @@ func (a *applier) putIdentity(q *record.PutIdentity) *record.Result {
 	case exists && VersionFromPB(q.IfVersion) != VersionFromPB(old.Version):
 		return a.refuse(protocol.Changed, "the %s was changed in the meantime; try again", identities.Title(old.Identity))
 	case err == nil:
-		err = a.guardIdentity(old.Identity, next.Identity)
+		err = cmp.Or(a.guardIdentity(old.Identity, next.Identity), a.guardLimit(old.Identity, next.Identity))
 	}
 	if err != nil {
 		return a.refuseWith(err)
 	}
+	a.renameLimit(old.Identity, next.Identity)
 	a.commitIdentity(old, next)
 	return a.identityResult(next.Id, true)
 }
@@ -91,6 +92,9 @@ func (a *applier) draftIdentity(q *record.PutIdentity, old Identity) (Identity, 
 			}
 		}
 		next.PolicyVersions, next.LastVersion = append(next.PolicyVersions, version), max(next.LastVersion, v.Number)
+	}
+	if x.Kind == identities.Limit {
+		next.Limit = knownLimitFields(x.Limit)
 	}
 	if p := x.Provider; p != nil {
 		next.Provider = &pb.Provider{
@@ -194,7 +198,7 @@ func (a *applier) guardIdentity(old, next *pb.Identity) error {
 	if old != nil {
 		return nil
 	}
-	return a.guardRoomForIdentity(next.Owner)
+	return a.guardRoomForIdentity(next.Kind, next.Owner)
 }
 
 func (a *applier) guardIdentityName(x *pb.Identity) error {
@@ -211,12 +215,12 @@ func (a *applier) guardIdentityName(x *pb.Identity) error {
 	return nil
 }
 
-func (a *applier) guardRoomForIdentity(owner string) error {
+func (a *applier) guardRoomForIdentity(kind pb.IdentityKind, owner string) error {
 	switch row := a.loadOwner(owner); {
 	case row.Name != owner:
 		return protocol.Errorf(protocol.PreconditionFailed, "the owner %s has the same account number as another one; choose another name",
 			protocol.Quote(owner))
-	case row.Identities >= protocol.MaxIdentitiesOfOwner:
+	case row.Identities >= protocol.MaxIdentitiesOfOwner && kind != identities.Limit: // A tenant must not block its own limit.
 		return protocol.Errorf(protocol.LimitExceeded, "the owner %s has %d identities, which is the limit; delete those that nobody uses",
 			protocol.Quote(owner), row.Identities)
 	case a.cluster.Identities >= protocol.MaxIdentities:
@@ -243,6 +247,7 @@ func (a *applier) commitIdentity(old, next Identity) {
 		row.Kind = pb.AuditKind_AUDIT_KIND_IDENTITY_CHANGED
 		row.Changed, decides = compareIdentities(old, next)
 	}
+	row.Changed = append(row.Changed, describeLimitChange(old.GetLimit(), next.Limit)...)
 	next.Version, next.ChangedUnixMs = now, a.nowUnixMs
 	if decides && onlyGains {
 		a.cluster.KeyEnded = now

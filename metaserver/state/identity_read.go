@@ -234,12 +234,12 @@ func listedPrefixes(r Reader, q *pb.IdentityListRequest) (prefixes [][]byte, err
 		}
 		return [][]byte{keyOfReferrer(q.Using.Id, "")}, err
 	}
-	for kind := identities.User; kind <= identities.Provider; kind++ {
+	for kind := identities.User; kind <= identities.Limit; kind++ {
 		prefix := keyByName(kind, cmp.Or(q.Owner, protocol.DefaultOwner), "")
 		if q.AllOwners {
 			prefix = prefix[:3]
 		}
-		if q.Kind == 0 || q.Kind == kind {
+		if q.Kind == kind || q.Kind == 0 && (kind != identities.Limit || q.AllOwners) {
 			prefixes = append(prefixes, prefix)
 		}
 	}

@@ -35,7 +35,10 @@ func keyInIndex(purpose byte, parts ...string) []byte {
 }
 
 func keyByName(kind pb.IdentityKind, owner, name string) []byte {
-	return keyInIndex('n', string([]byte{byte(kind)}), owner, "\x00", lowerASCII(name))
+	if kind != identities.Limit || !strings.HasPrefix(name, identities.ScopeKey) { // The ids of keys are case-sensitive.
+		name = lowerASCII(name)
+	}
+	return keyInIndex('n', string([]byte{byte(kind)}), owner, "\x00", name)
 }
 
 func keyOfReferrer(id, referrer string) []byte  { return keyInIndex('r', id, referrer) }
@@ -131,6 +134,7 @@ func (a *applier) indexedID(key []byte) string {
 // replaceIdentity stores next in place of old, and updates the index and the counts. old is nil for a creation, and
 // next.Identity for a deletion.
 func (a *applier) replaceIdentity(old *pb.Identity, next Identity) {
+	a.countLimit(old, next.Identity)
 	had, has := indexKeys(old), indexKeys(next.Identity)
 	lacks := func(keys [][]byte, key []byte) bool {
 		return !slices.ContainsFunc(keys, func(other []byte) bool { return slices.Equal(key, other) })

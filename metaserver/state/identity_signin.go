@@ -114,7 +114,7 @@ func (a *applier) draftPerson(q *record.SignIn, owner string) (*pb.Identity, err
 			break
 		}
 	}
-	if err = cmp.Or(err, a.guardRoomForIdentity(owner)); err == nil && a.level() >= 5 {
+	if err = cmp.Or(err, a.guardRoomForIdentity(identities.User, owner)); err == nil && a.level() >= 5 {
 		err = CheckShareOfIdentities(a, a.cluster, owner)
 	}
 	return user, err

@@ -66,7 +66,7 @@ func validatePutIdentity(q *record.PutIdentity) error {
 		return invalidIdentity("only a provider may have a client secret, and it must have at most %d bytes when encrypted", maxSealedClientSecret)
 	}
 	for _, check := range []func(*pb.Identity) error{
-		validateParts, validateLabels, validateRights, validateLinks, validateRole, validateVersions, validateProvider, validateSize,
+		validateParts, validateLabels, validateRights, validateLinks, validateRole, validateVersions, validateProvider, validateLimit, validateSize,
 	} {
 		if err := check(x); err != nil {
 			return err
@@ -89,7 +89,7 @@ func validateParts(x *pb.Identity) error {
 		{"trust policy or maximum session duration", x.TrustPolicy != "" || x.MaxSessionSeconds != 0, x.Kind == identities.Role},
 		{"versions", len(x.PolicyVersions) > 0 || x.DefaultVersion != 0, x.Kind == identities.Policy},
 		{"issuer", x.Provider != nil, x.Kind == identities.Provider},
-		{"flag that disables it", x.Disabled, x.Kind != identities.Policy},
+		{"flag that disables it", x.Disabled, x.Kind != identities.Policy && x.Kind != identities.Limit},
 	} {
 		if part.has && !part.mayHave {
 			return invalidIdentity("a %s must have no %s", identities.KindName(x.Kind), part.name)

@@ -193,7 +193,8 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	a.attachOwner(object)
-	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size, imported: object.Imported, removes: removes}); err != nil {
+	w := write{bucket: q.Bucket, name: q.Name, size: q.Size, imported: object.Imported, removes: removes, markerOwner: oldOwner(object)}
+	if err := a.guardQuota(w); err != nil {
 		return a.refuseWith(err)
 	}
 	table := a.findPartTable(object, cmp.Or(q.PartsFrom, q.AttributesFrom), q.Bucket, q.Name)

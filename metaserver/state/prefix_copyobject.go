@@ -121,10 +121,10 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	return true
 }
 
-// fitsQuota reports whether the copy fits the target bucket's quota. It is checked in every job step, including the one
-// that stores the object.
+// fitsQuota reports whether the copy fits the quotas of the target bucket and its owner. It is checked in every job
+// step, including the one that stores the object.
 func (s *copyStep) fitsQuota(p pendingCopy, name string, source *record.Object) bool {
-	w := write{bucket: s.job.Copy.ToBucket, name: name, size: source.Size}
+	w := write{bucket: s.job.Copy.ToBucket, name: name, size: source.Size, jobOwner: s.job.Owner, markerOwner: oldOwner(source)}
 	if s.job.Copy.Moves {
 		w.removes = &pb.ObjectVersion{Bucket: s.job.Bucket, Name: p.name}
 	}

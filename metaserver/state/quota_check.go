@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -57,6 +58,43 @@ func checkUsage(w *world) error {
 		return brokenInvariant("usage", "%s keeps %v, and a recount of the number at index %d differs by %+d", key[1:], row.GetNumbers(), key[0], surplus)
 	}
 	return nil
+}
+
+// checkOwnerUsage checks that the usage of each owner is the sum over its buckets, up to the cursor of countOwners. No
+// owner may have a quota until that scan has finished.
+func checkOwnerUsage(w *world) error {
+	c, limits := w.cluster, uint32(0)
+	for x := range w.people.rows.all {
+		limit := x.row.Info.GetLimit()
+		if limits += uint32(numberOf(limit != nil)); identities.HasQuota(limit) && !c.OwnersCounted {
+			return brokenInvariant("owners", "the %s has a quota that apply would not keep", identities.Title(x.row.Info))
+		}
+	}
+	if limits != c.Limits {
+		return brokenInvariant("owners", "there are %d limits, and the cluster counts %d", limits, c.Limits)
+	}
+	a := readingApplier(w.r, c)
+	key, surplus := findImbalance(func(add addAmount) {
+		count := func(owner string, u ownerUsage, sign int64) {
+			add([]byte("bytes of "+owner), sign*int64(u.bytes))
+			add([]byte("objects of "+owner), sign*int64(u.objects))
+			add([]byte("buckets of "+owner), sign*int64(u.buckets))
+		}
+		for o := range w.ownerUsage.all {
+			count(string(o.key), ownerUsageFromRow(o.row), -1)
+		}
+		if c.OwnersCounted || c.OwnersCursor != "" {
+			a.scanCharges(func(charge bucketCharge) {
+				if isInOwnerUsage(c, charge.bucket) {
+					count(charge.owner, charge.ownerUsage, 1)
+				}
+			})
+		}
+	})
+	if surplus != 0 && a.err == nil {
+		return brokenInvariant("owners", "a recount of the %s differs by %+d", key, surplus)
+	}
+	return a.err
 }
 
 func checkMultiparts(w *world) error {

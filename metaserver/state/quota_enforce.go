@@ -67,19 +67,19 @@ func changeQuota(a *applier, _ string, row *record.Bucket, c *pb.BucketChange) (
 		if wanted == nil || *wanted == *field {
 			return
 		}
-		shown := "off"
-		if *field = *wanted; *field > 0 {
-			shown = strconv.FormatUint(*field, 10)
-		}
-		changed = append(changed, name+" "+shown)
+		*field, changed = *wanted, append(changed, describeLimitValue(name, *wanted))
 	}
 	set("quota", &row.QuotaBytes, c.QuotaBytes)
 	set("quota-objects", &row.QuotaObjects, c.QuotaObjects)
 	if hasQuota(row) && !a.cluster.UsageCounted {
-		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"the cluster is still counting the objects from before its upgrade, so a quota could not be exact; set it when `ashlar du` no longer says so")
+		return nil, stillCountingError()
 	}
 	return changed, nil
+}
+
+func stillCountingError() error {
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"the cluster is still counting the objects from before its upgrade, so a quota could not be exact; set it when `ashlar du` no longer says so")
 }
 
 func hasQuota(row *record.Bucket) bool { return row.QuotaBytes > 0 || row.QuotaObjects > 0 }
@@ -100,11 +100,14 @@ type write struct {
 	// Both may be nil.
 	removes  *pb.ObjectVersion
 	restores *record.Trashed
+	// returnsTo is the owner of the deleted bucket that the write recreates. jobOwner is the owner that has begun the
+	// job which writes. markerOwner is the owner in the object's metadata, which matters for a legacy bucket marker.
+	returnsTo, jobOwner, markerOwner string
 }
 
-// guardQuota returns QuotaExceeded if a write does not fit. It changes nothing.
+// guardQuota returns QuotaExceeded if a write does not fit the quota of its bucket, or of that bucket's owner.
 func (a *applier) guardQuota(w write) error {
-	if !a.cluster.QuotasUsed || !a.m.enforces(QuotaHolds) {
+	if !a.cluster.QuotasUsed && !a.cluster.OwnersCounted || !a.m.enforces(QuotaHolds) {
 		return nil
 	}
 	bucket := w.bucket
@@ -114,6 +117,10 @@ func (a *applier) guardQuota(w write) error {
 			bucket = a.bucketOfParts(id)
 		}
 	}
+	return cmp.Or(a.guardBucketQuota(w, bucket), a.guardOwnerQuota(w, bucket))
+}
+
+func (a *applier) guardBucketQuota(w write, bucket string) error {
 	row := a.bucketRow(bucket)
 	if !hasQuota(row) {
 		return nil
@@ -122,21 +129,22 @@ func (a *applier) guardQuota(w write) error {
 	if bucket == w.bucket && findExcess(row, used.total(), amount{1, w.size}) == nil {
 		return nil
 	}
-	growth := a.tryWrite(w, bucket)
+	growth := a.tryWrite(w).changeOf(bucket).total()
 	if limit := findExcess(row, used.total(), growth); limit != nil {
 		return a.refuseGrowth(*limit, bucket, row, used, growth)
 	}
 	return nil
 }
 
-// tryWrite simulates a write on a scratch overlay of the state, and returns how much the bucket's usage would grow.
+// tryWrite simulates a write on a scratch overlay of the state, and returns that overlay for its usageChanges.
 // This avoids duplicating the trash and versioning rules that decide what a write keeps or frees.
-func (a *applier) tryWrite(w write, bucket string) amount {
+func (a *applier) tryWrite(w write) *applier {
 	trial := &applier{tx: tx{base: &a.tx}, m: a.m, cluster: &record.Cluster{}, nowUnixMs: a.nowUnixMs}
 	cluster, err := a.cluster.MarshalVT()
 	if a.noteError(cmp.Or(err, trial.cluster.UnmarshalVT(cluster))); a.err != nil {
-		return amount{}
+		return trial
 	}
+	trial.cluster.OwnersCounted, trial.cluster.OwnersCursor = false, "" // Nothing reads the overlay's usage of owners.
 	if w.restores != nil {
 		trial.takeFromTrash(w.bucket, w.name, w.restores)
 	}
@@ -147,13 +155,13 @@ func (a *applier) tryWrite(w write, bucket string) amount {
 		}
 	}
 	a.noteError(trial.err)
-	return trial.changeOf(bucket).total()
+	return trial
 }
 
 // guardPage refuses to append blocks to a staged upload once the upload alone exceeds the bucket's quota, and so could
 // never be committed. So an endless stream cannot fill the cluster through a bucket with a quota.
 func (a *applier) guardPage(upload *record.Upload, blocks *pb.Blocks) error {
-	if !a.cluster.QuotasUsed {
+	if !a.cluster.QuotasUsed && !a.cluster.OwnersCounted {
 		return nil
 	}
 	_, size := measureBlocks(blocks)
@@ -163,7 +171,7 @@ func (a *applier) guardPage(upload *record.Upload, blocks *pb.Blocks) error {
 			return a.refuseGrowth(quotaLimits[0], upload.Bucket, row, used, amount{1, size})
 		}
 	}
-	return nil
+	return a.guardOwnerPage(upload.Bucket, size)
 }
 
 // quotaLimit describes one of the two kinds of quota: on bytes, or on the number of objects.
@@ -183,11 +191,16 @@ func quotaOf(row *record.Bucket) amount { return amount{row.QuotaObjects, row.Qu
 // findExcess returns the limit that growth would exceed, or nil.
 func findExcess(row *record.Bucket, used, growth amount) *quotaLimit {
 	for _, l := range quotaLimits {
-		if quota, more := l.of(quotaOf(row)), l.of(growth); quota > 0 && int64(more) > 0 && more > quota-min(l.of(used), quota) {
+		if exceeds(l.of(quotaOf(row)), l.of(used), l.of(growth)) {
 			return new(l)
 		}
 	}
 	return nil
+}
+
+// exceeds reports whether growth is positive and leaves the usage above the quota. A quota of 0 is no limit.
+func exceeds(quota, used, growth uint64) bool {
+	return quota > 0 && int64(growth) > 0 && growth > quota-min(used, quota)
 }
 
 // refuseGrowth returns the error for an exceeded quota, with a breakdown of the bucket's usage.

@@ -22,12 +22,17 @@ func ListUsage(r Reader, q *pb.BucketListRequest) (*pb.UsageAnswer, error) {
 	if err := validateList(&pb.ListRequest{Prefix: q.Prefix, After: q.After}); err != nil {
 		return nil, err
 	}
-	used := &bucketSource{base: []byte{tableUsage}, counts: func(string, []byte) bool { return true }}
-	names, next, err := listBucketNames(r, q.Prefix, q.After, q.Limit, true, used)
+	names, next, err := listUsedNames(r, q.Prefix, q.After, q.Limit)
 	if err != nil {
 		return nil, err
 	}
 	return describeUsages(r, names, next)
+}
+
+// listUsedNames is listBucketNames for the buckets that exist or have usage.
+func listUsedNames(r Reader, prefix, after string, limit uint32) (names []string, next string, err error) {
+	used := &bucketSource{base: []byte{tableUsage}, counts: func(string, []byte) bool { return true }}
+	return listBucketNames(r, prefix, after, limit, true, used)
 }
 
 func describeUsages(r Reader, buckets []string, next string) (*pb.UsageAnswer, error) {
@@ -109,8 +114,13 @@ func (x amount) toPB() *pb.Amount {
 	return &pb.Amount{Objects: x.objects, Bytes: x.bytes}
 }
 
-// CheckQuota returns QuotaExceeded if committing this object now would exceed its bucket's quota.
+// CheckQuota returns QuotaExceeded if committing this object now would exceed the quota of its bucket or owner.
 func CheckQuota(r Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
+	return CheckQuotaFor(r, q, protocol.DefaultOwner)
+}
+
+// CheckQuotaFor is CheckQuota for a caller that belongs to the given owner.
+func CheckQuotaFor(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.QuotaCheckAnswer, error) {
 	if err := validateObjectName(q.Bucket, q.Name); err != nil {
 		return nil, err
 	}
@@ -122,6 +132,7 @@ func CheckQuota(r Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error)
 		return nil, err
 	}
 	a := readingApplier(r, cluster)
+	a.asked.access = &record.AccessCheck{Owner: callerOwner}
 	refusal := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size})
 	if err := cmp.Or(a.err, refusal); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -86,6 +87,7 @@ type usageChange struct {
 // changeOf returns the current log entry's accumulated change to a bucket's usage. The pointer is valid until the next
 // call.
 func (a *applier) changeOf(bucket string) *usage {
+	a.watchCharge(bucket)
 	for i := range slices.Backward(a.usageChanges) {
 		if c := &a.usageChanges[i]; c.bucket == bucket {
 			return &c.usage
@@ -105,8 +107,9 @@ func (a *applier) usageOf(bucket string) usage {
 	return u
 }
 
-// storeUsage writes each changed bucket's usage row once, at the end of the log entry.
+// storeUsage writes each changed bucket's usage row, and those of the owners. It runs at the end of the log entry.
 func (a *applier) storeUsage() {
+	a.storeOwnerUsage()
 	for _, c := range a.usageChanges {
 		if c.usage == (usage{}) {
 			continue
@@ -119,10 +122,11 @@ func (a *applier) storeUsage() {
 			a.store(key, c.toRow())
 		}
 	}
+	a.usageChanges = nil
 }
 
 // countRows returns how many rows the entry has changed so far, with those that storeUsage will write.
-func (a *applier) countRows() int { return a.tx.countRows() + len(a.usageChanges) }
+func (a *applier) countRows() int { return a.tx.countRows() + len(a.usageChanges) + 2*len(a.charges) }
 
 // isInUsage reports whether the usage counters include the row at key, because the initial usage scan has finished or
 // has passed it.
@@ -163,6 +167,9 @@ func (a *applier) chargeObject(area Area, bucket, name string, o *record.Object,
 		kind = usageSnapshots
 	case bucket == protocol.GatewayBucket:
 		a.chargeMultipart(name, o.Size, sign)
+		if marked, found := strings.CutPrefix(name, markerPrefix); found {
+			a.watchCharge(marked)
+		}
 	}
 	a.changeOf(bucket)[kind].add(amount{1, o.Size}, sign)
 }

@@ -55,7 +55,11 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if err := a.guardKeptID(q, object, deleted); err != nil {
 		return a.refuseWith(err)
 	}
-	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed}); err != nil {
+	w := write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed, markerOwner: oldOwner(object)}
+	if w.returnsTo = a.findFormerOwner(q.Bucket, trashed); deleted != nil {
+		w.returnsTo = BucketOwner(deleted.Row)
+	}
+	if err := a.guardQuota(w); err != nil {
 		return a.refuseWith(err)
 	}
 	table := a.findPartTable(object, &pb.ObjectVersion{Bucket: q.Bucket, Name: q.Name}, q.Bucket, q.Name)

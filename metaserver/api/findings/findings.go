@@ -96,6 +96,8 @@ type Facts struct {
 	Replicas []*pb.Replica
 	// Quotas has the share of its quota that each bucket uses.
 	Quotas map[string]float64
+	// OwnerQuotas has the usage of the owners that have a quota.
+	OwnerQuotas []*pb.OwnerUsage
 	// Codes are the erasure codes that buckets have now.
 	Codes []*pb.CodeUse
 	// Converting are the buckets whose existing objects are being converted, up to MaxConverting.
@@ -183,6 +185,7 @@ func List(f Facts) []*pb.Finding {
 	j.noteAdoptions()
 	j.noteImports()
 	j.noteFullBuckets()
+	j.noteFullOwners()
 	j.noteFeeds()
 	j.judgeWebhooks()
 	slices.SortStableFunc(j.out, func(a, b *pb.Finding) int { return int(a.Severity) - int(b.Severity) })

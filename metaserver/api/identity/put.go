@@ -49,6 +49,11 @@ func (v *Verbs) Put(ctx context.Context, q *pb.IdentityPutRequest) (*pb.Identity
 		ans.Changed, ans.Version = old.Identity == nil || put.SealedSecret != nil, at
 		return ans, nil
 	}
+	if identities.HasQuota(put.Identity.Limit) {
+		if err := v.countOwners(ctx); err != nil {
+			return nil, err
+		}
+	}
 	result, err := v.proposePut(ctx, m, put)
 	if err != nil {
 		return nil, err
@@ -141,6 +146,10 @@ func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, pu
 	}
 	if x.Kind == identities.Role && strings.EqualFold(x.Name, access.SelfRole) {
 		return protocol.Errorf(protocol.InvalidArgument, "role/%s stands for the caller's own rights in STS; choose another name", access.SelfRole)
+	}
+	if x.Limit != nil && x.Kind != identities.Limit {
+		return protocol.Errorf(protocol.InvalidArgument, "a %s must not have the field limit; a limit is an identity of its own",
+			identities.KindName(x.Kind))
 	}
 	if had := old.GetAccount(); !m.isOperator {
 		if (x.Account == nil) != (had == nil) || x.Account.GetProvider() != had.GetProvider() || x.Account.GetSubject() != had.GetSubject() {

@@ -75,7 +75,7 @@ func (m manager) mayChange(x *pb.Identity) error {
 	if x.GetKind() == identities.Provider || x.GetMirror() != nil {
 		return m.requireOperator("change providers, and groups that mirror theirs")
 	}
-	return nil
+	return m.mayUseKind(x.GetKind())
 }
 
 // mayUndo lets only operators re-enable an identity that an operator has disabled. The same applies to renaming or
@@ -95,7 +95,7 @@ func (m manager) mayUndo(r state.Reader, x state.Identity, next *pb.Identity) er
 // find returns the identity that ref names, which may be a built-in policy.
 func (m manager) find(r state.Reader, ref *pb.IdentityRef) (state.Identity, error) {
 	owner, err := m.chooseOwner(ref.GetOwner())
-	if err != nil {
+	if err = cmp.Or(err, m.mayUseKind(ref.GetKind()), m.mayUseKind(identities.KindOfID(ref.GetId()))); err != nil {
 		return state.Identity{}, err
 	}
 	if policy := findBuiltin(owner, cmp.Or(ref.GetId(), ref.GetName())); policy != nil && ref.GetKind() == identities.Policy {
@@ -201,7 +201,7 @@ func (v *Verbs) List(ctx context.Context, q *pb.IdentityListRequest) (ans *pb.Id
 func (m manager) narrowList(r state.Reader, q *pb.IdentityListRequest) (*pb.IdentityListRequest, error) {
 	owner, err := m.chooseOwner(cmp.Or(q.GetOwner(), q.GetUsing().GetOwner()))
 	if err == nil && q.GetKind() != 0 {
-		err = identities.CheckKind(q.Kind)
+		err = cmp.Or(identities.CheckKind(q.Kind), m.mayUseKind(q.Kind))
 	}
 	out := &pb.IdentityListRequest{Kind: q.GetKind(), Owner: owner, AllOwners: q.GetAllOwners() && m.isOperator, After: q.GetAfter(), Limit: q.GetLimit()}
 	if using := q.GetUsing(); err == nil && using != nil {

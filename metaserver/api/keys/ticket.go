@@ -73,7 +73,8 @@ func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.Key
 	}
 	actor := signer.Describe()
 	ans.Parent, ans.Session, ans.Subject = actor.GetParent(), actor.GetSession(), actor.GetSubject()
-	return ans, nil
+	ans.LimitSubjects, err = v.LimitSubjects(ctx, signer.Holder)
+	return ans, err
 }
 
 // findSignedText returns the candidate string to sign in q that matches the signature under secret, or nil. signingKey

@@ -101,6 +101,7 @@ func (c Collector) collectState(out chan<- prometheus.Metric) {
 	}
 	c.collectEncryption(out, v)
 	collectBuckets(out, v)
+	collectOwners(out, v)
 	collectReplicas(out, v)
 	collectFeeds(out, v)
 	collectWebhooks(out, v)

@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// parseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
-func parseQuota(input string) (int64, error) {
+// ParseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
+func ParseQuota(input string) (int64, error) {
 	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
@@ -22,7 +22,7 @@ func parseQuota(input string) (int64, error) {
 	return int64(n), nil
 }
 
-// QuotaText returns a text that parseQuota reads as exactly n, with the unit that needs the fewest digits.
+// QuotaText returns a text that ParseQuota reads as exactly n, with the unit that needs the fewest digits.
 func QuotaText(n int64) string {
 	if n == 0 {
 		return "off"
@@ -39,8 +39,8 @@ func QuotaText(n int64) string {
 	return fmt.Sprintf("%d %s", number, unit)
 }
 
-// parseObjectQuota reads a number of objects, or off, which is 0.
-func parseObjectQuota(text string) (int64, error) {
+// ParseObjectQuota reads a number of objects, or off, which is 0.
+func ParseObjectQuota(text string) (int64, error) {
 	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
@@ -51,7 +51,7 @@ func parseObjectQuota(text string) (int64, error) {
 	return n, nil
 }
 
-// ObjectQuotaText returns the text that parseObjectQuota reads as n.
+// ObjectQuotaText returns the text that ParseObjectQuota reads as n.
 func ObjectQuotaText(n int64) string {
 	if n == 0 {
 		return "off"

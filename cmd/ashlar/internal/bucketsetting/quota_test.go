@@ -5,13 +5,13 @@ import "testing"
 // TestQuotaText: apply compares texts, so quotas that differ must have different ones.
 func TestQuotaText(t *testing.T) {
 	for text, want := range map[string]string{"off": "off", "500GiB": "500 GiB", "1.5TB": "1500 GB", "1024": "1 KiB", "1073741825": "1073741825 B", "7EiB": "7 EiB"} {
-		n, err := parseQuota(text)
-		if again, _ := parseQuota(QuotaText(n)); err != nil || QuotaText(n) != want || again != n {
+		n, err := ParseQuota(text)
+		if again, _ := ParseQuota(QuotaText(n)); err != nil || QuotaText(n) != want || again != n {
 			t.Errorf("%s is %d, shown as %s: %v", text, n, QuotaText(n), err)
 		}
 	}
 	for _, text := range []string{"", "0", "-1", "9EiB", "much"} {
-		if n, err := parseQuota(text); err == nil {
+		if n, err := ParseQuota(text); err == nil {
 			t.Errorf("%q is read as %d", text, n)
 		}
 	}

@@ -54,14 +54,14 @@ var All = []Setting{
 	{
 		Name: "quota", Label: "the size quota",
 		Help: "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off",
-		value: valueOf(parseQuota, QuotaText,
+		value: valueOf(ParseQuota, QuotaText,
 			func(b client.Bucket) int64 { return b.Quota.Bytes },
 			func(c *client.BucketChange, v int64) { c.QuotaBytes = &v }),
 	},
 	{
 		Name: "quota-objects", Label: "the object quota",
 		Help: "refuse writes that would give the bucket more than this `number` of objects, or off",
-		value: valueOf(parseObjectQuota, ObjectQuotaText,
+		value: valueOf(ParseObjectQuota, ObjectQuotaText,
 			func(b client.Bucket) int64 { return b.Quota.Objects },
 			func(c *client.BucketChange, v int64) { c.QuotaObjects = &v }),
 	},

@@ -64,7 +64,7 @@ func commandGroups(a *app.App) []commandGroup {
 			rare: list{
 				access.UserCommand(a), access.GroupCommand(a), access.RoleCommand(a), access.PolicyCommand(a),
 				access.ProviderCommand(a), access.SessionCommand(a), access.LogoutCommand(a), access.TokenCommand(a),
-				access.CertificateCommand(a), access.RootKeyCommand(a), access.AuditCommand(a),
+				access.CertificateCommand(a), access.RootKeyCommand(a), access.AuditCommand(a), access.LimitCommand(a),
 			},
 		},
 		{

@@ -13,6 +13,9 @@ import (
 
 // KindOf returns the kind of x; nil if this release does not know it.
 func KindOf(x *pb.Identity) *Kind {
+	if x.GetKind() == identities.Limit {
+		return Limits
+	}
 	for _, k := range All {
 		if k.Kind == x.GetKind() {
 			return k
