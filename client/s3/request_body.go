@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
 )
 

@@ -29,6 +29,8 @@ type Version struct {
 	Size           int64
 	Modified       time.Time
 	Marker, Latest bool
+	// Mtime is the metadata in which rclone keeps the date of a file. Only Current sets it.
+	Mtime string
 	// isFolder is set for a common prefix.
 	isFolder bool
 }

@@ -39,11 +39,11 @@ type page struct {
 func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 	p := &page{}
 	if err := xml.Unmarshal(text, p); err != nil {
-		return nil, fmt.Errorf("the source's listing is not XML: %w", err)
+		return nil, fmt.Errorf("the store's listing is not XML: %w", err)
 	}
 	// Any other document must not be mistaken for an empty bucket.
 	if root := p.XMLName.Local; versions && root != "ListVersionsResult" || !versions && root != "ListBucketResult" {
-		return nil, fmt.Errorf("the source sends %s in place of a listing", protocol.Quote(root))
+		return nil, fmt.Errorf("the store sends %s in place of a listing", protocol.Quote(root))
 	}
 	for _, e := range p.Elements {
 		v := Version{Bucket: bucket, Name: e.Key, ETag: strings.Trim(e.ETag, `"`), Size: e.Size, Latest: e.IsLatest || !versions}
@@ -61,12 +61,12 @@ func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 			v.ID = cmp.Or(e.ID, protocol.NullVersionID)
 		}
 		if badDate != nil || v.Name == "" || v.Size < 0 {
-			return nil, fmt.Errorf("the source lists %s with an invalid name, date or size", protocol.Quote(v.Name))
+			return nil, fmt.Errorf("the store lists %s with an invalid name, date or size", protocol.Quote(v.Name))
 		}
 		p.lines = append(p.lines, v)
 	}
 	if p.IsTruncated && len(p.lines) == 0 && p.NextContinuationToken+p.NextKeyMarker+p.NextMarker == "" {
-		return nil, fmt.Errorf("the source's listing is truncated, and does not say where it continues")
+		return nil, fmt.Errorf("the store's listing is truncated, and does not say where it continues")
 	}
 	return p, nil
 }
@@ -100,7 +100,7 @@ func (d *nameDecoder) decodePage(ctx context.Context, s *Store, p *page) error {
 			return err != nil
 		})
 		if len(d.possible) == 0 {
-			return fmt.Errorf("the source encodes the names in its listing, but not %s", protocol.Quote(v.Name))
+			return fmt.Errorf("the store encodes the names in its listing, but not %s", protocol.Quote(v.Name))
 		}
 	}
 	for _, v := range p.lines {

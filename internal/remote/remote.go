@@ -1,5 +1,6 @@
-// Package remote reads another S3 store, for an import. It sends only GET and HEAD, and only to the endpoint that it
-// was given. It passes on names, ids, headers and documents as the store sends them, and retries temporary errors.
+// Package remote is the client of another S3 store, for imports and exports. A [Store] sends only GET and HEAD, and a
+// [Writer] also changes objects. Both send only to the endpoint that they were given. They pass on names, ids, headers
+// and documents as the store sends them, and retry temporary errors.
 package remote
 
 import (
@@ -18,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -49,6 +50,8 @@ type Config struct {
 	// TLS may be nil, and Backoff zero.
 	TLS     *tls.Config
 	Backoff time.Duration
+	// Role is the word for the store in errors and flags. The default is "source".
+	Role string
 }
 
 // Store is a read-only client of another S3 store. It is safe for concurrent use.
@@ -72,6 +75,7 @@ func New(cfg Config) (*Store, error) {
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: cfg.TLS, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: maxSilence,
 		DisableCompression: true, // Otherwise an object with Content-Encoding: gzip would arrive unpacked.
 	}
+	cfg.Role = cmp.Or(cfg.Role, "source")
 	s := &Store{cfg: cfg, endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}}
 	s.http = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	s.region.Store(&cfg.Region)
@@ -93,11 +97,12 @@ type Refusal struct {
 	Code, Message, Region string
 	// Explanation is a more detailed message, present only if the source is an Ashlar cluster.
 	Explanation string
+	role        string
 }
 
 // Error shows what the store has said.
 func (r *Refusal) Error() string {
-	text := fmt.Sprintf("the source responds with %d %s", r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
+	text := fmt.Sprintf("the %s responds with %d %s", r.role, r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
 	if message := cmp.Or(r.Explanation, r.Message); message != "" {
 		text += ": " + strings.TrimSuffix(message, ".")
 	}
@@ -125,7 +130,8 @@ func (e lasting) Unwrap() error { return e.error }
 
 func mayPass(err error) bool {
 	if r, refused := errors.AsType[*Refusal](err); refused {
-		return r.Status >= 500 && r.Status != http.StatusNotImplemented || r.Status == http.StatusTooManyRequests || r.Code == "RequestTimeout"
+		return r.Status >= 500 && r.Status != http.StatusNotImplemented && r.Status != http.StatusInsufficientStorage ||
+			r.Status == http.StatusTooManyRequests || r.Code == "RequestTimeout"
 	}
 	_, lasts := errors.AsType[lasting](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -139,6 +145,9 @@ type call struct {
 	query, header []string
 	// acceptsGzip allows a gzip response. The Accept-Encoding header is left unsigned, because proxies change it.
 	acceptsGzip bool
+	body        []byte
+	// result, if set, is the XML element that means success. Slow operations report a failure after the status 200.
+	result string
 }
 
 // retry runs try until it succeeds or fails permanently. If all errors were temporary, it returns Unavailable.
@@ -151,7 +160,7 @@ func (s *Store) retry(ctx context.Context, try func() error) error {
 		case err == nil || !mayPass(err):
 			return err
 		case attempt == maxAttempts:
-			return protocol.Errorf(protocol.Unavailable, "the source has failed %d times: %v", attempt, err)
+			return protocol.Errorf(protocol.Unavailable, "the %s has failed %d times: %v", s.cfg.Role, attempt, err)
 		case !backoff.Wait(ctx, attempt-1):
 			return context.Cause(ctx)
 		}
@@ -171,13 +180,21 @@ func (s *Store) send(ctx context.Context, c call) (*http.Response, error) {
 
 func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	body := &watchedBody{cancel: cancel, silence: time.AfterFunc(maxSilence, func() { cancel(fmt.Errorf("the source has sent nothing for %s", maxSilence)) })}
+	body := &watchedBody{cancel: cancel, silence: time.AfterFunc(maxSilence, func() {
+		cancel(fmt.Errorf("the %s has sent nothing for %s", s.cfg.Role, maxSilence))
+	})}
 	defer body.silence.Stop()
-	response, err := s.http.Do(s.sign(ctx, c, region))
+	request := s.sign(ctx, c, region)
+	if len(c.body) > 0 {
+		sent := &requestBody{rest: c.body, silence: body.silence}
+		defer sent.Close()
+		request.Body, request.ContentLength = io.NopCloser(sent), int64(len(c.body))
+	}
+	response, err := s.http.Do(request)
 	if err != nil {
 		cancel(nil)
 		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-			err = fmt.Errorf("%w; --source-ca names the file with the source's certificate authority (CA)", err)
+			err = fmt.Errorf("%w; --%s-ca names the file with the %[2]s's certificate authority (CA)", err, s.cfg.Role)
 		}
 		return nil, err
 	}
@@ -189,7 +206,7 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 		return response, nil
 	}
 	defer body.Close()
-	refusal := &Refusal{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region")}
+	refusal := &Refusal{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region"), role: s.cfg.Role}
 	text, _ := io.ReadAll(io.LimitReader(body, maxErrorText)) // The status says enough.
 	// HEAD and proxies send no XML. A server that wants HTTPS says so in plain text.
 	if plain := strings.TrimSpace(string(text)); xml.Unmarshal(text, refusal) != nil && plain != "" && plain[0] != '<' {
@@ -215,7 +232,11 @@ func (s *Store) sign(ctx context.Context, c call, region string) *http.Request {
 	if s.cfg.Token != "" {
 		r.Header.Set("X-Amz-Security-Token", s.cfg.Token)
 	}
-	sigv4.Sign(r, s.cfg.KeyID, s.cfg.Secret, region, hashOfNothing, time.Now())
+	payload := hashOfNothing
+	if len(c.body) > 0 {
+		payload = "" // The signed Content-MD5 protects the body.
+	}
+	sigv4.Sign(r, s.cfg.KeyID, s.cfg.Secret, region, payload, time.Now())
 	if c.acceptsGzip {
 		r.Header.Set("Accept-Encoding", "gzip")
 	}
@@ -250,7 +271,12 @@ func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Hea
 		defer response.Body.Close()
 		header = response.Header
 		if text, err = io.ReadAll(io.LimitReader(response.Body, maxDocument+1)); len(text) > maxDocument {
-			return lasting{protocol.Errorf(protocol.TooLarge, "the source sends a document of more than %d bytes", maxDocument)}
+			return lasting{protocol.Errorf(protocol.TooLarge, "the %s sends a document of more than %d bytes", s.cfg.Role, maxDocument)}
+		}
+		if err == nil && c.result != "" && rootOf(text) != c.result {
+			failure := &Refusal{Status: http.StatusInternalServerError, Message: "the response has no " + c.result, role: s.cfg.Role}
+			_ = xml.Unmarshal(text, failure) // The message above stays.
+			return failure
 		}
 		return err
 	})

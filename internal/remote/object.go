@@ -43,6 +43,7 @@ func (s *Store) Current(ctx context.Context, bucket, name string) (v Version, fo
 	} else if err != nil {
 		return v, false, err
 	}
+	v.Mtime = h.Get(mtimeHeader)
 	v.ID, v.ETag = h.Get("X-Amz-Version-Id"), etagIn(h)
 	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // Open refuses a wrong size.
 	v.Modified, _ = http.ParseTime(h.Get("Last-Modified"))        // The caller sees a zero date.
@@ -106,6 +107,28 @@ type Content struct {
 func (s *Store) Open(ctx context.Context, v Version) (*Content, error) {
 	c := &Content{ctx: ctx, store: s, version: v}
 	return c, s.retry(ctx, c.connect)
+}
+
+// OpenCurrent is Current and Open, normally in one request. A missing object is ErrGone.
+func (s *Store) OpenCurrent(ctx context.Context, bucket, name string) (*Content, error) {
+	c := &Content{ctx: ctx, store: s, version: Version{Bucket: bucket, Name: name}}
+	err := s.retry(ctx, func() error {
+		response, err := c.get(false)
+		if err == nil {
+			c.Header, c.body = response.Header, response.Body
+			c.version.ETag, c.version.Size = etagIn(c.Header), response.ContentLength
+		}
+		return err
+	})
+	if err != nil || c.version.Size >= 0 {
+		return c, err
+	}
+	c.Close()
+	v, _, err := s.Current(ctx, bucket, name)
+	if err != nil {
+		return nil, err
+	}
+	return s.Open(ctx, v)
 }
 
 func (c *Content) get(acceptsGzip bool) (*http.Response, error) {

@@ -63,7 +63,7 @@ func (p pager) names(ctx context.Context) iter.Seq2[[]Version, error] {
 				err = protocol.Errorf(protocol.LimitExceeded, "%s has more than %d versions; expire some at the source",
 					protocol.Quote(p.open[0].Name), MaxVersionsOfName)
 			case idle > maxIdlePages:
-				err = protocol.Errorf(protocol.LimitExceeded, "the source's listing has nothing new in %d pages after %s",
+				err = protocol.Errorf(protocol.LimitExceeded, "the store's listing has nothing new in %d pages after %s",
 					maxIdlePages, protocol.Quote(p.highest))
 			case current.IsTruncated:
 				current, err = p.fetchNext(ctx, current)
@@ -189,7 +189,7 @@ func (p *pager) fetchNext(ctx context.Context, before *page) (*page, error) {
 	from := p.markerOf(before)
 	key := strings.Join(from, "\x00")
 	if p.followed[key] {
-		return nil, fmt.Errorf("the source's listing does not advance, or loops, at %q", from)
+		return nil, fmt.Errorf("the store's listing does not advance, or loops, at %q", from)
 	}
 	p.followed[key] = true
 	return p.fetch(ctx, from...)
@@ -236,7 +236,7 @@ func (p *pager) fetchOverlapInName(ctx context.Context, before *page) (*page, er
 	case err != nil:
 		return nil, err
 	case !slices.ContainsFunc(got.lines, func(v Version) bool { return v.Name == from.Name }):
-		return nil, fmt.Errorf("the source's listing does not advance within the versions of %s; import again, or expire some at the source",
+		return nil, fmt.Errorf("the store's listing does not advance within the versions of %s; import again, or expire some at the source",
 			protocol.Quote(from.Name))
 	case got.IsTruncated && !p.hasNews(got):
 		return nil, nil
