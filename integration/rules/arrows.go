@@ -34,7 +34,7 @@ func inConsole(more ...string) []string {
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
-	{program + "cli/cmdutil", inCLI("metaserver/...", program+"server/...")},
+	{program + "cli/cmdutil", inCLI("metaserver/...", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"server/...")},
 	{program + "cli/object", inCLI()},
 	{program + "cli/bucket", inCLI(program+"estimate", program+"minio", program+"replicate", program+"server")},
@@ -47,6 +47,8 @@ var rooms = []room{
 	{program + "manual", withSDK(program+"app", program+"cli")},
 	{program + "app", withSDK(program+"config", program+"keyfile", program+"terminal")},
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
+	{program + "export/target", []string{"protocol"}},
+	{program + "export/lastrun", withSDK(program + "export/target")},
 	{program + "convert", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
@@ -114,6 +116,7 @@ var rooms = []room{
 	{"internal/identities", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},

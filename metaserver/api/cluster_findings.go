@@ -137,9 +137,15 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	if facts.OpenRoles, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, rolesAge, a.checkRoles); err != nil {
 		return nil, err
 	}
+	if facts.Exports, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
+		func(r state.Reader, _ struct{}) ([]*pb.LastExport, error) { return LastExports(r) }); err != nil {
+		return nil, err
+	}
 	facts.Releases = a.listReleases(ctx, status)
 	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
-	return &pb.FindingsAnswer{Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion(), Release: release.Name()}, nil
+	return &pb.FindingsAnswer{
+		Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion(), Release: release.Name(), Exports: facts.Exports,
+	}, nil
 }
 
 // unguardedNodes returns the addresses of the blockservers that report that they do not require block access tokens. It

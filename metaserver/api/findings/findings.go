@@ -92,6 +92,8 @@ type Facts struct {
 	Importing []string
 	// ImportCursors are the cursors of those imports, which record what a finished run has skipped.
 	ImportCursors []*pb.ImportCursor
+	// Exports has the last complete export to each target.
+	Exports []*pb.LastExport
 	// Replicas are the buckets that are replicated from another cluster.
 	Replicas []*pb.Replica
 	// Quotas has the share of its quota that each bucket uses.
@@ -166,6 +168,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeBackup()
 	j.judgePinnedGarbage()
 	j.judgeReplicas()
+	j.judgeExports()
 	j.judgeKeys()
 	j.judgeRoles()
 	j.judgeSecrets()

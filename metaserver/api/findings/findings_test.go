@@ -183,6 +183,14 @@ func TestList(t *testing.T) {
 		{"backup-missing", func(f *Facts) {
 			f.Status.LastBackupUnixMs, f.Led, f.RecoveryKey, f.Status.Counters.Objects = 0, 0, "KEY", 1
 		}, warning, "ends in KEY", "--into-blocks"},
+		{"export-old", func(f *Facts) {
+			day, ago := (24 * time.Hour).Milliseconds(), func(hours time.Duration) int64 { return f.Now.Add(-hours * time.Hour).UnixMilli() }
+			f.Exports = []*pb.LastExport{
+				{Target: "a:/once", RecordedUnixMs: ago(999)},
+				{Target: "a:/recent", RecordedUnixMs: ago(47), EveryMs: day},
+				{Target: "a:/late", RecordedUnixMs: ago(49), EveryMs: day},
+			}
+		}, warning, "a:/late", "export forget"},
 		{"backup-unusable", func(f *Facts) { f.Status.LastBackupUnixMs, f.BackupUnusable = 0, "is gone" }, warning, "metadata is gone", "--into-blocks"},
 		{"backup-off", func(f *Facts) { f.Status.LastBackupUnixMs, f.BackupEvery = ago(72*time.Hour), 0 }, note, "3 days old, and metaserver a makes none", "--backup-every"},
 		{"role-admits-strangers", func(f *Facts) { f.OpenRoles = []string{"release"} }, warning, "these roles: release", "--trust"},

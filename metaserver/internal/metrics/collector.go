@@ -103,6 +103,7 @@ func (c Collector) collectState(out chan<- prometheus.Metric) {
 	collectBuckets(out, v)
 	collectOwners(out, v)
 	collectReplicas(out, v)
+	collectExports(out, v)
 	collectFeeds(out, v)
 	collectWebhooks(out, v)
 }

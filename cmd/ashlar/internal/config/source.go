@@ -15,7 +15,7 @@ import (
 var confirming = []string{
 	"yes", "force", "format", "replace", "replace-running-cluster", "version-id", "all-versions",
 	"all", "lock", "delete", "overwrite", "forget", "start-over", "rejoin", "at", "snapshots",
-	"encryption", "plain", "without-secrets", "of-generation", "allow-unencrypted", "accept-wider-access", "no-policy",
+	"encryption", "plain", "without-secrets", "of-generation", "allow-unencrypted", "accept-wider-access", "no-policy", "break-lock",
 }
 
 // IsConfirmation reports whether f accepts a loss or switches off a protection. Such a

@@ -52,8 +52,9 @@ type Doctor struct {
 	// AnsweredBy is the id of the metaserver that looked for the problems.
 	AnsweredBy string `json:"answered_by"`
 	Survivals
-	// freeSpace arrives in the same response as the findings, but only `ashlar status` prints it.
+	// These arrive in the same response as the findings, but only `ashlar status` prints them.
 	freeSpace *FreeSpace
+	exports   []LastExport
 }
 
 // SinceText returns " since" and the time, by this machine's clock and zone, or "" if the

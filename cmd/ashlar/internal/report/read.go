@@ -40,7 +40,7 @@ func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, er
 	if err != nil {
 		return s, err
 	}
-	s.Found, s.Survivals, s.FreeSpace = found.Findings, found.Survivals, found.freeSpace
+	s.Found, s.Survivals, s.FreeSpace, s.Exports = found.Findings, found.Survivals, found.freeSpace, found.exports
 	operator := admin.New(c)
 	nodes, err := operator.Nodes(ctx, stale, false)
 	if err != nil {
@@ -72,7 +72,7 @@ func ReadFindings(ctx context.Context, c *client.Client, stale bool) (Doctor, er
 		}
 		return Doctor{
 			Findings: FindingsOf(resp.GetFindings()), AnsweredBy: resp.GetAnsweredBy(),
-			Survivals: SurvivalsOf(resp), freeSpace: freeSpaceOf(resp.GetFreeSpace()),
+			Survivals: SurvivalsOf(resp), freeSpace: freeSpaceOf(resp.GetFreeSpace()), exports: lastExportsOf(resp.GetExports()),
 		}, err
 	}
 	// Older metaservers do not know the request for findings. For them, this command looks

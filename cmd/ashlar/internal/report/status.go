@@ -51,6 +51,8 @@ type Status struct {
 	// LastBackupUnixMs its time. They are empty and 0 if there is no backup.
 	LastBackupVersion string `json:"last_backup_version"`
 	LastBackupUnixMs  int64  `json:"last_backup_unix_ms"`
+	// Exports has one entry for each target of `ashlar export`.
+	Exports []LastExport `json:"exports,omitempty"`
 	// Scrub is the combined progress of the blockservers' checksum verification. It is absent if the leader does not
 	// know it.
 	Scrub *Scrub `json:"scrub,omitempty"`

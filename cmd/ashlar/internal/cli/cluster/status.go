@@ -179,6 +179,9 @@ func printStatus(a *app.App, s report.Status) error {
 		{"to move", cmdutil.NumberText(n.MovingBlocks) + " blocks, " + text.Size(n.MovingStoredBytes)},
 		{"backup", backupText(s)},
 	}...)
+	for _, e := range s.Exports {
+		rows = append(rows, []string{"export", e.Text(time.Now())})
+	}
 	rows = append(rows, codingRows(s)...)
 	if s.Encryption != nil {
 		rows = append(rows, []string{"encryption", s.Encryption.Text()})

@@ -1,0 +1,104 @@
+package target
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/internal/remote"
+)
+
+func newStore(t *testing.T, endpoint, stateFolder string) *store {
+	s, err := OpenS3(S3Config{
+		URL: endpoint + "/" + otherstores.Bucket + "/some prefix/", StateFolder: stateFolder,
+		Access: remote.Config{KeyID: otherstores.KeyID, Secret: otherstores.Secret, Backoff: time.Millisecond},
+	})
+	expect(t, err, nil)
+	t.Cleanup(func() { _ = s.Close() })
+	s.(*store).copyPartSize = minPartSize
+	return s.(*store)
+}
+
+func TestOtherStores(t *testing.T) { otherstores.Each(t, checkStore) }
+
+func checkStore(t *testing.T, endpoint string) {
+	ctx, here := t.Context(), t.TempDir()
+	checkContract(t, func() Target { return newStore(t, endpoint, here) })
+
+	// A run stops in a multipart upload, and loses its file lock as a killed process does.
+	killed := newStore(t, endpoint, here)
+	expect(t, killed.Lock(ctx), nil)
+	foreign, err := killed.writer.BeginUpload(ctx, killed.prefix+"large file of another program", "")
+	expect(t, err, nil)
+	resumed := newStore(t, endpoint, here)
+	err = killed.upload(ctx, File{Name: "large file"}, func(u *remote.Upload) error {
+		expect(t, u.PutPart(ctx, 1, []byte("x")), nil)
+		expect(t, killed.localLock.Close(), nil)
+		expect(t, newStore(t, endpoint, t.TempDir()).Lock(ctx), ErrLocked)
+		expect(t, resumed.Lock(ctx), nil)
+		return nil
+	})
+	if remote.StatusOf(err) != http.StatusNotFound {
+		t.Errorf("the abandoned upload was not aborted: %v", err)
+	}
+	expect(t, errors.Join(foreign.PutPart(ctx, 1, []byte("x")), foreign.Complete(ctx)), nil)
+
+	other := newStore(t, endpoint, "")
+	other.cfg.BreakLock = true
+	expect(t, other.Lock(ctx), nil)
+	expect(t, resumed.Put(ctx, File{Name: "manifest", Durable: true}, strings.NewReader("")), ErrLocked)
+	expect(t, other.Close(), nil)
+	expectNames(t, other, WorkFolder)
+
+	var holders atomic.Int32
+	var runs sync.WaitGroup
+	for range 4 {
+		s := newStore(t, endpoint, "")
+		runs.Go(func() {
+			if s.Lock(ctx) == nil && holders.Add(1) > 1 {
+				t.Error("two runs hold the lock")
+			}
+		})
+	}
+	runs.Wait()
+
+	other.bucket = "missing"
+	_, err = get(t, other, "a")
+	expect(t, err, fs.ErrInvalid)
+}
+
+func TestFailuresOfAStore(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodHead:
+		case r.Method == http.MethodDelete:
+			t.Error("the original of a failed copy was deleted")
+		case r.Header.Get("X-Amz-Copy-Source") != "":
+			_, _ = io.WriteString(w, " <Error><Code>InternalError</Code></Error>")
+		default:
+			w.WriteHeader(http.StatusInsufficientStorage)
+		}
+	}))
+	defer server.Close()
+	s := newStore(t, server.URL, "")
+	expect(t, put(t, s, "a", "x"), ErrFull)
+	if err := s.Move(t.Context(), "a", "b"); err == nil || !strings.Contains(err.Error(), "InternalError") {
+		t.Errorf("an error after the status 200: %v", err)
+	}
+}
+
+func TestBadURLs(t *testing.T) {
+	for _, bad := range []string{"s3://b", "http://127.0.0.1:1", "http://127.0.0.1:1/b/../c", "http://id:hidden@127.0.0.1:1/b", "http://127.0.0.1:1/b?hidden"} {
+		if _, err := OpenS3(S3Config{URL: bad}); err == nil || strings.Contains(err.Error(), "hidden") {
+			t.Errorf("%s: %v", bad, err)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+// Package otherstores starts a real MinIO or SeaweedFS on loopback for a test. The programs come from the folders in
+// ASHLAR_S3_CLIENTS, or from PATH.
+package otherstores
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// Each store has this key, and this empty bucket.
+const (
+	KeyID  = "other"
+	Secret = "other-secret"
+	Bucket = "backup"
+)
+
+// Each runs a subtest of the full tier with each store.
+func Each(t *testing.T, test func(t *testing.T, endpoint string)) {
+	tier.Need(t, tier.Full)
+	t.Run("MinIO", func(t *testing.T) { test(t, StartMinIO(t)) })
+	t.Run("SeaweedFS", func(t *testing.T) { test(t, startSeaweedFS(t)) })
+}
+
+// StartMinIO returns the URL of a new server.
+func StartMinIO(t *testing.T) string {
+	address := "127.0.0.1:" + choosePorts(t, 1)[0]
+	start(t, t.TempDir(), "minio", "server", "--quiet", "--address", address, "data")
+	return awaitBucket(t, "http://"+address)
+}
+
+func startSeaweedFS(t *testing.T) string {
+	home, ports := t.TempDir(), choosePorts(t, 8)
+	// Without these files, weed reads those in /etc.
+	for name, text := range map[string]string{
+		"s3.json":    fmt.Sprintf(`{"identities":[{"name":"test","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin"]}]}`, KeyID, Secret),
+		"filer.toml": "[leveldb2]\nenabled = true\ndir = \"filer\"\n", "master.toml": "", "security.toml": "", "notification.toml": "", "credential.toml": "",
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	args := []string{
+		"-config_dir=" + home, "-logtostderr", "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + home, "-master.peers=none",
+		"-master.telemetry=false", "-volume.max=32", "-filer.localSocket=filer.sock",
+		"-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock",
+	}
+	for i, role := range []string{"s3", "master", "volume", "filer"} {
+		args = append(args, "-"+role+".port="+ports[2*i], "-"+role+".port.grpc="+ports[2*i+1])
+	}
+	start(t, home, "weed", args...)
+	return awaitBucket(t, "http://127.0.0.1:"+ports[0])
+}
+
+func choosePorts(t *testing.T, count int) (ports []string) {
+	for range count {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		ports = append(ports, strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
+	}
+	return ports
+}
+
+func findProgram(t *testing.T, name string) string {
+	for _, dir := range append(filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")), "") {
+		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
+			return path
+		}
+	}
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skipf("%s comes from conda-forge, and this machine has no micromamba", name)
+	}
+	t.Fatalf("there is no %s; set ASHLAR_S3_CLIENTS=$(.ci/tools full)", name)
+	return ""
+}
+
+func start(t *testing.T, home, program string, args ...string) {
+	server := exec.Command(findProgram(t, program), args...)
+	server.Env = []string{
+		"HOME=" + home, "AWS_EC2_METADATA_DISABLED=true",
+		"MINIO_ROOT_USER=" + KeyID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+	}
+	server.Dir, server.Stdout, server.Stderr = home, t.Output(), t.Output()
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = server.Process.Kill(), server.Wait() })
+}
+
+func awaitBucket(t *testing.T, endpoint string) string {
+	wait.Until(t, "the store has created a bucket", func() bool { return CreateBucket(t, endpoint) })
+	store, err := remote.New(remote.Config{Endpoint: endpoint, KeyID: KeyID, Secret: Secret, Region: "us-east-1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	w := remote.Writer{Store: store, Bucket: Bucket}
+	wait.Until(t, "the store accepts objects", func() bool {
+		return w.Put(t.Context(), "probe", "", []byte("x")) == nil && w.Delete(t.Context(), "probe") == nil
+	})
+	return endpoint
+}
+
+// CreateBucket tries once to create Bucket, and reports whether it exists.
+func CreateBucket(t *testing.T, endpoint string) bool {
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, endpoint+"/"+Bucket, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close = true
+	sigv4.Sign(r, KeyID, Secret, "us-east-1", "", time.Now())
+	response, err := http.DefaultClient.Do(r)
+	return err == nil && response.Body.Close() == nil && (response.StatusCode == http.StatusOK || response.StatusCode == http.StatusConflict)
+}
