@@ -65,6 +65,8 @@ type ticketOfKey struct {
 	// grants are only a hint that saves the gateway a round trip. The metaservers authorize the request.
 	grants access.Grants
 	actor  actor
+	// limitSubjects names the key, user and owner whose rate limits apply.
+	limitSubjects []string
 	// given is when the gateway requested the delegation token, and fresh is how long further requests may reuse it.
 	given time.Time
 	fresh time.Duration
@@ -189,6 +191,7 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 	t := &ticketOfKey{
 		ticket: access.Ticket(ans.GetTicket()), signingKey: ans.GetSigningKey(), owner: ans.GetOwner(), grants: grantsFromWire(ans.GetGrants()),
 		actor: actor{ans.GetParent(), ans.GetSession(), ans.GetSubject()}, given: now, fresh: keyMemory,
+		limitSubjects: ans.GetLimitSubjects(),
 	}
 	if left := ans.GetSessionLeftMs(); left > 0 { // The ticket outlasts its session, but only for requests that have begun.
 		t.fresh = min(keyMemory, time.Duration(left)*time.Millisecond)

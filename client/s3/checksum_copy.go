@@ -46,7 +46,7 @@ func (q *request) checksumWhole(from copiedObject, a *algorithm) ([]byte, error)
 			return base64.StdEncoding.DecodeString(t.joinChecksums(fullObject).value)
 		}
 	}
-	return q.gateway.computeChecksum(q.ctx(), a, from.source())
+	return q.computeChecksum(a, from.source())
 }
 
 // replaceChecksum makes sum the only checksum in the metadata of an object.

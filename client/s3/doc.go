@@ -45,7 +45,7 @@
 //
 // A file's name begins with its feature:
 //
-//	gateway    configuration, memory limits, health checks, proxies and the request log
+//	gateway    configuration, memory and rate limits, health checks, proxies and the request log
 //	request    routing, the table of operations, bodies, and what is refused as unsupported
 //	response   status, headers, XML and keep-alive
 //	error      S3's error codes and messages

@@ -218,7 +218,7 @@ func (q *request) openSource(bucket, name string, offset, length int64) (s sourc
 	if err != nil {
 		return s, nameMissing(q.explainMissing(err), name)
 	}
-	return sourceContent{r, r.Object(), r.Close}, nil
+	return sourceContent{q.limit.Reader(r), r.Object(), r.Close}, nil
 }
 
 func (q *request) openEncryptedSource(bucket, name string, offset, length int64) (s sourceContent, err error) {
@@ -240,5 +240,5 @@ func (q *request) openEncryptedSource(bucket, name string, offset, length int64)
 	if err != nil {
 		return s, err
 	}
-	return sourceContent{decrypter.Reader(r), d.Object, r.Close}, nil
+	return sourceContent{q.limit.Reader(decrypter.Reader(r)), d.Object, r.Close}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -46,6 +47,9 @@ type Config struct {
 	// MaxRequests bounds the number of requests in progress, with the same per-client share as MaxMemory, but excess
 	// requests are refused without waiting. 0 means that only MaxMemory applies.
 	MaxRequests int
+	// Connections is how many connections the HTTP server accepts from one address; 0 means any number. Clients with a rate
+	// limit together keep at most half of them busy.
+	Connections int
 	// StallTimeout ends requests whose client sends or accepts no byte for this long. A response also ends if 256 KiB of
 	// it take longer, unless the connection renews its write deadline, as those of `ashlar s3` do.
 	StallTimeout time.Duration
@@ -89,6 +93,7 @@ type Gateway struct {
 	tickets    *tickets
 	privileges privilegesCache
 	admission  *admission
+	limiter    *ratelimit.Limiter
 	prober     prober
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context
@@ -104,7 +109,9 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.MaxMemory > 0 && cfg.MaxMemory < MinMemory {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "the MaxMemory of an S3 gateway must be at least %d bytes, not %d", MinMemory, cfg.MaxMemory)
 	}
-	return newGateway(cfg), nil
+	g := newGateway(cfg)
+	g.limiter = newLimiter(g.cfg, g.admission)
+	return g, nil
 }
 
 // Refuser returns a function like Gateway.Refuse that needs no Client or Keys, for a server that is still waiting for
@@ -168,6 +175,9 @@ type request struct {
 	verified bool
 	// charges are the request's reservations against the request limit and the memory limit.
 	charges [chargeKinds]charge
+	// limit slows both bodies to the sender's rate limits, once hasAppliedLimits is set.
+	limit            ratelimit.Request
+	hasAppliedLimits bool
 	// body is the raw body, before any decoding.
 	body countedBody
 	// secure means that the client has used TLS, to the gateway or to a proxy.
@@ -228,6 +238,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	own := r.WithContext(&q.trace)
 	q.http, q.id = own, q.trace.ID()
 	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
+	response.limit, q.body.limit = &q.limit, &q.limit
 	q.followProxy()
 	if r.ContentLength != 0 {
 		q.body.ReadCloser, own.Body = own.Body, &q.body
@@ -267,6 +278,7 @@ var errPanic = errors.New("the gateway has a bug; please report it with this log
 func (q *request) admitAndRun(refusal error) (err error) {
 	defer func() {
 		q.release()
+		q.limit.End()
 		if p := recover(); p != nil {
 			err = protocol.Errorf(protocol.Internal, "%w: %v\n%s", errPanic, p, debug.Stack())
 		}
@@ -310,6 +322,9 @@ func (q *request) run() error {
 	if err == nil {
 		err = q.route()
 	}
+	if err == nil {
+		err = q.limitSigned()
+	}
 	if err != nil {
 		// Refusals get CORS headers too, so that a web page can read them. The refusal matters more than an error in reading the CORS
 		// rules.
@@ -324,6 +339,9 @@ func (q *request) run() error {
 		q.versionID = q.query.Get("versionId")
 	}
 	if err := q.authorize(q.http.Header); err != nil {
+		return err
+	}
+	if err := q.limitAnonymous(q.row); err != nil {
 		return err
 	}
 	if err = cmp.Or(checkVersionID(q.row, q.versionID), q.readEncryption()); err == nil {

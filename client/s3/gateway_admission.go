@@ -104,21 +104,25 @@ func (q *request) memoryCharge() charge {
 // admit counts the request as in progress, or fails if no capacity becomes free. The caller must release the request in
 // both cases.
 func (q *request) admit() error {
-	a := q.gateway.admission
 	sender := rpc.SenderAt(q.address(), "")
 	if first(q.http.Header, "Authorization") != "" || strings.Contains(q.http.URL.RawQuery, "Signature=") {
 		// Count signed requests separately, because anonymous clients behind the same proxy may have used up this
 		// address's share of the limits.
 		sender = rpc.SenderAt(q.address(), "(not checked yet)")
 	}
-	if a.requests != nil {
-		if err := a.requests.Take(sender, 1); err != nil {
-			return err
-		}
-		q.charges[requestCharge] = charge{a.requests, 1, sender}
-	}
 	c := q.memoryCharge()
 	c.sender = sender
+	return q.admitWith(c)
+}
+
+// admitWith is admit for a known sender and amount of memory.
+func (q *request) admitWith(c charge) error {
+	if a := q.gateway.admission; a.requests != nil {
+		if err := a.requests.Take(c.sender, 1); err != nil {
+			return err
+		}
+		q.charges[requestCharge] = charge{a.requests, 1, c.sender}
+	}
 	return q.takeMemory(c)
 }
 
@@ -127,6 +131,9 @@ func (q *request) admit() error {
 func (q *request) takeMemory(c charge) error {
 	a := q.gateway.admission
 	q.giveBack(memoryCharge)
+	if err := q.limit.Grow(a.weigh(c)); err != nil {
+		return err
+	}
 	err := c.share.Take(c.sender, c.amount)
 	if left := a.queue.timeout - q.waited; err != nil && left > 0 && c.amount <= c.share.Limit() {
 		ctx, cancel := context.WithTimeout(q.ctx(), left)

@@ -1,11 +1,13 @@
 package s3
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
 )
@@ -29,6 +31,7 @@ func (q *request) logFailure(e *sigv4.Error, err error) { q.logFailureAs(statusO
 func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
 	level, message := slog.LevelInfo, "an S3 request was refused"
 	switch {
+	case errors.Is(err, ratelimit.ErrExceeded): // The operator has asked for these refusals.
 	case isStatusOfFault(status):
 		level, message = slog.LevelWarn, "an S3 request failed"
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
@@ -42,13 +45,13 @@ func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
 	}
 }
 
-// logIfSlow logs a slow request with where its time went. A slow client or a large body alone does not make it slow.
+// logIfSlow logs a slow request with where its time went. A slow client, a rate limit or a large body alone does not make it slow.
 func (q *request) logIfSlow(took time.Duration) {
 	if took < trace.Slow || q.streams {
 		return
 	}
 	size := q.body.count + q.response.sent
-	if took-q.trace.Spent(trace.Client) < trace.Slow+time.Duration(size/slowRate)*time.Second {
+	if took-q.trace.Spent(trace.Client)-q.trace.Spent(trace.RateLimit) < trace.Slow+time.Duration(size/slowRate)*time.Second {
 		return
 	}
 	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, "slow"}, slog.LevelWarn, "slow S3 request",

@@ -244,7 +244,7 @@ func (q *request) tabulateParts(parts []client.Object, a *algorithm) (*partTable
 	for i, p := range parts {
 		sum, err := base64.StdEncoding.DecodeString(p.UserMetadata[a.key])
 		if err != nil || len(sum) != size { // An older gateway has stored the part.
-			if sum, err = q.gateway.computeChecksum(q.ctx(), a, copiedObject{Object: p}.source()); err != nil {
+			if sum, err = q.computeChecksum(a, copiedObject{Object: p}.source()); err != nil {
 				return nil, err
 			}
 		}

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/hex"
@@ -154,7 +153,7 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 	opts = append(opts, q.partOptions(length)...)
 	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
 	stop := q.keepAlive(length)
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, final)...)
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, client.WithSlowSource(), final)...)
 	stop()
 	if err == nil {
 		q.writeCopy("CopyPartResult", o, partChecksum(q.reveal(o), needed))
@@ -195,7 +194,7 @@ func (q *request) copyPartOnce(name string, needed *algorithm) error {
 
 func (q *request) storeCopiedPart(name string, source client.Source, metadata map[string]string, needed *algorithm) (client.Object, error) {
 	if needed != nil && metadata[needed.key] == "" {
-		sum, err := q.gateway.computeChecksum(q.ctx(), needed, source)
+		sum, err := q.computeChecksum(needed, source)
 		if err != nil {
 			return client.Object{}, err
 		}
@@ -206,13 +205,15 @@ func (q *request) storeCopiedPart(name string, source client.Source, metadata ma
 }
 
 // computeChecksum reads stored content and returns its checksum.
-func (g *Gateway) computeChecksum(ctx context.Context, a *algorithm, s client.Source) ([]byte, error) {
-	r, err := g.client.Get(ctx, s.Bucket, s.Name, client.IfVersion(s.Version), client.WithVersionID(s.VersionID), client.WithRange(s.Offset, s.Length))
+func (q *request) computeChecksum(a *algorithm, s client.Source) ([]byte, error) {
+	r, err := q.gateway.client.Get(q.ctx(), s.Bucket, s.Name,
+		client.IfVersion(s.Version), client.WithVersionID(s.VersionID), client.WithRange(s.Offset, s.Length),
+		client.WithReadMemory(q.gateway.admission.blocks))
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
 	sum := a.start()
-	_, err = r.WriteTo(sum)
+	_, err = io.Copy(sum, q.limit.Reader(r))
 	return sum.Sum(nil), err
 }

@@ -220,7 +220,7 @@ func (q *request) copyBytes() (o client.Object, err error) {
 		})
 	}
 	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content,
-		append(plan.options, final, q.stripeMemory(), client.WithSizeHint(q.storedSize(from.Size)))...)
+		append(plan.options, final, client.WithSlowSource(), q.stripeMemory(), client.WithSizeHint(q.storedSize(from.Size)))...)
 	if err == nil {
 		q.copyPartTable(from, o)
 	}

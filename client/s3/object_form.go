@@ -66,11 +66,17 @@ func (q *request) postForm() error {
 	if err != nil {
 		return err
 	}
+	if err := q.limitSigned(); err != nil {
+		return err
+	}
 	h, err := headersOfForm(fields)
 	if err != nil {
 		return err
 	}
 	if err := q.authorize(h); err != nil {
+		return err
+	}
+	if err := q.limitAnonymous(q.row); err != nil {
 		return err
 	}
 	q.http.Header = h

@@ -15,7 +15,15 @@ func (q *request) stripeMemory() client.Option {
 			return nil
 		}
 		a.noteChange(c)
-		return func() { a.giveBack(c) }
+		giveBack := q.limit.Borrow(c.amount)
+		if giveBack == nil {
+			a.giveBack(c)
+			return nil
+		}
+		return func() {
+			giveBack()
+			a.giveBack(c)
+		}
 	})
 }
 

@@ -77,6 +77,9 @@ func (q *request) serveMinIOCall(call string) error {
 	if err := q.authenticate(); err != nil {
 		return err
 	}
+	if err := q.limitSigned(); err != nil {
+		return err
+	}
 	if err := q.authorize(q.http.Header); err != nil {
 		return err
 	}

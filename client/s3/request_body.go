@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
 )
@@ -26,16 +27,19 @@ const (
 	strangerDiscard = 30 * time.Second
 )
 
-// countedBody counts the bytes of a body.
+// countedBody counts the bytes of a body, and slows it to the sender's rate limits.
 type countedBody struct {
 	io.ReadCloser
 	watch *trace.Stopwatch
+	limit *ratelimit.Request
 	count int64
 	// ended means that the body is complete, or its client has stalled.
 	ended bool
 }
 
-func (b *countedBody) Read(p []byte) (int, error) {
+func (b *countedBody) Read(p []byte) (int, error) { return b.limit.Receive(b.readAndCount, p) }
+
+func (b *countedBody) readAndCount(p []byte) (int, error) {
 	defer b.watch.Begin(trace.Client).End()
 	n, err := b.ReadCloser.Read(p)
 	b.count += int64(n)

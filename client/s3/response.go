@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/trace"
 )
 
@@ -47,6 +47,7 @@ type responseWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
 	watch   *trace.Stopwatch
+	limit   *ratelimit.Request
 	timeout time.Duration
 	status  int
 	written bool
@@ -86,19 +87,31 @@ func (a *responseWriter) Write(p []byte) (int, error) {
 	if !a.written {
 		a.WriteHeader(cmp.Or(a.status, http.StatusOK))
 	}
-	defer a.watch.Begin(trace.Client).End()
 	sent := 0
-	for piece := range slices.Chunk(p, maxWrite) {
-		a.extendDeadline()
-		n, err := a.ResponseWriter.Write(piece)
-		sent += n
-		a.sent += int64(n)
+	for sent < len(p) {
+		wanted := min(len(p)-sent, maxWrite)
+		n, err := a.limit.AwaitChunk(wanted)
+		if err == nil {
+			n, err = a.writeChunk(p[sent:sent+n], n < wanted)
+			sent += n
+		}
 		if err != nil {
 			a.failed = err
 			return sent, err
 		}
 	}
 	return sent, nil
+}
+
+// writeChunk flushes a chunk that a rate limit has shortened, so that the client sees progress while the next one waits.
+func (a *responseWriter) writeChunk(p []byte, isShortened bool) (int, error) {
+	defer a.watch.Begin(trace.Client).End()
+	a.extendDeadline()
+	n, err := a.ResponseWriter.Write(p)
+	if a.sent += int64(n); isShortened {
+		_ = a.control.Flush() // The next write reports a broken connection.
+	}
+	return n, err
 }
 
 // isShort reports whether the body is shorter than the headers have said.

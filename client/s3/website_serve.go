@@ -100,6 +100,9 @@ func (q *request) serveSite() error {
 	if isDone, err := q.answerOrigin(b); isDone || err != nil {
 		return err
 	}
+	if err := q.limitAnonymous(b); err != nil {
+		return err
+	}
 	asked := website.Request{
 		Origin: website.Origin{HostName: q.http.Host, Protocol: "http"}, Key: strings.TrimPrefix(q.http.URL.Path, "/"), Query: q.http.URL.RawQuery,
 	}

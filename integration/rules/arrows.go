@@ -119,6 +119,7 @@ var rooms = []room{
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
+	{"internal/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},
 	{"internal/setupkey", []string{"protocol", "protocol/access"}},
 	{"internal", []string{"protocol"}},

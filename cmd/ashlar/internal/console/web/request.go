@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -54,6 +55,7 @@ type Request struct {
 	pages   pages
 	signIn  *signIn
 	lasting context.Context
+	limit   *ratelimit.Request
 }
 
 // SignInContext is the context for calls of r.Client that outlast the HTTP request. It is canceled when the browser

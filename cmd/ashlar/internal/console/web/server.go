@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -108,6 +109,7 @@ type Server struct {
 	signIns  signIns
 	links    links
 	failures failures
+	limiter  *ratelimit.Limiter
 	// attemptSecret is the per-process secret that authenticates OIDC sign-ins in progress.
 	attemptSecret string
 }
@@ -119,7 +121,7 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 	}
 	cfg.CheckTimeout = cmp.Or(cfg.CheckTimeout, defaultCheckTimeout)
 	cfg.S3.Region = cmp.Or(cfg.S3.Region, s3.DefaultRegion)
-	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}, attemptSecret: rand.Text()}
+	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}, attemptSecret: rand.Text(), limiter: newLimiter(cfg)}
 	if s.url, err = ParseURL(cfg.URL); err != nil {
 		return nil, err
 	}
@@ -263,6 +265,9 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 			if err := s.delegateToBrowser(r); err != nil {
 				return err
 			}
+		}
+		if route.Stream {
+			return s.limitTransfer(r, route.Handle)
 		}
 		return route.Handle(r)
 	}

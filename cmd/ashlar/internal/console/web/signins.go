@@ -47,6 +47,8 @@ type signIn struct {
 	began     time.Time
 
 	isOperator atomic.Bool
+	// checked is the cluster's last description of the key, or nil.
+	checked atomic.Pointer[pb.KeyTicketAnswer]
 	// toast is shown on the next page.
 	toast atomic.Pointer[string]
 }
@@ -73,6 +75,7 @@ func (in *signIn) check(ctx context.Context, timeout time.Duration) error {
 	}
 	if err == nil {
 		in.isOperator.Store(isOperator)
+		in.checked.Store(resp)
 	}
 	return err
 }

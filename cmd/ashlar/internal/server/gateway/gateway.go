@@ -88,7 +88,7 @@ type Config struct {
 // Serve serves S3 clients on listener until ctx is done, and closes the listener. It responds to health checks from the start,
 // also while it waits for the cluster.
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
-	cfg.S3.MaxMemory = cfg.Limits.Memory
+	cfg.S3.MaxMemory, cfg.S3.Connections = cfg.Limits.Memory, min(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
 	handler := &front{refuse: s3.Refuser(cfg.S3), settled: make(chan struct{})}
 	cfg.InProcess.attach(handler, listener)
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))

@@ -1,0 +1,65 @@
+package s3
+
+import (
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/ratelimit"
+)
+
+// newLimiter gives all clients with a rate limit together half of the gateway's memory, requests and connections.
+func newLimiter(cfg Config, a *admission) *ratelimit.Limiter {
+	requests := 2 * a.transfers.Limit() / plainCost
+	for _, most := range []int{cfg.MaxRequests, cfg.Connections} {
+		if most > 0 {
+			requests = min(requests, int64(most))
+		}
+	}
+	return ratelimit.New(ratelimit.Config{
+		Fetch: admin.New(cfg.Client).RateLimits, MaxRequests: requests / 2, MaxMemory: a.transfers.Limit() / 2, Logger: cfg.Logger,
+	})
+}
+
+// weigh scales c to the memory budget of transfers, so that one bound on rate-limited requests protects both budgets.
+func (a *admission) weigh(c charge) int64 { return c.amount * a.transfers.Limit() / c.share.Limit() }
+
+// limitSigned applies the rate limits of the key that has signed the request. The signature must be verified and must
+// not have expired, or strangers could use up the key's allowance.
+func (q *request) limitSigned() error {
+	if q.anonymous {
+		return nil
+	}
+	return q.applyLimits(func() []string {
+		if q.ticket != nil {
+			return q.ticket.limitSubjects
+		}
+		return []string{identities.LimitSubject(identities.KeyLimit(q.keyID)), identities.LimitSubject(identities.OwnerLimit(q.key.Owner))}
+	})
+}
+
+// limitAnonymous applies the rate limit of b's owner to an unsigned request.
+func (q *request) limitAnonymous(b client.Bucket) error {
+	if !q.anonymous || q.hasAppliedLimits { // A request for a website may start over.
+		return nil
+	}
+	owner := b.Owner
+	return q.applyLimits(func() []string { return []string{ratelimit.AnonymousSubject(owner)} })
+}
+
+// applyLimits waits until the rate limits admit the request. Meanwhile the request holds no memory and no admission slot.
+func (q *request) applyLimits(subjects func() []string) error {
+	q.hasAppliedLimits = true
+	memory := q.charges[memoryCharge]
+	if !q.limit.Begin(q.ctx(), q.gateway.limiter, subjects, q.gateway.admission.weigh(memory)) {
+		return nil
+	}
+	// A cached bucket defers authorization, and a refused stranger must not learn which private buckets share a limit.
+	if err := q.freshRow(); err != nil {
+		return err
+	}
+	q.release()
+	if err := q.limit.Admit(); err != nil {
+		return err
+	}
+	return q.admitWith(memory)
+}
