@@ -69,3 +69,13 @@ keys:
   backup:
     allow: ["write,list:backups"]
     expires: 365d # counted from when the key is made
+
+# The value off removes a limit. Each S3 gateway applies rate limits by itself, and the SDK bypasses them.
+limits:
+  owners:
+    ashlar: # the default owner
+      quota: 100TiB # for all its buckets together; quota-objects and quota-buckets limit their numbers
+  keys: # a name from above, or an id; the section users is alike
+    backup:
+      requests: 200 # per second
+      bandwidth: 100MiB # per second

@@ -1,4 +1,4 @@
-// Package apply reconciles the buckets, settings, identities and keys of a cluster with a YAML file or with the flags
+// Package apply reconciles the buckets, settings, identities, keys and limits of a cluster with a YAML file or with the flags
 // of a server.
 //
 // It works in three steps. [Parse] checks the whole file and reads the secrets that it names, without a cluster.

@@ -27,6 +27,7 @@ type Setup struct {
 	webhooks []*pb.WebhookSetRequest
 	// identities are in dependency order: each refers only to identities earlier in the list.
 	identities []wantedIdentity
+	limits     []wantedLimit
 }
 
 // Surroundings has the directory and the environment in which a file's references to secrets are resolved.
@@ -84,7 +85,7 @@ func (s *Setup) parse(text string, around Surroundings) error {
 		return err
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return strings.HasPrefix(e.key.Value, extensionPrefix) })
-	known := []string{"buckets", "keys", "cluster", "webhooks"}
+	known := []string{"buckets", "keys", "cluster", "webhooks", "limits"}
 	for _, kind := range identitysetting.All {
 		known = append(known, kind.Plural)
 	}
@@ -103,6 +104,9 @@ func (s *Setup) parse(text string, around Surroundings) error {
 	}
 	if n, ok := sections["keys"]; ok && err == nil {
 		s.keys, err = parseKeys(n, around)
+	}
+	if n, ok := sections["limits"]; ok && err == nil {
+		err = s.parseLimits(n)
 	}
 	return err
 }

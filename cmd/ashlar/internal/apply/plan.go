@@ -23,7 +23,7 @@ const (
 
 // Change is one difference between the cluster and the file.
 type Change struct {
-	// Kind is cluster, webhook, bucket, key, or a kind of identity. Name is empty for the cluster, and ID is that of a key.
+	// Kind is cluster, webhook, bucket, key, owner, or a kind of identity. Name is empty for the cluster, and ID is that of a key.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty"`
 	ID   string `json:"id,omitempty"`
@@ -70,6 +70,8 @@ type Result struct {
 type Plan struct {
 	Warnings []string
 	steps    []step
+	// skipsOverQuota makes Run warn of a bucket that its owner's quota refuses, and skip its remaining steps.
+	skipsOverQuota bool
 }
 
 // step is one action of a plan, with the changes that the action makes.
@@ -121,9 +123,14 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 	if err := cmp.Or(s.checkWebhooksExist(ctx, c), planWebhooks(ctx, p, c, s.webhooks)); err != nil {
 		return nil, err
 	}
+	lowering, err := s.planLimits(ctx, p, c)
+	if err != nil {
+		return nil, err
+	}
 	if err := planBuckets(ctx, p, c, s.buckets); err != nil {
 		return nil, err
 	}
+	p.steps = append(p.steps, lowering...)
 	for _, w := range s.identities {
 		if err := w.plan(ctx, p, s, admin.New(c)); err != nil {
 			return nil, err
@@ -143,10 +150,15 @@ func (p *Plan) Run(ctx context.Context, r *Result) error {
 		if slices.ContainsFunc(s.changes, isRefused) {
 			continue
 		}
-		if err := s.run(ctx, r); err != nil {
+		switch err := s.run(ctx, r); {
+		case p.skipsOverQuota && protocol.KindOf(err) == protocol.QuotaExceeded:
+			p.refuse(func(c Change) bool { return c.Kind == s.changes[0].Kind && c.Name == s.changes[0].Name }, protocol.AsError(err).Detail)
+			r.Warnings = append(r.Warnings, s.changes[0].String())
+		case err != nil:
 			return fmt.Errorf("%s: %w", s.changes[0], err)
+		default:
+			r.Changes = append(r.Changes, s.changes...)
 		}
-		r.Changes = append(r.Changes, s.changes...)
 	}
 	return nil
 }
@@ -158,9 +170,10 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 }
 
 // Ensure is the variant of Apply for server startup. The server must start even after an operator has revoked a key or
-// changed a setting, so a refused change is only a warning.
+// changed a setting, or a tenant has filled its quota, so a refused change is only a warning.
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
 	return s.converge(ctx, c, func(p *Plan) error {
+		p.skipsOverQuota = true
 		for _, change := range p.Changes() {
 			if isRefused(change) {
 				p.Warnings = append(p.Warnings, change.String())

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -124,7 +125,8 @@ func TestExample(t *testing.T) {
 	for i := range results {
 		machines.Go(func() {
 			var err error
-			if results[i], err = example.Ensure(t.Context(), w.c); err != nil || len(results[i].Warnings) > 0 {
+			isUnexpected := func(warning string) bool { return !strings.Contains(warning, "applies this rate limit") }
+			if results[i], err = example.Ensure(t.Context(), w.c); err != nil || slices.ContainsFunc(results[i].Warnings, isUnexpected) {
 				t.Errorf("%v, %v", results[i].Warnings, err)
 			}
 		})

@@ -21,7 +21,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Users, groups, roles, named policies and providers are replicated with the access keys, and stored like them as
+// Users, groups, roles, named policies, providers and limits are replicated with the access keys, and stored like them as
 // inactive standby records. Two things are not replicated: the admin permission, which would give the source operator
 // rights in the target cluster, and a provider's client secret.
 
@@ -98,7 +98,7 @@ func withoutAdmin(x *pb.Identity) *pb.Identity {
 // followEnds handles identities that have been active at the target since an earlier failover, and that the source has
 // deleted or disabled. Users and roles are updated immediately, because that grants no access. Groups, policies and
 // providers wait for the next promotion: removing a group or a policy could remove a Deny, and operators may need the
-// provider to sign in.
+// provider to sign in. Limits wait too, because they protect the target from its source.
 func (k *keyCopy) followEnds(ctx context.Context, rejoined client.Version) error {
 	here, err := readIdentities(ctx, k.Target)
 	if err != nil {

@@ -62,7 +62,8 @@ func (p Promoter) newIdentityPromotion(rejoined client.Version, unsent map[strin
 }
 
 // compare orders identities so that each refers only to earlier ones. Within a kind, those that already exist in this
-// cluster come first, so that a renamed identity frees its old name for a new one.
+// cluster come first, so that a renamed identity frees its old name for a new one. Limits are not in identitysetting.All,
+// and so come before all: no user or key is ever valid without its limit.
 func (m *identityPromotion) compare(a, b *pb.Identity) int {
 	rank := func(x *pb.Identity) int {
 		rank := 2 * slices.Index(identitysetting.All, identitysetting.KindOf(x))
@@ -97,10 +98,10 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 		}
 	}
 	slices.SortFunc(gone, func(a, b *pb.Identity) int { return m.compare(b, a) })
-	// Delete users and roles first, so that a new one with the same name inherits nothing. The other kinds are still
+	// Delete users, roles and limits first, so that a new one with the same name inherits nothing. The other kinds are still
 	// referenced.
 	for _, own := range gone {
-		if isPrincipal(own) {
+		if isUnreferenced(own) {
 			m.delete(ctx, own)
 		}
 	}
@@ -116,12 +117,14 @@ func (m *identityPromotion) run(ctx context.Context) (err error) {
 	}
 	for _, own := range gone {
 		// Skip an identity that was replaced by one with the same name.
-		if !isPrincipal(own) && m.theirs.byName[nameOf(own.GetKind(), own.GetOwner(), own.GetName())] == nil {
+		if !isUnreferenced(own) && m.theirs.byName[nameOf(own.GetKind(), own.GetOwner(), own.GetName())] == nil {
 			m.delete(ctx, own)
 		}
 	}
 	return ctx.Err()
 }
+
+func isUnreferenced(x *pb.Identity) bool { return isPrincipal(x) || x.GetKind() == identities.Limit }
 
 func describePromotion(x *pb.Identity) KeyPromotion {
 	return KeyPromotion{Kind: identities.KindName(x.GetKind()), Owner: x.GetOwner(), ID: x.GetId(), Name: x.GetName()}

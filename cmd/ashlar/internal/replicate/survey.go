@@ -22,7 +22,7 @@ type Survey struct {
 	Lacks Lines `json:"lacks,omitempty"`
 	Notes Lines `json:"notes,omitempty"`
 	// Keys counts the source's access keys stored at the target, inactive until a failover. Identities counts the same
-	// for users, groups, roles, policies and providers.
+	// for users, groups, roles, policies, providers and limits.
 	Keys       int `json:"keys,omitempty"`
 	Identities int `json:"identities,omitempty"`
 }
@@ -137,7 +137,7 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (k *keyCo
 	case !r.Keys && len(source.replicated) > 0 && r.hasStandbyKeys(ctx):
 		return &keyCopy{}, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
 	case !r.Keys:
-		return &keyCopy{}, "", "access keys are not copied without --keys, nor are users, groups, roles, policies and providers"
+		return &keyCopy{}, "", "access keys are not copied without --keys, nor are users, groups, roles, policies, providers and limits"
 	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:
 		return &keyCopy{}, "", "" // The buckets say why.
 	}

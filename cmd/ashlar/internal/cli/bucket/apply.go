@@ -45,6 +45,7 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"and scopes; each replaces what is there. A document is policy, trust or document, or the same with\n" +
 			"-file. A provider has ca-file, jwks-file, and client-secret-file or client-secret-env. A key can name\n" +
 			"its user.\n\n" +
+			"The section limits has owners, users and keys, whose entries have the settings of `ashlar limit set`.\n\n" +
 			"Buckets and keys can have an owner, and either policy-file or policy, in YAML or JSON. policy: none removes it.",
 		Example: "  ashlar apply setup.yaml --dry-run\n  ashlar apply setup.yaml\n  ashlar apply - --json < setup.yaml",
 		Args:    cobra.ExactArgs(1),

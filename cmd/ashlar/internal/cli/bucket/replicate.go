@@ -208,7 +208,7 @@ func printReplicated(a *app.App, outcome replicate.Outcome, dryRun bool) (err er
 
 func printSurvey(a *app.App, s replicate.Survey, dryRun bool) {
 	if s.Identities > 0 {
-		a.Screen.Printf("users, groups, roles, policies and providers kept for the promotion: %d\n", s.Identities)
+		a.Screen.Printf("users, groups, roles, policies, providers and limits kept for the promotion: %d\n", s.Identities)
 	}
 	if s.Keys > 0 {
 		a.Screen.Printf("keys kept for the promotion: %d\n", s.Keys)
