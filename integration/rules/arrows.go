@@ -37,7 +37,7 @@ var rooms = []room{
 	{program + "cli/cmdutil", inCLI("metaserver/...", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"server/...")},
 	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"estimate", program+"minio", program+"replicate", program+"server")},
+	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"replicate", program+"server")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
@@ -49,6 +49,7 @@ var rooms = []room{
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
 	{program + "export/target", []string{"protocol"}},
 	{program + "export/lastrun", withSDK(program + "export/target")},
+	{program + "export", withSDK("cmd/internal/spill", program+"export/lastrun", program+"export/target")},
 	{program + "convert", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},

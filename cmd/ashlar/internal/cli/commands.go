@@ -52,7 +52,7 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Buckets",
-			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ImportCommand(a)},
+			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ImportCommand(a), bucket.ExportCommand(a)},
 			rare: list{
 				bucket.EstimateCommand(a), bucket.TrashCommand(a), bucket.LifecycleCommand(a), bucket.ReplicateCommand(a),
 				bucket.ApplyCommand(a), bucket.FeedCommand(a), bucket.WebhookCommand(a), bucket.WebsiteCommand(a),

@@ -19,13 +19,18 @@ const groupAnnotation = "group"
 // `ashlar s3` has one, but also runs a gateway.
 func onlyPrintsHelp(c *cobra.Command) bool { return c.Annotations[groupAnnotation] != "" }
 
+// takesOnlyCommands reports whether a word after c must be a subcommand. `ashlar export TARGET` has both.
+func takesOnlyCommands(c *cobra.Command) bool {
+	return c.HasSubCommands() && c.Use == c.Name()
+}
+
 // refuseUnknownWords lets every group of commands, such as `ashlar node`, refuse an unknown
 // command and suggest the right one. Without a command it prints its help.
 func refuseUnknownWords(root *cobra.Command) {
 	root.SetFlagErrorFunc(explainFlagError)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
-		if c.HasSubCommands() {
+		if takesOnlyCommands(c) {
 			c.Args = func(cmd *cobra.Command, args []string) error {
 				if len(args) == 0 {
 					return nil
@@ -146,7 +151,7 @@ func suggestionText(meant string) string {
 
 // explainFlagError explains an error in a flag of the command line.
 func explainFlagError(c *cobra.Command, err error) error {
-	if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 {
+	if words := c.Flags().Args(); takesOnlyCommands(c) && len(words) > 0 {
 		// The flag belongs to a command whose name was mistyped.
 		return unknownCommand(c, words[0])
 	}

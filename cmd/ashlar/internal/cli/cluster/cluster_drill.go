@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -102,7 +101,7 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 		return err
 	}
 	steps := &drillProgress{screen: a.Screen, count: a.Screen.ShowCount("")}
-	cfg.Scratch, cfg.Progress, cfg.Notef = cmp.Or(cfg.Scratch, defaultScratch()), steps.show, steps.notef
+	cfg.Scratch, cfg.Progress, cfg.Notef = cmp.Or(cfg.Scratch, cmdutil.DefaultScratch()), steps.show, steps.notef
 	result, err := drill.Run(ctx, cfg)
 	steps.count.Done()
 	if result == nil {
@@ -125,15 +124,6 @@ func openRespondingNodes(ctx context.Context, a *app.App, c *client.Client) ([]i
 		err = protocol.Errorf(protocol.KindOf(last), "no blockserver can be read; a drill needs running blockservers and an operator's login: %w", last)
 	}
 	return slices.Collect(maps.Values(nodes)), err
-}
-
-// defaultScratch returns the default directory for temporary files. It avoids /tmp, which is often in memory.
-func defaultScratch() string {
-	const onDisk = "/var/tmp"
-	if _, err := os.Stat(onDisk); err == nil && os.Getenv("TMPDIR") == "" {
-		return onDisk
-	}
-	return os.TempDir()
 }
 
 // drillRedraw is the minimum interval between redraws of the progress counter.

@@ -1,0 +1,162 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	defaultExportKeep = 30 * 24 * time.Hour
+	maxExportParallel = 128
+	// exporterMemory replaces the soft memory limit of short-lived commands.
+	exporterMemory = 176 << 20
+)
+
+// ExportCommand returns `ashlar export`.
+func ExportCommand(a *app.App) *cobra.Command {
+	var cfg export.Config
+	var where cmdutil.TargetFlags
+	var keys, pruneOnly bool
+	cmd := &cobra.Command{
+		Use:   "export TARGET",
+		Short: "Back up buckets as ordinary files, to a folder or any S3 store",
+		Long: "export copies all buckets, or those of --bucket, to TARGET: an existing folder, or the URL\n" +
+			"https://HOST/BUCKET[/PREFIX] of an S3 store. Each bucket is copied from a snapshot, while writers go on.\n" +
+			"Current objects become the files TARGET/BUCKET/NAME. TARGET/.ashlar has the older versions, and a catalog\n" +
+			"with ids, checksums, metadata, tags, locks and settings. `ashlar import TARGET` restores them.\n\n" +
+			"A later run sends only what has changed. What was deleted or replaced stays restorable for --keep. You can\n" +
+			"stop export at any time: the previous run stays restorable, and the same command resumes. If a bucket or an\n" +
+			"object cannot be read, export copies the rest and exits with 10.\n\n" +
+			"With --age-identity, all files are encrypted with age, and their names are hidden.",
+		Example: "  ashlar export /mnt/usb/ashlar\n" +
+			"  ashlar export /mnt/nas/photos --bucket photos --keep 90d\n" +
+			"  ashlar export https://s3.example.com/backups/ashlar --from-env --keys --age-identity export.key",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			switch {
+			case cfg.Parallel < 1 || cfg.Parallel > maxExportParallel:
+				return protocol.Errorf(protocol.InvalidArgument, "--parallel must be from 1 to %d, not %d", maxExportParallel, cfg.Parallel)
+			case cmd.Flags().Changed("bucket") && len(cfg.Buckets) == 0:
+				return protocol.Errorf(protocol.InvalidArgument, "--bucket must not be empty; leave it out to export all buckets")
+			case pruneOnly && len(cfg.Buckets) > 0:
+				return protocol.Errorf(protocol.InvalidArgument, "--prune-only deletes expired runs of all buckets; leave out --bucket")
+			}
+			if cfg.TempDir = cmp.Or(cfg.TempDir, cmdutil.DefaultScratch()); keys {
+				cfg.Identities = replicate.CollectIdentities
+			}
+			if cfg.Target, cfg.Keys, err = where.Open(a, args[0]); err != nil {
+				return err
+			}
+			err = cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				cfg.Client = c
+				app.LimitMemory(exporterMemory)
+				return runExport(cmd.Context(), a, cfg, pruneOnly)
+			})
+			return cmp.Or(err, cfg.Target.Close())
+		},
+	}
+	where.Bind(cmd, "target")
+	where.BindWriter(cmd)
+	flags := cmd.Flags()
+	flags.StringSliceVar(&cfg.Buckets, "bucket", nil, "export only these `buckets`; the others stay as the last run has them")
+	flags.DurationVar(&cfg.Keep, "keep", defaultExportKeep, "keep deleted and replaced data for this `time`; 0 keeps only the latest run")
+	flags.BoolVar(&keys, "keys", false, "also export access keys with their secrets, users, groups, roles and policies")
+	flags.BoolVar(&cfg.AllowUnencrypted, "allow-unencrypted", false, "write secrets, or the content of an encrypted cluster, without encryption")
+	flags.BoolVar(&cfg.AcceptRollback, "accept-rollback", false, "continue although the cluster was restored from a backup since the last run")
+	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
+	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
+	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
+	flags.StringVar(&cfg.TempDir, "temp-dir", "", "`folder` for temporary files (default $TMPDIR, or /var/tmp)")
+	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
+	return cmd
+}
+
+func runExport(ctx context.Context, a *app.App, cfg export.Config, pruneOnly bool) error {
+	status := a.Screen.ShowStatus("export")
+	cfg.Notice = func(n export.Notice) {
+		status.Clear()
+		printExportNotice(a, n)
+	}
+	cfg.Progress = func(p export.Progress) {
+		switch {
+		case p.Done:
+			status.Clear()
+			printExportedBucket(a, p)
+		case p.Pending > 0:
+			status.Setf("%s: sent %s, %d to go (%s)", p.Bucket, text.Count(p.Sent, "file"), p.Pending, text.Size(uint64(p.PendingBytes)))
+		default:
+			status.Setf("%s: comparing %s", p.Bucket, text.Count(p.Versions, "version"))
+		}
+	}
+	run := export.Write
+	if pruneOnly {
+		run = export.Prune
+	}
+	result, err := run(ctx, cfg)
+	if status.Clear(); errors.Is(err, target.ErrFull) && !pruneOnly {
+		return app.WithHint(err, "--prune-only with a shorter --keep deletes old runs")
+	} else if err != nil {
+		return err
+	}
+	if printExportResult(a, result, pruneOnly); result.Problems > 0 {
+		return &app.Partial{Failed: int(result.Problems), All: int(max(result.Problems, result.Buckets+result.Versions))}
+	}
+	return nil
+}
+
+func printExportNotice(a *app.App, n export.Notice) {
+	if a.Screen.JSON {
+		_ = a.Screen.PrintJSONLine(n) // Screen.WriteError reports a failed write.
+		return
+	}
+	label := "warning"
+	if n.Problem {
+		label = "problem"
+	}
+	if n.Bucket != "" {
+		label += ": " + n.Bucket
+	}
+	a.Screen.Notef("%s: %s", label, text.SafeName(n.Text))
+}
+
+func printExportedBucket(a *app.App, p export.Progress) {
+	if a.Screen.JSON {
+		_ = a.Screen.PrintJSONLine(p) // Screen.WriteError reports a failed write.
+		return
+	}
+	line := fmt.Sprintf("%s: %s (%s), sent %s (%s)",
+		p.Bucket, text.Count(p.Versions, "version"), text.Size(uint64(p.Bytes)), text.Count(p.Sent, "file"), text.Size(uint64(p.SentBytes)))
+	if p.Mapped > 0 {
+		line += fmt.Sprintf(", %d under a mapped name", p.Mapped)
+	}
+	a.Screen.Printf("%s\n", line)
+}
+
+func printExportResult(a *app.App, r export.Result, pruneOnly bool) {
+	kept := fmt.Sprintf("%s kept, %s pruned (%s)", text.Count(r.KeptRuns, "run"), text.Count(r.PrunedFiles, "file"), text.Size(uint64(r.PrunedBytes)))
+	switch {
+	case a.Screen.JSON:
+		_ = a.Screen.PrintJSONLine(r) // Screen.WriteError reports a failed write.
+	case pruneOnly:
+		a.Screen.Printf("%s\n", kept)
+	case r.Problems > 0:
+		a.Screen.Printf("run %d has %s; %s\n", r.Run, text.Count(r.Problems, "problem"), kept)
+	default:
+		a.Screen.Printf("run %d is complete: %s, %s (%s); %s\n",
+			r.Run, text.Count(r.Buckets, "bucket"), text.Count(r.Versions, "version"), text.Size(uint64(r.Bytes)), kept)
+	}
+}

@@ -1,0 +1,172 @@
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// format is the number of the layout and of all JSON documents in it.
+const format = 1
+
+// manifest is the root of an export.
+type manifest struct {
+	// ID is random. It keys the hashes in file names, so that those of an encrypted export reveal nothing.
+	ID            string             `json:"id"`
+	Cluster       string             `json:"cluster"`
+	PortableNames bool               `json:"portable_names,omitempty"`
+	Recipients    []string           `json:"recipients,omitempty"`
+	Runs          runList            `json:"runs,omitempty"`
+	Catalogs      map[string]catalog `json:"catalogs,omitempty"`
+}
+
+// Run is one committed execution of the export.
+type Run struct {
+	Number int64 `json:"number"`
+	// Time is when the run began.
+	Time time.Time `json:"time"`
+	// Finished, ElapsedMs and LogVersion are the wall clock, the cluster's counted time and its log version at the commit.
+	Finished   time.Time        `json:"finished"`
+	ElapsedMs  int64            `json:"elapsed_ms"`
+	LogVersion protocol.Version `json:"log_version"`
+	// EncryptionRequired means that the cluster encrypts its content at rest.
+	EncryptionRequired bool `json:"encryption_required,omitempty"`
+	// Problems counts the buckets and versions that the run could not copy. It is zero for a complete run.
+	Problems   int64 `json:"problems,omitempty"`
+	Buckets    Ref   `json:"buckets"`
+	Identities *Ref  `json:"identities,omitempty"`
+}
+
+// Ref names an immutable metadata file.
+type Ref struct {
+	File   string `json:"file"`
+	SHA256 string `json:"sha256"`
+}
+
+// Bucket is a bucket as one run has it.
+type Bucket struct {
+	Name string `json:"name"`
+	// Run has copied the bucket. It is an earlier run if this one has not chosen the bucket, or could not read it.
+	Run int64 `json:"run"`
+	// At and Time are the moment of the copy.
+	At   protocol.Version `json:"at"`
+	Time time.Time        `json:"time"`
+	// Versions includes delete markers.
+	Versions int64 `json:"versions"`
+	Bytes    int64 `json:"bytes"`
+	// Incomplete counts the versions whose content could not be copied.
+	Incomplete int64 `json:"incomplete,omitempty"`
+	// Settings is the JSON form of Info.
+	Settings json.RawMessage `json:"settings"`
+}
+
+// Info returns the bucket with all its settings.
+func (b Bucket) Info() (*pb.BucketInfo, error) {
+	info := &pb.BucketInfo{}
+	if err := protojson.Unmarshal(b.Settings, info); err != nil {
+		return nil, protocol.Errorf(protocol.Unsupported, "cannot read the settings of bucket %s; use the release that wrote the export: %w", b.Name, err)
+	}
+	return info, nil
+}
+
+// runList is sorted by number.
+type runList []Run
+
+// last returns the latest run, or the zero Run.
+func (runs runList) last() Run {
+	if len(runs) == 0 {
+		return Run{}
+	}
+	return runs[len(runs)-1]
+}
+
+// need reports whether e is valid in one of the runs.
+func (runs runList) need(e Entry) bool {
+	i, _ := slices.BinarySearchFunc(runs, e.From, func(r Run, from int64) int { return cmp.Compare(r.Number, from) })
+	return i < len(runs) && e.isValidIn(runs[i].Number)
+}
+
+// manifestFile wraps the manifest with the checksum of its JSON text.
+type manifestFile struct {
+	Format int             `json:"format"`
+	SHA256 string          `json:"sha256"`
+	Export json.RawMessage `json:"export"`
+}
+
+func checksum(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}
+
+func wrapManifest(body []byte) []byte {
+	return fmt.Appendf(nil, `{"format":%d,"sha256":%q,"export":%s}`+"\n", format, checksum(body), body)
+}
+
+var errNewerFormat = errors.New("upgrade this program")
+
+func parseManifest(data []byte) (m manifest, err error) {
+	var file manifestFile
+	switch err := json.Unmarshal(data, &file); {
+	case file.Format > format:
+		return m, fmt.Errorf("it has format %d, and this release reads format %d; %w", file.Format, format, errNewerFormat)
+	case err != nil:
+		return m, err
+	case !bytes.Equal(data, wrapManifest(file.Export)):
+		return m, errChecksum
+	}
+	if err := json.Unmarshal(file.Export, &m); err != nil {
+		return m, err
+	}
+	return m, m.check()
+}
+
+func (m *manifest) check() error {
+	if m.ID == "" {
+		return errors.New("the export has no id")
+	}
+	var previous int64
+	for _, run := range m.Runs {
+		if run.Number <= previous {
+			return fmt.Errorf("run %d must not follow run %d", run.Number, previous)
+		}
+		previous = run.Number
+	}
+	for bucket := range m.Catalogs {
+		if err := protocol.CheckBucket(bucket); err != nil {
+			return err
+		}
+	}
+	for file := range m.files() {
+		if err := checkPath(file, metadataFolder); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// files returns the metadata files that m refers to.
+func (m *manifest) files() map[string]bool {
+	files := map[string]bool{}
+	for _, run := range m.Runs {
+		if files[run.Buckets.File] = true; run.Identities != nil {
+			files[run.Identities.File] = true
+		}
+	}
+	for _, c := range m.Catalogs {
+		for _, p := range c.Pages {
+			files[p.File] = true
+		}
+	}
+	return files
+}

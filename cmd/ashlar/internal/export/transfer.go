@@ -1,0 +1,123 @@
+package export
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxUnavailable is how many reads may fail, other than for lost blocks, before a bucket is given up. Each may have
+// waited for a timeout.
+const maxUnavailable = 100
+
+// readError is a failure of the cluster to return content.
+type readError struct{ error }
+
+func (b *bucketRun) runTransfers(ctx context.Context) error {
+	if err := inParallel(ctx, b.Parallel, b.transfers.scan, b.runTransfer); err != nil {
+		return err
+	}
+	return b.journal.flush(ctx)
+}
+
+func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
+	e := t.Entry
+	defer b.count(func(p *Progress) { p.Pending-- })
+	if e.SHA256, err = b.send(ctx, e, t.Exists); errors.Is(err, target.ErrBadName) && e.Path != "" {
+		b.warnf(b.name, "%s is kept as %s: %v", e.describe(), e.File, err)
+		if e.Path, e.SHA256, err = "", b.checksumAtFile(e), nil; e.SHA256 == "" {
+			e.SHA256, err = b.send(ctx, e, b.hasVersionFile(e.File, e.Size))
+		}
+	}
+	if err == nil {
+		b.outcomes.put(e.key(), outcome{Stored: e.Stored})
+		return b.journal.add(ctx, recordOf(e))
+	}
+	read, unreadable := errors.AsType[readError](err)
+	if ctx.Err() != nil || !unreadable && !errors.Is(err, target.ErrFileTooLarge) {
+		return err
+	}
+	if t.Exists && e.Path != "" { // No catalog will name this file.
+		if err := b.files.Remove(ctx, e.Path); err != nil {
+			return err
+		}
+	}
+	if unreadable {
+		switch _, purged, failed := b.source.stat(ctx, e); {
+		case failed != nil:
+			return bucketError{failed}
+		case purged:
+			b.outcomes.put(e.key(), outcome{Purged: true})
+			return nil
+		case protocol.KindOf(read.error) != protocol.DataLost && b.unavailable.Add(1) > maxUnavailable:
+			return bucketError{fmt.Errorf("more than %d reads have failed; run `ashlar doctor`: %w", maxUnavailable, read.error)}
+		}
+	}
+	b.problemf(b.name, "cannot copy %s: %v", e.describe(), err)
+	b.outcomes.put(e.key(), outcome{Stored: Stored{Unreadable: err.Error()}})
+	return nil
+}
+
+// send stores the content at e.Location, unless a file exists there that proves to have it. It returns the checksum.
+func (b *bucketRun) send(ctx context.Context, e Entry, exists bool) (string, error) {
+	if exists {
+		stored, err := b.hashFile(ctx, e.Location())
+		if err != nil {
+			return "", err
+		}
+		sum, err := b.readContent(ctx, e, func(r *contentReader) error {
+			_, err := io.Copy(io.Discard, r)
+			return err
+		})
+		if err != nil || sum == stored {
+			b.count(func(p *Progress) { p.PendingBytes -= e.Size })
+			return sum, err
+		}
+	}
+	sum, err := b.readContent(ctx, e, func(r *contentReader) error {
+		r.progress = func(n int64) { b.count(func(p *Progress) { p.PendingBytes -= n }) }
+		return b.files.Put(ctx, target.File{Name: e.Location(), Size: e.Size, Modified: e.Modified}, r)
+	})
+	if err == nil {
+		b.count(func(p *Progress) { p.Sent++; p.SentBytes += e.Size })
+	}
+	return sum, err
+}
+
+func (b *bucketRun) readContent(ctx context.Context, e Entry, consume func(*contentReader) error) (sum string, err error) {
+	content, err := b.source.open(ctx, e)
+	if err != nil {
+		return "", readError{err}
+	}
+	defer content.Close()
+	r := &contentReader{content: content, hash: sha256.New()}
+	if err := consume(r); err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(r.hash.Sum(nil)), nil
+}
+
+type contentReader struct {
+	content  io.Reader
+	hash     hash.Hash
+	progress func(n int64)
+}
+
+// Read marks its errors, so that they can be told from those of the target.
+func (r *contentReader) Read(p []byte) (int, error) {
+	n, err := r.content.Read(p)
+	if _, _ = r.hash.Write(p[:n]); r.progress != nil {
+		r.progress(int64(n))
+	}
+	if err != nil && err != io.EOF {
+		err = readError{err}
+	}
+	return n, err
+}

@@ -1,0 +1,313 @@
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// DefaultParallel is the number of files that are transferred at once.
+const DefaultParallel = 16
+
+// Config describes a run.
+type Config struct {
+	Client *client.Client
+	// Target must not be wrapped by target.Encrypt. The run locks it, and the caller closes it.
+	Target target.Target
+	// Keys encrypts the export, unless it is nil.
+	Keys *target.Keys
+	// Buckets is empty for all buckets.
+	Buckets []string
+	// Keep is how long a run stays after a later one has completed. Zero keeps only the latest.
+	Keep time.Duration
+	// Identities, if set, returns the cluster's identities with their secrets, and warnings.
+	Identities func(context.Context, *client.Client) (data []byte, notes []string, err error)
+	// AllowUnencrypted lets secrets, and the content of an encrypted cluster, be written without Keys.
+	AllowUnencrypted bool
+	// AcceptRollback continues an export although the cluster was restored from a backup since its last run.
+	AcceptRollback bool
+	// PortableNames makes a new export map names for Windows and macOS, even if the target could hold them.
+	PortableNames bool
+	// Parallel is DefaultParallel if it is zero.
+	Parallel int
+	// TempDir takes intermediate results. If it is empty, they stay in memory.
+	TempDir string
+	// Every is the expected interval between runs, for the cluster's record.
+	Every time.Duration
+	// Progress and Notice may be nil. Their calls never overlap.
+	Progress func(Progress)
+	Notice   func(Notice)
+}
+
+// writer is one run. Its Reader has the committed manifest.
+type writer struct {
+	Config
+	*Reader
+	run      Run
+	tempDir  string
+	journals map[string][]segment
+	// buckets and catalogs begin as those of the previous run.
+	buckets  map[string]Bucket
+	catalogs map[string]catalog
+	// updated has the folders of the buckets that this run has brought up to date.
+	updated map[string]bool
+
+	mu       sync.Mutex
+	progress Progress
+	reported time.Time
+	result   Result
+}
+
+// Write adds a run to an export, or begins one. A nil error does not mean success: see Result.Problems.
+func Write(ctx context.Context, cfg Config) (Result, error) {
+	w, status, err := newWriter(ctx, cfg)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := w.checkClearText(status.GetEncryptionRequired()); err != nil {
+		return Result{}, err
+	}
+	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Every); err != nil {
+		return Result{}, err
+	}
+	live, err := w.listBuckets(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := w.lock(ctx, status, true); err != nil {
+		return Result{}, err
+	}
+	if err := w.makeTempDir(); err != nil {
+		return Result{}, err
+	}
+	defer w.removeTempDir()
+	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC()}
+	if err := w.exportBuckets(ctx, live); err != nil {
+		return Result{}, err
+	}
+	if err := w.commitRun(ctx, status); err != nil {
+		return Result{}, err
+	}
+	if err := w.prune(ctx); err != nil {
+		return w.result, fmt.Errorf("run %d is stored, but expired files could not be deleted: %w", w.run.Number, err)
+	}
+	if w.result.Problems > 0 {
+		return w.result, nil
+	}
+	return w.result, lastrun.Save(ctx, w.Client, w.Target, lastrun.Run{
+		Started: w.run.Time, Buckets: uint64(w.result.Buckets), Versions: uint64(w.result.Versions), Bytes: uint64(w.result.Bytes),
+		Encrypted: w.encrypted, Every: w.Every,
+	})
+}
+
+// Prune deletes expired runs and copies nothing. It makes space in a target that is too full for another run.
+func Prune(ctx context.Context, cfg Config) (Result, error) {
+	w, status, err := newWriter(ctx, cfg)
+	if err == nil {
+		err = w.lock(ctx, status, false)
+	}
+	if err == nil {
+		err = w.makeTempDir()
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	defer w.removeTempDir()
+	next := w.manifest
+	next.Runs = next.Runs.unexpired(w.Keep, time.Now(), int64(status.GetElapsedMs()))
+	if err = w.commit(ctx, next); err == nil {
+		err = w.prune(ctx)
+	}
+	return w.result, err
+}
+
+func newWriter(ctx context.Context, cfg Config) (*writer, *pb.ClusterStatus, error) {
+	cfg.Parallel = cmp.Or(cfg.Parallel, DefaultParallel)
+	status, err := cfg.Client.Status(ctx)
+	return &writer{Config: cfg, buckets: map[string]Bucket{}, catalogs: map[string]catalog{}, updated: map[string]bool{}}, status, err
+}
+
+func (w *writer) checkClearText(clusterEncrypts bool) error {
+	const advice = "encrypt the export with --age-identity, or add --allow-unencrypted"
+	switch {
+	case w.Keys != nil || w.AllowUnencrypted:
+	case clusterEncrypts:
+		return protocol.Errorf(protocol.PreconditionFailed, "the cluster requires encryption at rest, and the export would be unencrypted; %s", advice)
+	case w.Config.Identities != nil:
+		return protocol.Errorf(protocol.PreconditionFailed, "--keys would store the secrets of access keys unencrypted; %s", advice)
+	}
+	return nil
+}
+
+// lock opens the export for writing. It checks the target before it takes the lock, which writes there, and again after.
+func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate bool) error {
+	err := w.openChecked(ctx, status)
+	if mayCreate = mayCreate && errors.Is(err, ErrNoExport); mayCreate {
+		err = lastrun.CheckNew(ctx, w.Client, w.Target)
+	}
+	if err == nil {
+		err = w.Target.Lock(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if err = w.openChecked(ctx, status); mayCreate && errors.Is(err, ErrNoExport) {
+		return w.create(ctx, status)
+	} else if err != nil {
+		return err
+	}
+	return w.files.Sync(ctx) // A killed run may have left a manifest that is not durable yet.
+}
+
+func (w *writer) openChecked(ctx context.Context, status *pb.ClusterStatus) (err error) {
+	if w.Reader, err = Open(ctx, w.Target, w.Keys); err != nil {
+		return err
+	}
+	m, name := w.manifest, w.Target.Name()
+	switch cluster := hex.EncodeToString(status.GetCluster()); {
+	case m.Cluster != cluster:
+		return protocol.Errorf(protocol.PreconditionFailed, "%s holds the export of another cluster, %q, and this is cluster %s; use another target",
+			name, m.Cluster, cluster)
+	case w.Keys != nil && !slices.Equal(m.Recipients, w.Keys.PublicKeys):
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"the export in %s is encrypted for other recipients; give the same identities and recipients as in its first run, or use another target", name)
+	case w.PortableNames && !m.PortableNames && !w.encrypted:
+		return protocol.Errorf(protocol.PreconditionFailed, "the export in %s was begun without --portable-names; leave it out, or use another target", name)
+	}
+	if last := m.Runs.last(); last.Number > 0 && !w.AcceptRollback {
+		// Another run may have committed since status was read.
+		if status, err = w.Client.Status(ctx); err != nil {
+			return err
+		}
+		if now := pbversion.From(status.GetVersion()); isRolledBack(last.LogVersion, now) {
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"the cluster was restored or rolled back since run %d (log version %s, now %s), so the export may have objects that the cluster has lost; "+
+					"bring them back with `ashlar import`, then export once with --accept-rollback", last.Number, last.LogVersion, now)
+		}
+	}
+	if m.PortableNames || w.encrypted {
+		return nil
+	}
+	if _, err = w.files.Stat(ctx, strings.ToUpper(manifestPath)); err == nil {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"%s ignores letter case, but its export was begun on a target that does not, so files could overwrite each other; use another target", name)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func isRolledBack(before, now protocol.Version) bool {
+	return now.Generation != before.Generation || now.Less(before)
+}
+
+// create writes a manifest without runs, which binds the target to the cluster and the keys.
+func (w *writer) create(ctx context.Context, status *pb.ClusterStatus) (err error) {
+	w.Reader = newReader(w.Target, w.Keys)
+	m := manifest{ID: hex.EncodeToString(draw.Bytes(idBytes)), Cluster: hex.EncodeToString(status.GetCluster())}
+	if w.encrypted {
+		m.Recipients = w.Keys.PublicKeys
+	} else if m.PortableNames = w.PortableNames; !m.PortableNames {
+		if m.PortableNames, err = needsPortableNames(ctx, w.Target); err != nil {
+			return err
+		}
+	}
+	return w.commit(ctx, m)
+}
+
+func (w *writer) commitRun(ctx context.Context, atStart *pb.ClusterStatus) (err error) {
+	var lines bytes.Buffer
+	for _, name := range slices.Sorted(maps.Keys(w.buckets)) {
+		b := w.buckets[name]
+		if err := appendLine(&lines, b); err != nil {
+			return err
+		}
+		w.run.Problems += b.Incomplete
+		w.result.Buckets++
+		w.result.Versions += b.Versions
+		w.result.Bytes += b.Bytes
+	}
+	if w.run.Buckets, err = w.putRunFile(ctx, lines.Bytes()); err != nil {
+		return err
+	}
+	if err := w.exportIdentities(ctx); err != nil {
+		return err
+	}
+	status, err := w.Client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	w.run.Finished, w.run.ElapsedMs = time.Now().UTC(), int64(status.GetElapsedMs())
+	w.run.LogVersion, w.run.EncryptionRequired = pbversion.From(status.GetVersion()), status.GetEncryptionRequired()
+	if isRolledBack(pbversion.From(atStart.GetVersion()), w.run.LogVersion) {
+		return protocol.Errorf(protocol.Changed, "the cluster was restored or rolled back during the export; run the export again")
+	}
+	next := w.manifest
+	next.Catalogs, next.Runs = w.catalogs, append(slices.Clone(next.Runs), w.run).unexpired(w.Keep, w.run.Finished, w.run.ElapsedMs)
+	return w.commit(ctx, next)
+}
+
+func (w *writer) exportIdentities(ctx context.Context) error {
+	if w.Config.Identities == nil {
+		if last := w.manifest.Runs.last(); last.Identities != nil {
+			w.warnf("", "run %d has keys and identities, and this run has none; add --keys, or they expire with that run", last.Number)
+		}
+		return nil
+	}
+	data, notes, err := w.Config.Identities(ctx, w.Client)
+	if err != nil {
+		w.run.Problems++
+		w.problemf("", "cannot export keys and identities: %v", err)
+		return ctx.Err()
+	}
+	for _, note := range notes {
+		w.warnf("", "%s", note)
+	}
+	ref, err := w.putRunFile(ctx, data)
+	w.run.Identities = &ref
+	return err
+}
+
+func (w *writer) putRunFile(ctx context.Context, data []byte) (Ref, error) {
+	ref := w.refTo(runsFolder, data)
+	return ref, w.putMetadata(ctx, ref.File, data, true) // durable, because an earlier run may have the same file
+}
+
+func (w *writer) commit(ctx context.Context, next manifest) error {
+	body, err := json.Marshal(next)
+	if err == nil {
+		err = w.files.Sync(ctx)
+	}
+	if err == nil {
+		err = w.putMetadata(ctx, w.withSuffix(manifestPath), wrapManifest(body), true)
+	}
+	if err == nil {
+		w.manifest, w.result.Run, w.result.KeptRuns = next, next.Runs.last().Number, len(next.Runs)
+	}
+	return err
+}
+
+func (w *writer) putMetadata(ctx context.Context, file string, data []byte, durable bool) error {
+	if len(data) > maxMetadataFile {
+		return tooLarge(file)
+	}
+	return w.files.Put(ctx, target.File{Name: file, Size: int64(len(data)), Durable: durable}, bytes.NewReader(data))
+}

@@ -1,0 +1,305 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func (w *world) latestEntry(bucket, name string) (latest Entry) {
+	r := w.open()
+	for e, err := range r.Versions(w.Context(), r.manifest.Runs.last(), bucket, name) {
+		if check(err); e.Name == name {
+			latest = e
+		}
+	}
+	return latest
+}
+
+func (w *world) putMany(count, step int, content string) {
+	check(inParallel(w.Context(), 64, func(submit func(int) error) (err error) {
+		for i := 0; i < count && err == nil; i++ {
+			err = submit(i * step)
+		}
+		return err
+	}, func(_ context.Context, i int) error {
+		w.put(fmt.Sprintf("plain/%04d/%07d", i/1000, i), content)
+		return nil
+	}))
+}
+
+func TestOnlyChangedContentIsSent(t *testing.T) {
+	w := newWorld(t)
+	w.putMany(200, 1, "old")
+	w.put("plain/folder/", "")
+	w.put("versioned/a", "1", client.WithACL(client.ACL{}), client.WithUserMetadata(map[string]string{"k": "<é>"}))
+	w.put("versioned/a", strings.Repeat("large", 2000), client.WithOwner("other"))
+	w.equal("sent", 203, len(w.export()))
+	w.equal("date", must(w.c.Stat(w.Context(), "versioned", "a")).Modified, must(os.Stat(w.path("versioned/a"))).ModTime())
+
+	pages := w.open().manifest.Catalogs["plain"].Pages
+	check(w.c.SetAttributes(w.Context(), "versioned", "a", client.AttributeChange{Tags: client.Tags{"k": "v"}}))
+	lock := client.Lock{Mode: client.Governance, Until: time.Now().Add(time.Hour), LegalHold: true}
+	check(w.c.SetLock(w.Context(), "versioned", "a", lock.ToChange()))
+	w.equal("sent for tags and locks", 0, len(w.export()))
+	w.equal("the catalog of an unchanged bucket", pages, w.open().manifest.Catalogs["plain"].Pages)
+
+	pages = w.open().manifest.Catalogs["versioned"].Pages
+	w.putMany(100, 2, "new")
+	w.equal("sent after 100 changes", 100, len(w.export()))
+	w.equal("the catalog with unchanged locks", pages, w.open().manifest.Catalogs["versioned"].Pages)
+	w.expectFile("plain/0000/0000002", "new")
+	w.equal("runs", 3, len(w.open().Runs()))
+	w.checkNoLeaks()
+
+	w.cfg.Keep = 0
+	w.equal("pruning", Result{Run: 3, KeptRuns: 1, PrunedFiles: 100, PrunedBytes: 300}, must(w.call(Prune, &faulty{})))
+	w.checkRuns()
+	w.checkNoLeaks()
+}
+
+func TestChangesAfterTheSnapshot(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"deleted", "hidden", "purged", "replaced"} {
+		w.put("versioned/"+name, "1")
+	}
+	w.delete("versioned/hidden")
+	from := source{client: w.c, bucket: "versioned", versioned: true, snapshot: must(w.c.CreateSnapshot(w.Context(), "versioned", "s"))}
+	w.delete("versioned/deleted")
+	w.purgeNewest("hidden")
+	w.purgeNewest("purged")
+	w.put("versioned/replaced", "22")
+	w.put("versioned/new", "22")
+	var got []string
+	check(from.list(w.Context(), func(e Entry) error {
+		if !e.DeleteMarker {
+			must(from.describe(w.Context(), &e))
+		}
+		got = append(got, fmt.Sprintf("%s %v %d", e.Name, e.Latest, e.Size))
+		return nil
+	}))
+	w.equal("listing", []string{"deleted true 1", "hidden true 0", "hidden false 1", "purged true 1", "replaced true 1"}, got)
+
+	old := w.put("versioned/z", "1")
+	w.put("versioned/z", "2")
+	want := w.live()
+	want["versioned/z"] = want["versioned/z"][1:]
+	change := sync.OnceFunc(func() {
+		w.delete("versioned/z", client.WithVersionID(old.VersionID))
+		w.purgeNewest("z")
+		w.put("versioned/new", "33")
+	})
+	w.expectProblems(&faulty{refuse: func(name string) error {
+		if strings.HasPrefix(name, journalFolder) {
+			change()
+		}
+		return nil
+	}}, 0)
+	w.states[1] = want
+	w.checkRuns()
+	w.expectNotice("snapshots are not exported")
+}
+
+func TestDeletedAndRecreatedBuckets(t *testing.T) {
+	w := newWorld(t)
+	remove := func() {
+		w.delete("plain/a")
+		must(w.c.DeleteBucket(w.Context(), "plain"))
+	}
+	w.put("plain/a", "1")
+	w.export()
+	remove()
+	w.put("plain/a", "2")
+	w.export()
+	remove()
+	w.export()
+	w.expectNotice("the bucket was deleted")
+	w.equal("runs", 3, len(w.open().Runs()))
+	w.cfg.Keep = 0
+	w.export()
+	w.checkNoLeaks()
+	w.export()
+	w.equal("catalogs", []string{"versioned"}, w.open().Catalogs())
+}
+
+func TestChangesInTheTarget(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"edited", "lost", "vanished"} {
+		w.put("plain/"+name, "ours")
+	}
+	w.export()
+	own := []string{"notes", "plain/mine", runsFolder + "/notes"}
+	for _, file := range append(own, "plain/edited") {
+		check(os.WriteFile(w.path(file), []byte("mine"), 0o600))
+		check(os.Chtimes(w.path(file), time.Time{}, time.Now().Add(time.Minute)))
+	}
+	content := must(w.open().Open(w.Context(), w.latestEntry("plain", "edited")))
+	_, err := io.ReadFull(content, make([]byte, 4))
+	check(content.Close())
+	w.equal("reading a changed file", protocol.Corrupt, protocol.KindOf(err))
+	check(os.Remove(w.path("plain/vanished")))
+	w.put("plain/mine", "ours")
+	w.equal("sent", []string{"plain/edited", "plain/" + mapSegment("mine", "mine/0"), "plain/vanished"}, w.export())
+	w.expectNotice("sent again")
+	for _, file := range append(own, displacedFolder+"/"+must(os.ReadDir(w.path(displacedFolder)))[0].Name()) {
+		w.expectFile(file, "mine")
+	}
+
+	check(os.Remove(w.path("plain/lost")))
+	w.put("plain/lost", "next")
+	w.expectProblems(&faulty{}, 1)
+	w.expectNotice(`"plain/lost" cannot be restored`)
+	w.expectProblems(&faulty{}, 0)
+
+	page := w.open().manifest.Catalogs["plain"].Pages[0].File
+	check(os.WriteFile(w.path(page), nil, 0o600))
+	w.cfg.Keep = 0
+	w.equal("kept runs", 2, w.expectProblems(&faulty{}, 1).KeptRuns)
+	w.expectNotice(page)
+	check(os.Remove(w.path(manifestPath)))
+	w.expectRefusal("manifest.json is missing")
+}
+
+func TestFilesThatTheTargetRefuses(t *testing.T) {
+	w := newWorld(t)
+	w.cfg.Keep = 0
+	w.put("plain/a", "1")
+	w.export()
+	w.put("plain/a", "2")
+	w.put("plain/b", "3")
+	w.equal("kept runs", 2, w.expectProblems(refusing("plain/a", target.ErrFileTooLarge), 1).KeptRuns)
+	w.expectFile("plain/b", "3")
+	w.cfg.Buckets = []string{"versioned"}
+	w.expectProblems(&faulty{}, 1)
+	w.equal("the last complete run", w.states[1], w.exported(w.open(), w.open().Runs()[0]))
+
+	w.cfg.Buckets = nil
+	w.states[w.expectProblems(refusing("plain/a", target.ErrBadName), 0).Run] = w.live()
+	w.checkRuns()
+	w.checkNoLeaks()
+
+	w.dir = t.TempDir()
+	w.expectProblems(refusing(probeFolder+`/a"`, target.ErrBadName), 0)
+	w.equal("portable names", true, w.open().manifest.PortableNames)
+}
+
+func TestObjectWithLostBlocks(t *testing.T) {
+	tier.Need(t, tier.Full)
+	w := newWorld(t)
+	w.cfg.Keep = 0
+	w.put("plain/a", "1")
+	w.export()
+	var copies []string
+	hash := w.put("plain/a", strings.Repeat("large", 2000)).Digest.String()
+	w.put("plain/b", "2")
+	for i := range w.cluster.BlockEndpoints() {
+		file := filepath.Join(w.cluster.BlockDir(i), "data", hash[:2], hash[2:4], hash)
+		wait.Until(t, "a copy", func() bool { _, err := os.Stat(file); return err == nil })
+		copies = append(copies, file)
+	}
+	for _, file := range copies {
+		check(os.Remove(file))
+	}
+	w.expectProblems(&faulty{}, 1)
+	w.expectFile("plain/b", "2")
+	_, err := w.open().Open(w.Context(), w.latestEntry("plain", "a"))
+	w.equal("opening it", protocol.DataLost, protocol.KindOf(err))
+	w.equal("the last complete run", w.states[1], w.exported(w.open(), w.open().Runs()[0]))
+}
+
+func TestRefusals(t *testing.T) {
+	w := newWorld(t)
+	w.put("plain/a", "1")
+	w.export()
+	plain := w.cfg
+	for want, change := range map[string]func(*Config){
+		"no bucket":           func(c *Config) { c.Buckets = []string{"plian"} },
+		"is not encrypted":    func(c *Config) { c.Keys = newKeys() },
+		"--allow-unencrypted": func(c *Config) { c.Identities = secretIdentities },
+		"another cluster":     func(c *Config) { c.Client = newWorld(t).c },
+		"--portable-names":    func(c *Config) { c.PortableNames = true },
+	} {
+		change(&w.cfg)
+		w.expectRefusal(want)
+		w.cfg = plain
+	}
+
+	other := &writer{Reader: w.open()}
+	check(other.files.Lock(w.Context()))
+	if _, err := w.call(Write, &faulty{}); !errors.Is(err, target.ErrLocked) {
+		t.Fatalf("a second run at once: %v", err)
+	}
+	other.manifest.Runs[0].LogVersion.Counter += 1000
+	other.files = &faulty{Target: other.files}
+	check(other.commit(w.Context(), other.manifest))
+	check(other.files.Close())
+	w.expectRefusal("--accept-rollback")
+	w.cfg.AcceptRollback = true
+	w.export()
+
+	check(os.RemoveAll(w.dir))
+	check(os.Mkdir(w.dir, 0o700))
+	w.expectRefusal("not mounted")
+}
+
+func secretIdentities(context.Context, *client.Client) ([]byte, []string, error) {
+	return []byte("secret"), nil, nil
+}
+
+func TestEncryptionHidesNames(t *testing.T) {
+	w := newWorld(t)
+	w.cfg.Keys, w.cfg.Identities = newKeys(), secretIdentities
+	w.put("secret/secret", "secret")
+	w.export()
+	w.equal("sent again", 0, len(w.export()))
+	w.equal("identities", "secret", string(must(w.open().Identities(w.Context(), w.open().Runs()[0]))))
+	for file := range w.files() {
+		if strings.Contains(file+string(must(os.ReadFile(w.path(file)))), "secret") {
+			t.Errorf("%s reveals a name or content", file)
+		}
+	}
+	w.cfg.Keys.PublicKeys = newKeys().PublicKeys
+	w.expectRefusal("other recipients")
+	w.cfg.Keys, w.cfg.Identities = nil, nil
+	w.expectRefusal("is encrypted")
+}
+
+func TestExpiry(t *testing.T) {
+	const day = 24 * time.Hour
+	start := time.Unix(1e9, 0)
+	var runs runList
+	for i, days := range []time.Duration{0, 100, 110, 120} {
+		runs = append(runs, Run{Number: int64(i + 1), Finished: start.Add(days * day), ElapsedMs: (days * day).Milliseconds()})
+	}
+	runs[2].Problems = 1
+	for _, c := range []struct {
+		name          string
+		wall, counted time.Duration
+		oldest        int64
+	}{
+		{"the period begins with the next run", 129, 129, 1},
+		{"expired", 130, 130, 2},
+		{"an incomplete run replaces none", 145, 145, 2},
+		{"the latest stays", 9000, 9000, 4},
+		{"the clock jumps forward", 9000, 121, 1},
+		{"the clock jumps back", -9000, 121, 1},
+		{"only the counted time is up", 121, 9000, 1},
+	} {
+		if got := runs.unexpired(30*day, start.Add(c.wall*day), (c.counted * day).Milliseconds())[0].Number; got != c.oldest {
+			t.Errorf("%s: the oldest kept run is %d, want %d", c.name, got, c.oldest)
+		}
+	}
+}
