@@ -52,6 +52,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 			Number: d.Number, Disk: d.ID[:], Path: d.Path, CapacityBytes: d.Capacity, UsedBytes: d.Used,
 			FreeBytes: d.Free, Blocks: d.Blocks, Quarantined: d.Quarantined, Acks: d.Acks, Full: d.Full, SlowMs: uint32(d.Slow.Milliseconds()),
 			Inodes: d.Inodes, FreeInodes: d.FreeInodes, Shared: d.Shared, Device: s.devices[d.Path], Encryption: s.encryptionOf(d),
+			Operations: d.Operations, OperationsUs: d.OperationsUs,
 		}
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()

@@ -194,6 +194,7 @@ func (d *disk) state() DiskState {
 	d.mu.Unlock()
 	st.FoundBad, st.Key, st.RecoveryKey = d.foundBad.Load(), d.key(), d.recoveryKeyName()
 	st.Failure, st.Retired, st.Slow = d.checkUsable(), d.retired.Load(), d.latency.delay()
+	st.Operations, st.OperationsUs = uint64(d.latency.ended.Load()), d.latency.spentUs.Load()
 	space, err := d.space()
 	if err != nil && st.Failure == nil {
 		st.Failure = err

@@ -37,6 +37,8 @@ const (
 type latency struct {
 	// begun and ended count operations. work is the time that a healthy hard disk would have needed for them.
 	begun, ended, work atomic.Int64
+	// spentUs is the sum of the latencies of the ended operations, in microseconds.
+	spentUs atomic.Uint64
 	// lateRead and lateSync are set after a slow operation, to trigger probes.
 	lateRead, lateSync atomic.Bool
 	// probing is when the current probe began; nil between two.
@@ -65,6 +67,7 @@ func (l *latency) endSync(begun time.Time, size int) {
 func (l *latency) end(begun time.Time, size int) time.Duration {
 	l.ended.Add(1)
 	took := time.Since(begun)
+	l.spentUs.Add(uint64(took.Microseconds()))
 	if took > fromMemory {
 		l.work.Add(int64(usualSeek + usualMiB*time.Duration(size)>>20))
 	}

@@ -237,6 +237,8 @@ type DiskState struct {
 	Full bool
 	// Slow is how long one read or sync takes, while the disk is slow; otherwise 0.
 	Slow time.Duration
+	// Operations counts the reads and writes of blocks, and OperationsUs sums their latencies in microseconds.
+	Operations, OperationsUs uint64
 	// Failure is the error that made the disk fail; nil while it works.
 	Failure error
 	// Retired means that the disk has failed and the node is registered without it.

@@ -61,6 +61,7 @@ func (q *request) caller() string {
 // authorize loads the bucket's metadata into q.row, and refuses a request that is already known to be forbidden. h
 // holds the request's headers, or the equivalent fields of a form upload.
 func (q *request) authorize(h http.Header) error {
+	q.beginLoad()
 	if q.operation.effects == (effects{}) {
 		return protocol.Errorf(protocol.Internal, "the operation %s does not say what it reveals or changes", q.operation.name)
 	}

@@ -61,6 +61,7 @@ func (q *request) forwardQuery(service string) (*pb.QueryAnswer, error) {
 		return nil, err
 	}
 	q.operation.name, q.keyID = ans.GetAction(), ans.GetKeyId()
+	q.verified, q.key.Owner = q.keyID != "", ans.GetOwner()
 	q.actor = actor{ans.GetParent(), ans.GetSession(), ans.GetSubject()}
 	return ans, nil
 }

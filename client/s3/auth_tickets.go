@@ -151,7 +151,7 @@ var errOldSignature error = refuse("AccessDenied",
 // which the request began, which allows the renewal even if the credentials have since expired.
 func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*ticketOfKey, error) {
 	now, use := time.Now(), s.use()
-	q := &pb.KeyTicketRequest{Id: s.id, Token: s.token, Day: s.at.Day, Region: s.at.Region}
+	q := &pb.KeyTicketRequest{Id: s.id, Token: s.token, Day: s.at.Day, Region: s.at.Region, SupportsLoad: true}
 	q.Texts, q.Signature = s.show()
 	if first != "" {
 		q.FirstTicket, q.RunningMs = []byte(first), uint64(now.Sub(s.arrived).Milliseconds())

@@ -78,8 +78,8 @@ func (b *Bucket) Change(ctx context.Context, change client.BucketChange) error {
 	return b.change(ctx, func(client.Bucket) (client.BucketChange, error) { return change, nil })
 }
 
-// load reads one setting of a bucket. It returns the zero value if the setting or the bucket does not exist.
-func load[T any](ctx context.Context, b *Bucket, s bucketSetting[T]) (v T, err error) {
+// loadSetting reads one setting of a bucket. It returns the zero value if the setting or the bucket does not exist.
+func loadSetting[T any](ctx context.Context, b *Bucket, s bucketSetting[T]) (v T, err error) {
 	row, err := b.gateway.describeBucket(ctx, b.name, s.kind)
 	if err == nil {
 		v, _, err = s.of(row)
@@ -124,7 +124,7 @@ func (t Tags) Check() error {
 
 // Tags returns the tags of the bucket.
 func (b *Bucket) Tags(ctx context.Context) (Tags, error) {
-	stored, err := load(ctx, b, bucketTags)
+	stored, err := loadSetting(ctx, b, bucketTags)
 	tags := Tags{}
 	for _, one := range stored.TagSet.Tag {
 		tags[one.Key] = one.Value
@@ -151,7 +151,7 @@ func (c CORS) Check() error {
 
 // CORS returns the CORS rules of the bucket.
 func (b *Bucket) CORS(ctx context.Context) (CORS, error) {
-	stored, err := load(ctx, b, bucketCORS)
+	stored, err := loadSetting(ctx, b, bucketCORS)
 	return stored.CORSRule, err
 }
 
@@ -207,7 +207,7 @@ type PublicAccessBlock struct{ BlockPublicAcls, IgnorePublicAcls, BlockPublicPol
 
 // PublicAccessBlock returns the bucket's public access block.
 func (b *Bucket) PublicAccessBlock(ctx context.Context) (PublicAccessBlock, error) {
-	stored, err := load(ctx, b, bucketBlock)
+	stored, err := loadSetting(ctx, b, bucketBlock)
 	return stored.PublicAccessBlock, err
 }
 
@@ -228,7 +228,7 @@ const (
 
 // Ownership returns the bucket's object ownership.
 func (b *Bucket) Ownership(ctx context.Context) (Ownership, error) {
-	stored, err := load(ctx, b, bucketOwnership)
+	stored, err := loadSetting(ctx, b, bucketOwnership)
 	if err != nil || len(stored.Rule) == 0 {
 		return ObjectWriter, err
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -15,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/internal/sigv4"
@@ -99,6 +101,8 @@ type Gateway struct {
 	watches    context.Context
 	endWatches context.CancelFunc
 	repeats    repeats.Limiter[incident]
+	// recorder is set while ReportLoad runs.
+	recorder atomic.Pointer[load.Recorder]
 }
 
 // New returns a gateway to the cluster of cfg.Client, which must stay open.
@@ -178,6 +182,8 @@ type request struct {
 	// limit slows both bodies to the sender's rate limits, once hasAppliedLimits is set.
 	limit            ratelimit.Request
 	hasAppliedLimits bool
+	// recorder counts the request as load, unless it is nil.
+	recorder *load.Recorder
 	// body is the raw body, before any decoding.
 	body countedBody
 	// secure means that the client has used TLS, to the gateway or to a proxy.
@@ -240,6 +246,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	response.limit, q.body.limit = &q.limit, &q.limit
 	q.followProxy()
+	q.recorder, q.body.load = g.recorder.Load(), &response.load
 	if r.ContentLength != 0 {
 		q.body.ReadCloser, own.Body = own.Body, &q.body
 	}
@@ -259,8 +266,10 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	cut := q.finishResponse(err, abort)
 	took := g.cfg.Now().Sub(begin)
 	q.logIfSlow(took)
+	served := q.summarize(begin, took, err, cut)
+	q.endLoad(&served, err)
 	if g.cfg.Served != nil {
-		g.cfg.Served(q.summarize(begin, took, err, cut))
+		g.cfg.Served(served)
 	}
 	if g.cfg.Logger.Enabled(r.Context(), slog.LevelDebug) {
 		g.cfg.Logger.Debug("request", "request", q.id, "operation", q.operation.name, "path", r.URL.Path, "took", took, "err", err)
@@ -288,6 +297,7 @@ func (q *request) admitAndRun(refusal error) (err error) {
 		if err := q.admit(); err != nil {
 			return err
 		}
+		q.beginLoad()
 		return q.serveVisit()
 	}
 	if q.isHealthCheck() {

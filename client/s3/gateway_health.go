@@ -12,6 +12,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+const healthOperation = "CheckHealth"
+
 // Programs that were made for MinIO send unsigned health checks before they begin: `mc ready`, `mc ping` and container
 // probes. So these paths respond as they do in MinIO.
 const healthPrefix = "/minio/health/"
@@ -61,7 +63,7 @@ func (q *request) isHealthCheck() bool {
 }
 
 func (q *request) checkHealth() error {
-	q.operation = operation{name: "CheckHealth"}
+	q.operation = operation{name: healthOperation}
 	if check := healthChecks[strings.TrimPrefix(q.http.URL.Path, healthPrefix)]; check != nil {
 		status, err := q.gateway.prober.awaitStatus(q.ctx(), q.gateway.client)
 		if err != nil {

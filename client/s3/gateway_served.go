@@ -24,6 +24,8 @@ type Served struct {
 	// Parent is the user or role whose permissions the access key or STS session has, such as user/ann or role/ci.
 	// Session is the STS session's name, and Subject the "sub" claim of the JWT that created it.
 	Parent, Session, Subject string
+	// Owner is the tenant of the key. It may be empty for the default owner.
+	Owner string
 	// Received and Sent are the bytes of the bodies.
 	Received, Sent int64
 	// Method, Path, Remote and Agent are as the client has sent them, truncated to maxText bytes each. The query is
@@ -60,7 +62,7 @@ func (q *request) summarize(began time.Time, took time.Duration, err error, cut 
 	s := Served{
 		At: began, Took: took, ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket),
 		Status: q.response.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.response.sent,
-		Parent: q.actor.parent, Session: q.actor.session, Subject: q.actor.subject,
+		Parent: q.actor.parent, Session: q.actor.session, Subject: q.actor.subject, Owner: q.key.Owner,
 		Method: clip(q.http.Method), Path: clip(q.http.URL.Path), Remote: q.http.RemoteAddr, Agent: clip(q.http.UserAgent()),
 	}
 	if err != nil {

@@ -77,6 +77,8 @@ func testMinIOCalls(t *testing.T, g *granted) {
 			{"GET", "/minio/admin/v4/info", "ashlar status"},
 			{"DELETE", "/minio/admin/v3/unheard-of", "ashlar help"},
 			{"POST", "/minio/kms/v1/key/create?key-id=a", "does not have this feature"},
+			{"GET", "/minio/admin/v3/trace", "ashlar trace"},
+			{"GET", "/minio/admin/v3/top/locks", "ashlar top"},
 			{"GET", "/minio/v2/metrics/cluster", "/metrics"},
 		} {
 			r := g.request(c[0], c[1], "{}")

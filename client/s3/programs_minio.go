@@ -40,8 +40,11 @@ var minioAdvice = []struct {
 	{[]string{"bucket-metadata"}, "use `ashlar apply` and `ashlar cluster backup`"},
 	{[]string{"job"}, "use `ashlar job`"},
 	{[]string{"speedtest"}, "use `ashlar bench`"},
+	{[]string{"admin/metrics"}, "use `ashlar top`, or start `ashlar server` with --metrics-listen"},
 	{[]string{"metrics"}, "start `ashlar server` with --metrics-listen, and read /metrics there"},
-	{[]string{"trace", "log"}, "use `ashlar audit`, and `ashlar server --access-log FILE`"},
+	{[]string{"trace"}, "use `ashlar trace` for single requests, and `ashlar top` for their rates"},
+	{[]string{"/top"}, "use `ashlar top`"},
+	{[]string{"log"}, "use `ashlar audit`, and `ashlar server --access-log FILE`"},
 	{[]string{"service", "update"}, "restart the process with your service manager, after `ashlar node may-stop`"},
 	{[]string{"info"}, "use `ashlar status`, `ashlar doctor` and `ashlar du`"},
 }

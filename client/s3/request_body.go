@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -33,6 +34,7 @@ type countedBody struct {
 	watch *trace.Stopwatch
 	limit *ratelimit.Request
 	count int64
+	load  *load.Request
 	// ended means that the body is complete, or its client has stalled.
 	ended bool
 }
@@ -43,6 +45,7 @@ func (b *countedBody) readAndCount(p []byte) (int, error) {
 	defer b.watch.Begin(trace.Client).End()
 	n, err := b.ReadCloser.Read(p)
 	b.count += int64(n)
+	b.load.Received.Add(uint64(n))
 	b.ended = errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded)
 	return n, err
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/trace"
 )
@@ -55,6 +56,7 @@ type responseWriter struct {
 	extended time.Time
 	// sent counts the bytes of the body.
 	sent int64
+	load load.Request
 	// last means that the connection closes after this response. It is tracked separately from the Connection header,
 	// because an error response resets the headers.
 	last bool
@@ -108,6 +110,7 @@ func (a *responseWriter) writeChunk(p []byte, isShortened bool) (int, error) {
 	defer a.watch.Begin(trace.Client).End()
 	a.extendDeadline()
 	n, err := a.ResponseWriter.Write(p)
+	a.load.Sent.Add(uint64(n))
 	if a.sent += int64(n); isShortened {
 		_ = a.control.Flush() // The next write reports a broken connection.
 	}

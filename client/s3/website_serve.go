@@ -21,6 +21,8 @@ import (
 
 // visit is the additional state of a request for a static website.
 type visit struct {
+	// refusal is the first denial that the visitor saw as a missing page. Traces show it.
+	refusal error
 	// at is the version of the published snapshot; zero for the current objects.
 	at client.Version
 	// isErrorDocument is set while the request reads the site's error document.
@@ -90,7 +92,7 @@ func (q *request) delegateToVisitor() error {
 func (q *request) serveSite() error {
 	b, err := q.gateway.client.Bucket(q.ctx(), q.bucket, client.WithSettings(bucketWebsite.kind, bucketCORS.kind))
 	if err != nil {
-		return hidePrivate(err)
+		return q.hidePrivate(err)
 	}
 	site, found, err := bucketWebsite.of(b)
 	if err != nil || !found {
@@ -166,7 +168,7 @@ func (q *request) statDocument(name string) (client.Object, error) {
 	if err == nil && o.IsEncrypted() {
 		return client.Object{}, refuseMissingPage()
 	}
-	return o, hidePrivate(err)
+	return o, q.hidePrivate(err)
 }
 
 func (q *request) sendDocument(name string, ranged *byteRange) (err error) {
@@ -187,7 +189,7 @@ func (q *request) sendDocument(name string, ranged *byteRange) (err error) {
 	case protocol.KindOf(err) == protocol.Unsupported: // SSE-C
 		return refuseMissingPage()
 	}
-	return hidePrivate(err)
+	return q.hidePrivate(err)
 }
 
 func (q *request) headDocument(ranged *byteRange) error {
@@ -260,7 +262,10 @@ func refuseMissingPage() error { return refuse("NoSuchKey", "there is no such pa
 
 func isMissingPage(err error) bool { return err != nil && asS3(err).Code == "NoSuchKey" }
 
-func hidePrivate(err error) error {
+func (q *request) hidePrivate(err error) error {
+	if q.visit.refusal == nil && errors.Is(err, client.ErrUnauthorized) {
+		q.visit.refusal = err
+	}
 	switch {
 	case errors.Is(err, client.ErrBeyondHorizon): // The snapshot was deleted after a switch.
 		return client.ErrChanged

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
@@ -165,6 +166,9 @@ type API struct {
 	registeredAt  atomic.Pointer[time.Time]
 	gateways      gatewayList
 	refusedParity refusedParity
+	load          load.Collector
+	// leadershipAge is nil if the log does not have that method.
+	leadershipAge func() (ms int64, term uint64)
 	// feedWaiters counts the requests that wait for an event.
 	feedWaiters atomic.Int32
 	// learnedMark identifies the certificate revocation list that LearnRevoked read most recently.
@@ -201,7 +205,7 @@ func New(cfg Config) *API {
 	if cfg.ReadTimeout > 0 {
 		cfg.Log = timeoutLog{cfg.Log, cfg.ReadTimeout}
 	}
-	a := &API{cfg: cfg, reports: newReports(cfg.Logger), oidc: oidc.New(cfg.Now)}
+	a := &API{cfg: cfg, reports: newReports(cfg.Logger), oidc: oidc.New(cfg.Now), leadershipAge: leadershipAge}
 	a.fleet = fleet.New(fleet.Config{
 		View:    func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
 		Propose: a.propose, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning, FreeBytes: a.freeBytesOf,

@@ -44,6 +44,9 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 	case q.GetId() == "":
 		ans = &pb.KeyTicketAnswer{LimitSubjects: subjects}
 	default:
+		if !q.GetSupportsLoad() {
+			a.noteGateway(ctx, true)
+		}
 		if ans, err = a.keys.Ticket(ctx, &sender, q); err != nil {
 			return nil, err
 		}
@@ -147,6 +150,9 @@ func (a *API) findDelegate(ctx context.Context, gateway access.Principal, delega
 			return c, err
 		}
 		c.Principal, c.limit = access.Principal{Key: d.Key, Owner: d.Owner, Grants: access.Grants{{Verbs: d.Verbs}}}, gateway.Grants
+	}
+	if c.ticket == nil { // keyTicket notes the others
+		a.noteGateway(ctx, false)
 	}
 	c.via, c.serves, c.Facts, c.isVisitor = &gateway, d.Serves, d.Facts, d.IsVisitor
 	return c, nil

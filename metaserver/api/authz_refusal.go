@@ -2,8 +2,11 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -23,7 +26,7 @@ func (d *decider) refuse(q access.Request, decision access.Decision, rules *acce
 	}
 	reason := decision.String()
 	if decision.By == access.ByBucketPolicy && c.Owner != rules.Owner && !c.IsOperator() {
-		reason = "the bucket's policy denies it" // its statements are not for strangers
+		reason = load.HiddenDenial // its statements are not for strangers
 	}
 	place := protocol.Quote(q.Bucket + "/" + q.Name)
 	switch {
@@ -32,7 +35,13 @@ func (d *decider) refuse(q access.Request, decision access.Decision, rules *acce
 	case q.IsPrefix:
 		place = "all of " + place
 	}
-	return protocol.RefusedGrant.Errorf("%s may not do %s on %s: %s", c.Name(), action, place, reason)
+	err := protocol.RefusedGrant.Errorf("%s may not do %s on %s: %s", c.Name(), action, place, reason)
+	if reason == load.HiddenDenial && c.via != nil {
+		if i := slices.IndexFunc(c.Facts, func(f access.Fact) bool { return f.Key == access.KeySourceIP }); i >= 0 {
+			d.api.load.NoteDenial(err.Detail, c.Facts[i].Value, decision.String(), time.Now())
+		}
+	}
+	return err
 }
 
 // refuseByGrants returns the error for a caller that may not do something, for example "read anything".

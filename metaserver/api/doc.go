@@ -25,8 +25,8 @@
 // Checked first. No command is proposed for a request that can never succeed, and
 // none above protocol.MaxEntrySize.
 //
-// Decided by the log. Responses depend only on the replicated state, except for ping results and the count of bad
-// copies that readers have reported. The protocol marks both as local observations.
+// Decided by the log. Responses depend only on the replicated state, except for ping results, the reports of gateways,
+// and the count of bad copies that readers have reported. The protocol marks these as local observations.
 //
 // Retries are the caller's job. If the outcome of a proposal is unknown, the response
 // says so. The caller can repeat the request safely only with the same client session and sequence number.

@@ -192,7 +192,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathKeyCan, (*API).keyCan, inspects),
 	forManagers(protocol.PathKeyRevoke, (*identity.Verbs).RevokeKey, managesIdentities),
 	forManagers(protocol.PathKeySet, (*identity.Verbs).SetKey, managesIdentities),
-	forOperators(protocol.PathKeySigning, inKeys((*keys.Verbs).Signing), inspects),
+	forOperators(protocol.PathKeySigning, (*API).keySigning, inspects),
 	forOperators(protocol.PathKeyVerify, inKeys((*keys.Verbs).Verify), inspects),
 	// Replication to a second site. The first route is called at the source and needs the grant "secrets"; the others
 	// are called at the second site.
@@ -208,6 +208,10 @@ var endpoints = []endpoint{
 	forClients(protocol.PathRateLimits, (*API).rateLimits, access.Connect, effects{MayReveal: access.Cluster}, nil),
 	// Any client may list the S3 gateways through this endpoint, but only gateways may use it to announce themselves.
 	forClients(protocol.PathGateways, (*API).listGateways, access.Connect, effects{Reveals: access.Servers}, nil),
+	// Only gateways may report their load, and only operators may see it.
+	forClients(protocol.PathLoadReport, (*API).loadReport, access.Connect, effects{MayReveal: access.Cluster}, nil),
+	forOperators(protocol.PathLoad, (*API).loadSum, inspects, checkNoDelegate),
+	forOperators(protocol.PathLoadTrace, (*API).loadTrace, inspects, checkNoDelegate),
 	// STS and IAM. Gateways forward them, and they run with the rights of the client's signature (sts_query.go).
 	forClients(protocol.PathQuery, (*API).query, access.Connect, effects{MayReveal: access.Cluster, MayChange: access.Cluster}, nil),
 

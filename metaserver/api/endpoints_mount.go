@@ -194,7 +194,8 @@ func KeyNeeds(path string) string {
 	switch e := endpoints[i]; {
 	case path == protocol.PathBatch:
 		return "as each request"
-	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners || path == protocol.PathQuery || path == protocol.PathRateLimits:
+	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners || path == protocol.PathQuery || path == protocol.PathRateLimits,
+		path == protocol.PathLoadReport:
 		return "gateway or admin"
 	case path == protocol.PathOwnKeyCreate || path == protocol.PathOwnKeyList || path == protocol.PathOwnKeyRevoke:
 		return "a person's sign-in"

@@ -74,6 +74,7 @@ func (a *API) runQuery(ctx context.Context, q *pb.QueryRequest, ans *pb.QueryAns
 func noteSigner(ans *pb.QueryAnswer, signer keys.Signer) {
 	actor := signer.Describe()
 	ans.KeyId, ans.Parent, ans.Session, ans.Subject = signer.ID, actor.GetParent(), actor.GetSession(), actor.GetSubject()
+	ans.Owner = signer.Owner
 }
 
 // actAs returns a context in which signer has sent the request. A command in it is refused if the signer or the gateway

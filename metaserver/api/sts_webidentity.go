@@ -51,7 +51,7 @@ func (a *API) assumeWithWebIdentity(ctx context.Context, c *stsCall, q *sessionR
 		return nil, err
 	}
 	result, err := a.issue(ctx, plan)
-	ans.KeyId, ans.Parent = result.Credentials.AccessKeyID, "role/"+plan.principal.Actor.Role
+	ans.KeyId, ans.Parent, ans.Owner = result.Credentials.AccessKeyID, "role/"+plan.principal.Actor.Role, plan.principal.Owner
 	result.SubjectFromWebIdentityToken, result.Audience, result.Provider = who.Subject, who.Audience, issuer
 	return result, err
 }

@@ -90,6 +90,7 @@ type Sighting struct {
 	rootKeyOnDisk, ofMachine bool
 
 	inventory inventoryAge
+	samples   diskSamples
 	// whySlow names a slow disk, and avoided means that clients are to use other nodes (slow.go).
 	whySlow string
 	avoided bool
@@ -204,6 +205,7 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	if err == nil {
 		at.failed = 0
 		at.update(st)
+		at.samples.add(at.Disks, now)
 	} else {
 		at.failed = min(at.failed+1, pingFailures)
 	}

@@ -69,11 +69,11 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Cluster",
-			daily: list{cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.NodeCommand(a)},
+			daily: list{cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a), cluster.NodeCommand(a)},
 			rare: list{
 				cluster.DiskCommand(a), cluster.MemberCommand(a), cluster.Command(a), cluster.LayoutCommand(a),
 				cluster.JobCommand(a), cluster.GCCommand(a), cluster.ScrubCommand(a), cluster.VerifyCommand(a),
-				cluster.HealthCommand(a),
+				cluster.HealthCommand(a), cluster.TraceCommand(a),
 			},
 		},
 		{

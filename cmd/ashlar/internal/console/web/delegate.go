@@ -94,6 +94,7 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	mac.Write(text)
 	resp, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{
 		Id: d.key.ID, Token: string(d.key.Token), Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil),
+		SupportsLoad: true,
 	})
 	switch outcome := resp.GetOutcome(); {
 	case err != nil:

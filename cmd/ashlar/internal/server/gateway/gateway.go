@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -107,6 +108,16 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 		group.Go(func() error { return serveOn(server, websiteListener{withTLS(slowListener{cfg.Website}, cfg)}) })
 	}
 	group.Go(func() error { return runGateway(serving, handler, cfg) })
+	// The reports continue while requests drain.
+	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error {
+		if <-handler.settled; handler.gateway != nil {
+			host, _ := os.Hostname()
+			_, port, _ := net.SplitHostPort(listener.Addr().String())
+			handler.gateway.ReportLoad(reporting, host+":"+port)
+		}
+		return nil
+	})
 	<-serving.Done()
 	closing, cancel := context.WithTimeout(requests, cmp.Or(cfg.drain, defaultDrain))
 	defer cancel()
@@ -115,6 +126,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 		_ = server.Close()
 		handler.awaitRequests()
 	}
+	endReports()
 	return group.Wait()
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -22,13 +23,13 @@ type InProcess struct {
 }
 
 type servingGateway struct {
-	handler http.Handler
+	handler *front
 	// remote is the source address with which access policies are evaluated for in-process requests.
 	remote string
 }
 
 // attach routes p's requests to handler. It does nothing if p is nil.
-func (p *InProcess) attach(handler http.Handler, listener net.Listener) {
+func (p *InProcess) attach(handler *front, listener net.Listener) {
 	if p == nil {
 		return
 	}
@@ -37,6 +38,15 @@ func (p *InProcess) attach(handler http.Handler, listener net.Listener) {
 		remote = at.String()
 	}
 	p.serving.Store(&servingGateway{handler, remote})
+}
+
+// TrackLoad adds a transfer of the console to the load that the gateway reports, as s3.Gateway.TrackLoad does.
+func (p *InProcess) TrackLoad(begun s3.Served) (add func(received, sent int), end func(s3.Served)) {
+	var started *s3.Gateway
+	if g := p.serving.Load(); g != nil {
+		started = g.handler.current()
+	}
+	return started.TrackLoad(begun)
 }
 
 // RoundTrip implements http.RoundTripper.
