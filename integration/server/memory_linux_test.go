@@ -53,7 +53,7 @@ func TestWholeStoreUnderMemoryCap(t *testing.T) {
 	}
 	const drill = "cluster drill --recovery-key-file recovery"
 	for _, line := range []string{
-		"verify", "verify --read", "status", "du big/all/", "find big --name none", "ls -r --versions big",
+		"verify", "verify --read", "status", "du big/all/", "du --unique big", "find big --name none", "ls -r --versions big",
 		"lifecycle dry-run big rules --in 30d --totals", "explain " + protocol.HashOf(contentOfFile(0)).String(),
 		"heal --dry-run", "salvage --dry-run", "cluster backup saved", "cluster backup --into-blocks", drill,
 	} {

@@ -3,7 +3,10 @@
 // sizes of a sample of the distinct blocks (sample.go), and adds the overhead of copies, parity, files and metadata
 // (space.go).
 //
-// Invariants, by name:
+// [FindUnique] computes the space that deleting would free, for `ashlar du --unique`. It samples in the same way, but
+// reads only the leader's listing of block references.
+//
+// Invariants of [Run], by name:
 //
 //   - Every byte is read. A sample of the files would miss the duplicates between them, and the chunking methods differ
 //     in how many of those they find.

@@ -9,18 +9,25 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// sample keeps the sizes of distinct blocks. A block's hash decides whether it is sampled, so all its duplicates are
-// treated alike. The probability is proportional to its size, so that a few large blocks among many small ones are not
-// missed. Each sampled block represents 1/probability blocks (the Horvitz-Thompson estimator). It is safe for
-// concurrent use.
+// sampler chooses blocks by their hashes, so all duplicates of a block are treated alike. The probability is
+// proportional to its size, so that a few large blocks among many small ones are not missed. Each sampled block
+// represents 1/probability blocks (the Horvitz-Thompson estimator). The leader applies the same rule to a
+// pb.ReferencesRequest.
+type sampler struct {
+	// sureWeight is the weight (roughly, the size on disk) at or above which a block is always sampled. It doubles
+	// whenever the sample has too many blocks.
+	sureWeight float64
+}
+
+func newSampler() sampler { return sampler{sureWeight: fileSystemBlock} }
+
+// sample keeps the sizes of distinct blocks. It is safe for concurrent use.
 type sample struct {
 	maxBlocks int
 
 	mu sync.Mutex
-	// sureWeight is the weight (roughly, the size on disk) at or above which a block is always sampled. It doubles
-	// whenever the sample has too many blocks.
-	sureWeight float64
-	blocks     map[uint64]block
+	sampler
+	blocks map[uint64]block
 	// references counts all blocks, with duplicates.
 	references uint64
 }
@@ -29,7 +36,7 @@ type sample struct {
 type block struct{ plain, stored uint32 }
 
 func newSample(maxBlocks int) *sample {
-	return &sample{maxBlocks: maxBlocks, sureWeight: fileSystemBlock, blocks: map[uint64]block{}}
+	return &sample{maxBlocks: maxBlocks, sampler: newSampler(), blocks: map[uint64]block{}}
 }
 
 // keyOf returns a prefix of a block's hash. A collision makes the estimate one block too low.
@@ -40,11 +47,11 @@ func keyOf(plain []byte) uint64 {
 
 // chanceOf returns the probability that a block of this size is sampled. Its weight is roughly the maximum disk space
 // of its file.
-func (s *sample) chanceOf(plain uint32) float64 {
+func (s *sampler) chanceOf(plain uint32) float64 {
 	return min(1, float64(plain+fileSystemBlock)/s.sureWeight)
 }
 
-func (s *sample) keeps(key uint64, plain uint32) bool {
+func (s *sampler) keeps(key uint64, plain uint32) bool {
 	return float64(key) <= s.chanceOf(plain)*math.MaxUint64
 }
 
@@ -78,7 +85,7 @@ func (s *sample) find(key uint64) (b block, found bool) {
 }
 
 // isComplete reports whether every distinct block is kept.
-func (s *sample) isComplete() bool { return s.sureWeight <= fileSystemBlock }
+func (s *sampler) isComplete() bool { return s.sureWeight <= fileSystemBlock }
 
 // total is a sum over all distinct blocks as estimated from the sample, with its variance.
 type total struct{ sum, variance float64 }
@@ -95,7 +102,7 @@ const deviations = 4
 // marginOf returns the error margin of an estimated total to which no block contributes more than factor times its
 // sampling weight. The second term covers kinds of blocks that are too rare to appear in the sample, and so are missing
 // from the variance.
-func (s *sample) marginOf(t total, factor float64) float64 {
+func (s *sampler) marginOf(t total, factor float64) float64 {
 	if s.isComplete() {
 		return 0
 	}

@@ -12,24 +12,37 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/estimate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // DuCommand makes `ashlar du`.
 func DuCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var unique bool
+	var snapshot string
+	cmd := &cobra.Command{
 		Use:   "du [BUCKET[/PREFIX]]",
 		Short: "Show the usage and the quotas of buckets",
 		Long: "du shows what each bucket holds, or what the usage of one bucket consists of. The numbers are\n" +
 			"exact, and take constant time for a bucket of any size. They are the sizes of the objects, before\n" +
 			"deduplication, compression and replication; `ashlar status` shows the space on the disks.\n\n" +
-			"With a PREFIX, du lists the current objects whose names begin with it, and adds them up.",
-		Example: "  ashlar du\n  ashlar du docs\n  ashlar du docs/2024/",
+			"With a PREFIX, du lists the current objects whose names begin with it, and adds them up.\n\n" +
+			"With --unique, du shows what deleting a bucket, a prefix or a snapshot would free: the space on the\n" +
+			"disks that nothing else holds, after compression and with copies or parity. It scans the metadata of\n" +
+			"the objects. Above " + strconv.Itoa(estimate.MaxExactBlocks) + " blocks it samples, and prints margins of error. Only operators may use it.",
+		Example: "  ashlar du\n  ashlar du docs\n  ashlar du docs/2024/\n  ashlar du --unique docs\n  ashlar du --unique docs --snapshot monday",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
+			if cmd.Flags().Changed("snapshot") && (!unique || snapshot == "") {
+				return protocol.Errorf(protocol.InvalidArgument, "--snapshot needs a name and --unique, as in `ashlar du --unique docs --snapshot monday`")
+			}
+			if len(args) == 0 && unique {
+				return protocol.Errorf(protocol.InvalidArgument, "--unique needs a bucket, as in `ashlar du --unique docs`; `ashlar du` lists them")
+			}
 			if len(args) == 0 {
 				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return listUsage(ctx, a, c) })
 			}
@@ -37,7 +50,13 @@ func DuCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if snapshot != "" && o.Key != "" {
+				return protocol.Errorf(protocol.InvalidArgument, "a snapshot can only be deleted whole; leave out the prefix %s", protocol.Quote(o.Key))
+			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				if unique {
+					return showUnique(ctx, a, c, estimate.Scope{Bucket: o.Bucket, Prefix: o.Key, Snapshot: snapshot})
+				}
 				if o.Key != "" {
 					return sumPrefix(ctx, a, c, o)
 				}
@@ -45,6 +64,9 @@ func DuCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&unique, "unique", false, "show the space on the disks that deleting would free")
+	cmd.Flags().StringVar(&snapshot, "snapshot", "", "with --unique: examine the snapshot of this `name`")
+	return cmd
 }
 
 func listUsage(ctx context.Context, a *app.App, c *client.Client) error {

@@ -87,7 +87,8 @@ func snapshotListCommand(a *app.App) *cobra.Command {
 		Use:   "list BUCKET",
 		Short: "List the snapshots of a bucket",
 		Long: "list shows the snapshots, the oldest first. Below them it shows the schedule, and how far back the\n" +
-			"trash lets --at read any moment. `ashlar du` shows the space that only snapshots use.",
+			"trash lets --at read any moment. `ashlar du` shows the space that only snapshots use, and\n" +
+			"`ashlar du --unique BUCKET --snapshot NAME` what deleting one would free.",
 		Example: "  ashlar snapshot list docs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
