@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -68,7 +69,11 @@ func TestLevel4StoresUnknownFields(t *testing.T) {
 	put, released := &record.PutStandbyKey{}, readReleasedFields(t, 4)
 	fillField(put.ProtoReflect(), put.ProtoReflect().Descriptor().Fields().ByName("row"), 5)
 	released.visit(put.Row.ProtoReflect(), func(m protoreflect.Message) {
-		if d := m.Descriptor(); d.Fields().Len() != len(released.of(m)) {
+		known := len(released.of(m))
+		if _, ok := m.Interface().(*pb.Identity); ok {
+			known++ // TestLevel4StoresLimitAsUnknown
+		}
+		if d := m.Descriptor(); d.Fields().Len() != known {
 			t.Errorf("%s has a new field", d.FullName())
 		}
 		m.SetUnknown([]byte("\x78\x01"))
@@ -77,6 +82,19 @@ func TestLevel4StoresUnknownFields(t *testing.T) {
 	var got record.Entry
 	if err := got.UnmarshalAtLevel(entry, 4); err != nil || !bytes.Equal(marshal(t, &got), entry) {
 		t.Errorf("decoded %v, %v", &got, err)
+	}
+}
+
+// TestLevel4StoresLimitAsUnknown: the release of level 4 accepts the field limit in a standby user, and stores it after
+// the fields that it knows. For a canonically encoded limit, this build stores the same bytes.
+func TestLevel4StoresLimitAsUnknown(t *testing.T) {
+	b, user := newLimitTest(t, 4), newIdentity(identities.User, "ann")
+	user.ProtoReflect().SetUnknown(marshal(t, &pb.Identity{Limit: &pb.Limit{QuotaBytes: 1, BytesPerSecond: 2}}))
+	id := identities.StandbyID(user.Id)
+	row := &record.StandbyKey{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Source: idOf("other"), Identity: user}}
+	b.mustApply(&record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: &record.PutStandbyKey{Id: id, Row: row}}})
+	if got, _, err := b.table.Get([]byte("Q" + id)); err != nil || !bytes.Equal(got, marshal(t, row)) {
+		t.Errorf("stored %x, %v", got, err)
 	}
 }
 
