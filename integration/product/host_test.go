@@ -1,6 +1,7 @@
 package product
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -44,7 +45,7 @@ func (w *world) newHost(prefix string, disks int) *host {
 		h.port, err = w.network.Add(h.name)
 		w.must(err)
 	}
-	h.machine = server.NewMachine(w.t, *binary, h.port)
+	h.machine = server.NewMachine(w.t, cmp.Or(w.release, *binary), h.port)
 	for range disks {
 		h.addDisk()
 	}

@@ -59,6 +59,9 @@ type world struct {
 	principals []*principal
 	// limits has the object quota of tenants, which is also their limit on requests.
 	limits map[string]int
+	// isUpgraded says that the first site begins on the last release. release is its binary while that site starts.
+	isUpgraded bool
+	release    string
 	// isEncrypted says that new machines get a root key.
 	isEncrypted bool
 	serial      int
@@ -70,13 +73,15 @@ func newWorld(t *testing.T, seed uint64, done *tally) *world {
 	w := &world{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), originals: map[string][]byte{}, written: map[identity]bool{}, taken: map[string]int{}, done: done}
 	t.Cleanup(func() { // this runs last, so it prints below the logs of the servers
 		if t.Failed() {
-			t.Logf("the steps so far:\n%s\n\nDIFFERENCE with -run %s -product.seed %d -product.seeds 1 -product.encrypted %d: %s", strings.Join(w.journal, "\n"), path.Dir(t.Name()), seed, *encrypted, cmp.Or(w.difference, "see above"))
+			t.Logf("the steps so far:\n%s\n\nDIFFERENCE with -run %s -product.seed %d -product.seeds 1 -product.encrypted %d -product.upgraded %d: %s",
+				strings.Join(w.journal, "\n"), path.Dir(t.Name()), seed, *encrypted, *upgraded, cmp.Or(w.difference, "see above"))
 		} else if *printsSteps {
 			t.Log(strings.Join(w.journal, "\n"))
 		}
 	})
 	w.replication, w.limits = newReplication(), map[string]int{}
 	w.isEncrypted = *encrypted > 0 && seed%*encrypted == 0
+	w.isUpgraded = *upgraded > 0 && seed%*upgraded == 0
 	if machines.Missing() == nil {
 		var err error
 		w.network, err = machines.New()
@@ -94,14 +99,22 @@ func (w *world) ownAddress() string {
 	return w.network.Here().Address
 }
 
-func (w *world) runTwoSites() {
+func (w *world) runTwoSites(lastRelease string) {
 	shape := []int{3}
 	if w.oneIn(3) && w.network != nil {
 		shape = []int{1, 1, 1}
 	}
+	if w.isUpgraded {
+		w.release = lastRelease
+	}
+	w.active = w.newSite("A", shape, true)
+	w.release = ""
 	// One disk costs a third of the CPU of three.
-	w.active, w.standby = w.newSite("A", shape, true), w.newSite("B", []int{pick(w, 1, 1, 3)}, false)
+	w.standby = w.newSite("B", []int{pick(w, 1, 1, 3)}, false)
 	createBucket(w)
+	if w.isUpgraded {
+		w.writeAndUpgrade()
+	}
 	w.takeSome(*stepCount, allSteps())
 	w.take(lastStep)
 	w.active.checkAll()
