@@ -10,6 +10,7 @@ import (
 // report is a part of what `ashlar replicate` prints.
 type report struct {
 	Notes   []string
+	Lacks   []string
 	Buckets []struct {
 		Bucket, Phase       string
 		Conflicts, Failures int
@@ -93,7 +94,11 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 			w.carried[name] = &bucket{owner: c.source.owner, settings: maps.Clone(c.source.settings)}
 		}
 	}
-	if r.exit != 0 && len(named) == 0 {
+	w.keysLag = strings.Contains(strings.Join(said.Lacks, "\n"), "the source was restored from a backup")
+	if w.keysLag && (!w.restored[w.active] || slices.Contains(flags, "--start-over")) {
+		w.fail("the run leaves out the keys, and the model knows no cause: %v", r)
+	}
+	if r.exit != 0 && len(named) == 0 && !w.keysLag {
 		w.fail("replicate names no bucket, and has ended with %v", r)
 	}
 	return named

@@ -181,6 +181,7 @@ func loseTwoDisks(w *world) bool {
 			b.born = w.next() // replication stops at a new generation as at a new bucket
 		}
 	}
+	w.restored[s] = true
 	return true
 }
 

@@ -52,6 +52,9 @@ type replication struct {
 	// readWeakly has the copies that no complete run has seen since one with a weak key.
 	readWeakly map[copyAt]bool
 	loggedIn   map[*site]bool
+	// restored has the sites that have begun a new generation. keysLag is true if the last run has therefore left out the keys.
+	restored map[*site]bool
+	keysLag  bool
 }
 
 type copyAt struct {
@@ -62,7 +65,7 @@ type copyAt struct {
 func newReplication() replication {
 	return replication{
 		fullKey: operator, carried: map[string]*bucket{}, reinserted: map[identity]bool{}, reported: map[identity]bool{},
-		kept: map[string]bool{}, readWeakly: map[copyAt]bool{}, loggedIn: map[*site]bool{},
+		kept: map[string]bool{}, readWeakly: map[copyAt]bool{}, loggedIn: map[*site]bool{}, restored: map[*site]bool{},
 	}
 }
 
@@ -132,7 +135,7 @@ func (w *world) catchUp(purges bool) bool {
 		flags = append(flags, "--rejoin", w.rejoin)
 	}
 	named := w.replicate(w.fullKey, flags...)
-	if w.mustRejoin = false; !slices.ContainsFunc(named, func(name string) bool { return w.active.buckets[name] != nil }) {
+	if w.mustRejoin = false; !w.keysLag && !slices.ContainsFunc(named, func(name string) bool { return w.active.buckets[name] != nil }) {
 		return true
 	}
 	flags = []string{"--compare", "--start-over", "--purge", "--overwrite"}
