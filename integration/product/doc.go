@@ -3,7 +3,7 @@
 //
 // A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
 // keys of two tenants, one of them a user's. A step is one entry in the table of its family: objects, buckets, copies,
-// forks, identities, limits, faults, sites, accidents or promises.
+// forks, identities, limits, faults, sites, accidents, promises or exports.
 //
 // TestStatusPromise uses the same model with one site of a random topology, whose disks, machines, erasure codes and
 // keys change.
@@ -19,6 +19,8 @@
 //   - Status is true: while an object is unreadable, neither status nor doctor says that all is well.
 //   - Status is a promise: when status reports no problem, the cluster has the reported fault tolerance, and the
 //     recovery drill passes.
+//   - An export is a moment: after both sites are destroyed, a new cluster imports any kept run, and clients read each
+//     bucket as the model had it at one moment of that run.
 //   - Accidents do no harm: beside a clone or a trial restore, and after a rollback or a misplaced command, the site
 //     loses nothing and keeps serving.
 //

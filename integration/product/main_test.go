@@ -73,7 +73,7 @@ func runSeeds(t *testing.T, run func(*world)) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	for name := range strings.SplitSeq(*without+","+*only, ",") {
-		if name != "" && !slices.ContainsFunc(slices.Concat(allSteps(), changeSteps, lastLossSteps), func(s step) bool { return s.name == name }) {
+		if name != "" && !slices.ContainsFunc(slices.Concat(allSteps(), changeSteps, lastLossSteps, []step{disasterStep}), func(s step) bool { return s.name == name }) {
 			t.Fatalf("no step has the name %q", name)
 		}
 	}

@@ -27,7 +27,7 @@ type step struct {
 
 func allSteps() []step {
 	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, uniqueSteps, identitySteps, limitSteps,
-		faultSteps, siteSteps, accidentSteps, promiseSteps)
+		faultSteps, siteSteps, accidentSteps, promiseSteps, exportSteps)
 }
 
 // Few names, so that steps meet.
@@ -46,6 +46,8 @@ type world struct {
 	// Clients use the active site. The standby replicates it.
 	active, standby *site
 	replication
+	// exports has what each site has exported.
+	exports map[*site]*exported
 	// network is nil without namespaces. Then all machines are on loopback, and their disks are plain folders.
 	network *machines.Network
 	// taken counts the steps of this seed, and done those of all.
@@ -79,7 +81,7 @@ func newWorld(t *testing.T, seed uint64, done *tally) *world {
 			t.Log(strings.Join(w.journal, "\n"))
 		}
 	})
-	w.replication, w.limits = newReplication(), map[string]int{}
+	w.replication, w.limits, w.exports = newReplication(), map[string]int{}, map[*site]*exported{}
 	w.isEncrypted = *encrypted > 0 && seed%*encrypted == 0
 	w.isUpgraded = *upgraded > 0 && seed%*upgraded == 0
 	if machines.Missing() == nil {
@@ -118,6 +120,7 @@ func (w *world) runTwoSites(lastRelease string) {
 	w.takeSome(*stepCount, allSteps())
 	w.take(lastStep)
 	w.active.checkAll()
+	w.take(disasterStep)
 }
 
 // takeSome takes so many of the steps, unless too few are possible.

@@ -34,7 +34,7 @@ func inConsole(more ...string) []string {
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
-	{program + "cli/cmdutil", inCLI("metaserver/...", program+"export/target", program+"server/...")},
+	{program + "cli/cmdutil", inCLI("metaserver/...", program+"export", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"server/...")},
 	{program + "cli/object", inCLI()},
 	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"replicate", program+"server")},
@@ -49,11 +49,12 @@ var rooms = []room{
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
 	{program + "export/target", []string{"protocol"}},
 	{program + "export/lastrun", withSDK(program + "export/target")},
+	{program + "export/restore", withSDK(program+"export", program+"query", program+"replicate")},
 	{program + "export", withSDK("cmd/internal/spill", program+"export/lastrun", program+"export/target")},
 	{program + "convert", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
-	{program + "heal", withSDK("blockserver/store/...")},
+	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
 	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"server/machine")},

@@ -113,4 +113,4 @@ type Path struct {
 }
 
 // Paths lists all commands that copy.
-var Paths = []*Path{Replicate, Import, Undelete, Restore, Copy, Move, Fork, Download}
+var Paths = []*Path{Replicate, Export, Import, Undelete, Restore, Copy, Move, Fork, Download}

@@ -1,9 +1,9 @@
 package carry
 
-const useSecondSite = "keep a full copy with `ashlar replicate`"
+const keepFullCopy = "keep a full copy with `ashlar replicate` or `ashlar export`"
 
 var (
-	notInFile = leftOut("a file has no place for that", useSecondSite)
+	notInFile = leftOut("a file has no place for that", keepFullCopy)
 	ofUpload  = own("an upload of the file makes a new version")
 )
 
@@ -13,8 +13,8 @@ var Download = &Path{
 	Name: "cp to a folder",
 	Version: VersionVerdicts{
 		Content:     carried,
-		ContentType: carriedOnly("if the file's extension implies it", useSecondSite),
-		Metadata:    carriedOnly("for the type, mode and time of a file", useSecondSite),
+		ContentType: carriedOnly("if the file's extension implies it", keepFullCopy),
+		Metadata:    carriedOnly("for the type, mode and time of a file", keepFullCopy),
 		Checksums:   ofUpload,
 		Parts:       ofUpload,
 		Tags:        notInFile,

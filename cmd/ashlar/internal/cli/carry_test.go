@@ -265,7 +265,7 @@ func TestVerdictsOfFork(t *testing.T) {
 	checkVerdicts(t, carry.Fork.Name, carry.Fork.Bucket, source, fork, carry.BucketOwner, carry.Policy) // The policy has only an Allow.
 }
 
-// TestVerdictsBetweenClusters runs replicate and import on a bucket and a version that have every property.
+// TestVerdictsBetweenClusters runs replicate, import and export on a bucket and a version that have every property.
 func TestVerdictsBetweenClusters(t *testing.T) {
 	tier.Need(t, tier.Full)
 	from := newCarrySite(t)
@@ -278,8 +278,11 @@ func TestVerdictsBetweenClusters(t *testing.T) {
 			t.Errorf("the test's bucket lacks the %s; give it one in makeFullBucket", p.Name)
 		}
 	}
+	exported := t.TempDir()
+	from.expect(0, "", "export", exported)
 	for path, commands := range map[*carry.Path][][]string{
 		carry.Replicate: {{"replicate", "--from", from.flags[1]}, {"replicate", "promote", "full"}, {"website", "publish", "full"}, {"replicate", "promote", "full"}},
+		carry.Export:    {{"import", exported}, {"website", "publish", "full"}, {"import", exported}},
 		carry.Import:    {{"import", from.gateway.URL, "--source-key", from.keyFile, "full"}},
 	} {
 		t.Run(path.Name, func(t *testing.T) {

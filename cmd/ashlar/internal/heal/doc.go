@@ -1,5 +1,5 @@
 // Package heal finds the blocks that a cluster has lost, and stores them again from any intact copy: another cluster,
-// the folders of disks that were given up, or original files. It changes no object, so ids, dates and locks stay.
+// an export, disks that were given up, or original files. It changes no object, so ids, dates and locks stay.
 //
 // [Run] lists the blocks of all objects and reads each. It collects the unreadable ones into rounds of limited size.
 // A round has four steps:

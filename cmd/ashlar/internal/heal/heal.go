@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/blockzstd"
 	"github.com/ashlar/ashlar/protocol"
@@ -41,6 +42,8 @@ type Config struct {
 	Buckets []string
 	// Site is a client of another cluster. A key that may list and read is enough.
 	Site *client.Client
+	// Export may be that of any cluster.
+	Export *export.Reader
 	// Disks are folders of `ashlar server` or of blockservers. Files are folders of original files.
 	Disks, Files []string
 	// Keys open the Disks that are encrypted.
@@ -69,7 +72,7 @@ type Result struct {
 	CheckedBlocks uint64 `json:"checked_blocks"`
 	MendedBlocks  uint64 `json:"mended_blocks"`
 	MendedBytes   uint64 `json:"mended_bytes"`
-	// MendedFrom counts the repaired blocks by their source: "site", "disk", "files", "stripes" or "cluster".
+	// MendedFrom counts the repaired blocks by their source: "site", "export", "disk", "files", "stripes" or "cluster".
 	MendedFrom map[string]uint64 `json:"mended_from"`
 	// MendedObjects had lost blocks, and are whole again.
 	MendedObjects uint64 `json:"mended_objects"`
@@ -111,7 +114,7 @@ func (r Result) Err() error {
 			r.DamagedObjects, r.SilentNodes)
 	case r.DamagedObjects > 0:
 		return protocol.Errorf(protocol.DataLost,
-			"objects that stay damaged: %d; run `ashlar heal` with another source: --from-login, --from-disk or --from-files", r.DamagedObjects)
+			"objects that stay damaged: %d; run `ashlar heal` with another source: --from-login, --from-export, --from-disk or --from-files", r.DamagedObjects)
 	case r.UnprotectedBlocks > 0:
 		return protocol.Errorf(protocol.Unavailable,
 			"every object can be read, but recovered blocks lack copies: %d; the cluster continues to replicate them, and `ashlar status` says what it waits for",

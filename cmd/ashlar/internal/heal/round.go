@@ -87,7 +87,9 @@ func (r *round) mend(ctx context.Context) error {
 	if len(r.blocks) == 0 {
 		return nil
 	}
-	steps := []func(context.Context) error{r.inspectBlocks, r.dismissReadable, r.searchDisks, r.searchFiles, r.searchSite, r.searchNodes, r.decodeStripes}
+	steps := []func(context.Context) error{
+		r.inspectBlocks, r.dismissReadable, r.searchDisks, r.searchFiles, r.searchSite, r.searchNodes, r.searchExport, r.decodeStripes,
+	}
 	for _, step := range steps {
 		if r.open.Load() == 0 {
 			break

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
@@ -26,8 +25,7 @@ type estimateFlags struct {
 	blockSize string
 	asJSON    bool
 	choice    cmdutil.FilterFlags
-	source    importFlags
-	store     s3.ImportSource
+	source    cmdutil.StoreFlags
 }
 
 // EstimateCommand returns `ashlar estimate`.
@@ -54,7 +52,7 @@ func EstimateCommand(a *app.App) *cobra.Command {
 	flags.IntVar(&f.config.Parallel, "parallel", estimate.DefaultParallel, "read this many files or objects at once")
 	flags.BoolVar(&f.asJSON, "json", false, "the same as -o json")
 	f.choice.BindFilter(cmd, "")
-	f.source.bindSource(cmd, &f.store)
+	f.source.Bind(cmd, "source")
 	return cmd
 }
 
@@ -96,14 +94,15 @@ func isStoreURL(arg string) bool {
 // stop.
 func (f *estimateFlags) openSource(ctx context.Context, a *app.App, args []string) (estimate.Source, *terminal.Progress, error) {
 	if isStoreURL(args[0]) {
-		places, err := f.source.parsePlaces(args[1:])
-		if f.store.Endpoint = args[0]; err == nil {
-			err = f.source.readSource(a, &f.store)
-		}
+		places, err := parsePlaces(args[1:], "")
 		if err != nil {
 			return nil, nil, err
 		}
-		return estimate.Store(f.store, places, f.choice.Filter), a.Screen.ShowStream("estimate"), nil
+		store, err := f.source.Read(a, args[0])
+		if err != nil {
+			return nil, nil, err
+		}
+		return estimate.Store(store, places, f.choice.Filter), a.Screen.ShowStream("estimate"), nil
 	}
 	if at := slices.IndexFunc(args, func(arg string) bool { return strings.Contains(arg, "://") }); at >= 0 {
 		return nil, nil, protocol.Errorf(protocol.InvalidArgument,

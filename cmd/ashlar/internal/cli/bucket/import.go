@@ -2,8 +2,6 @@ package bucket
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"strings"
 
@@ -18,7 +16,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -28,10 +25,11 @@ const maxHeldProblems = 10_000
 
 // importFlags are the flags of `ashlar import` that do not map directly to fields of s3.Import.
 type importFlags struct {
-	keyFile, caFile, into string
-	identities, rootUser  string
-	acceptWiderAccess     bool
-	fromEnv, forget       bool
+	source               cmdutil.TargetFlags
+	into, at             string
+	identities, rootUser string
+	acceptWiderAccess    bool
+	keys, forget         bool
 }
 
 // ImportCommand returns `ashlar import`.
@@ -39,8 +37,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 	var m s3.Import
 	var f importFlags
 	cmd := &cobra.Command{
-		Use:   "import URL [BUCKET[/PREFIX]...]",
-		Short: "Copy buckets from MinIO or another S3-compatible store, with all versions",
+		Use:   "import URL|EXPORT [BUCKET[/PREFIX]...]",
+		Short: "Copy buckets from MinIO, another S3 store or an export, with all versions",
 		Long: "import copies buckets from the S3 store at URL, or all of its buckets. Every version keeps its id, date,\n" +
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
 			"CORS rules, tags, its quota in MinIO, and the notification rules of webhooks that are registered here.\n" +
@@ -52,6 +50,9 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
 			"A bucket records its sources. `ashlar import --forget BUCKET` clears that, and deletes no object.\n\n" +
+			"EXPORT is the folder, or the URL with a bucket, that `ashlar export` has written. import then restores\n" +
+			"owners, ACLs and all settings too. A new bucket admits only operators until it is complete. In a bucket\n" +
+			"that is in use, import replaces and hides nothing without --overwrite.\n\n" +
 			"With --identities there is no URL. import then reads the archive of `mc admin cluster iam export`, and\n" +
 			"creates MinIO's policies, groups, users and service accounts, with their secrets. It translates the\n" +
 			"policies, so that they have the same effect as in MinIO, and lists what cannot be imported. What exists\n" +
@@ -59,6 +60,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar import http://127.0.0.1:9000 --source-key /etc/default/minio --dry-run\n" +
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
 			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify\n" +
+			"  ashlar import /mnt/usb/ashlar --keys\n" +
+			"  ashlar import /mnt/usb/ashlar photos/2024/ --at 3d --into recovered\n" +
 			"  ashlar import --identities old-iam-info.zip --root-user admin",
 		Args: countImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,15 +76,18 @@ func ImportCommand(a *app.App) *cobra.Command {
 			if f.forget {
 				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return forgetImports(cmd.Context(), a, c, args, m.DryRun) })
 			}
-			places, err := f.parsePlaces(args[1:])
+			places, err := parsePlaces(args[1:], f.into)
 			if err != nil {
 				return err
 			}
-			if m.Source.Endpoint = args[0]; m.Verify && (m.DryRun || m.Quick || m.Delete || m.Overwrite) {
+			if isExport(args[0]) {
+				return f.importExport(cmd, a, args[0], m, places)
+			}
+			if m.Verify && (m.DryRun || m.Quick || m.Delete || m.Overwrite) {
 				return protocol.Errorf(protocol.InvalidArgument,
 					"--verify compares all versions and copies nothing; leave out --dry-run, --quick, --delete and --overwrite")
 			}
-			if err := f.readSource(a, &m.Source); err != nil {
+			if m.Source, err = f.source.Read(a, args[0]); err != nil {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
@@ -91,7 +97,9 @@ func ImportCommand(a *app.App) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	f.bindSource(cmd, &m.Source)
+	f.source.Bind(cmd, "source")
+	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
+	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped")
@@ -102,59 +110,26 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")
-	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "with --identities, keep the rights that may allow more here than in MinIO")
+	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "with --identities or an export, accept rights that may allow more here than at the source")
 	flags.StringVar(&f.rootUser, "root-user", "", "with --identities, the `name` of MinIO's root user, whose service accounts are then imported too")
 	flags.BoolVar(&f.forget, "forget", false, "only remove the record of import sources from the named buckets")
 	return cmd
 }
 
-// bindSource adds the flags that say how to reach another store.
-func (f *importFlags) bindSource(cmd *cobra.Command, source *s3.ImportSource) {
-	flags := cmd.Flags()
-	flags.StringVar(&f.keyFile, "source-key", "", "`file` with the source's access key; - is standard input")
-	flags.BoolVar(&f.fromEnv, "from-env", false, "take the source's key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	flags.StringVar(&f.caFile, "source-ca", "", "`file` with the certificate authority (CA) of the source, if the system does not trust it")
-	flags.StringVar(&source.Region, "source-region", s3.DefaultRegion, "`name` of the source's region; most stores report it")
-}
-
 // parsePlaces parses the BUCKET[/PREFIX] arguments. It does not validate the names, because the source store may allow
 // names that Ashlar does not.
-func (f *importFlags) parsePlaces(args []string) (places []s3.ImportPlace, err error) {
-	if f.into != "" && len(args) != 1 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--into renames one bucket; name exactly one source bucket after the URL")
+func parsePlaces(args []string, into string) (places []s3.ImportPlace, err error) {
+	if into != "" && len(args) != 1 {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--into renames one bucket; name exactly one source bucket after the URL or the export")
 	}
 	for _, arg := range args {
 		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(arg, "s3://"), "/")
 		if bucket == "" {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "%s does not begin with a bucket; write BUCKET or BUCKET/PREFIX", protocol.Quote(arg))
 		}
-		places = append(places, s3.ImportPlace{Bucket: bucket, Prefix: prefix, Into: f.into})
+		places = append(places, s3.ImportPlace{Bucket: bucket, Prefix: prefix, Into: into})
 	}
 	return places, nil
-}
-
-func (f *importFlags) readSource(a *app.App, source *s3.ImportSource) error {
-	if f.fromEnv == (f.keyFile != "") {
-		return protocol.Errorf(protocol.InvalidArgument, "give the source's key with either --source-key FILE or --from-env")
-	}
-	files := []string{f.keyFile}
-	if f.fromEnv {
-		files = nil
-		source.Token, _ = a.Env("AWS_SESSION_TOKEN")
-	}
-	key, err := cmdutil.ReadImportedKey(a, files, f.fromEnv)
-	if source.Key = s3.OneKey(key); err != nil || f.caFile == "" {
-		return err
-	}
-	text, err := textfile.Read(f.caFile)
-	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--source-ca: %w", err)
-	}
-	if source.TLS = (&tls.Config{RootCAs: x509.NewCertPool()}); !source.TLS.RootCAs.AppendCertsFromPEM(text) {
-		return protocol.Errorf(protocol.InvalidArgument, "--source-ca: %s has no certificate in PEM format; name the file with the source's CA certificate",
-			protocol.Quote(f.caFile))
-	}
-	return nil
 }
 
 func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportPlace) error {

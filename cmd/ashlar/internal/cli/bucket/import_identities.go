@@ -33,9 +33,17 @@ func countImportArguments(cmd *cobra.Command, args []string) error {
 // checkKindOfImport rejects flags of a bucket import in an identity import, and vice versa.
 func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	if !cmd.Flags().Changed("identities") {
-		for _, flag := range []string{"root-user", "accept-wider-access"} {
-			if cmd.Flags().Changed(flag) {
+		ofExport := !cmd.Flags().Changed("forget") && isExport(args[0])
+		for _, flag := range []string{"root-user", "accept-wider-access", "at", "keys", "age-identity"} {
+			switch {
+			case !cmd.Flags().Changed(flag):
+			case flag == "root-user":
 				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE", flag)
+			case ofExport:
+			case flag == "accept-wider-access":
+				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE, or an export", flag)
+			default:
+				return protocol.Errorf(protocol.InvalidArgument, "--%s requires an export: a folder, or a URL with its bucket", flag)
 			}
 		}
 		return nil
@@ -52,7 +60,8 @@ func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-var flagsOfBucketImport = strings.Fields("source-key from-env source-ca source-region into parallel verify quick delete ignore-failed allow-unencrypted forget")
+var flagsOfBucketImport = strings.Fields(
+	"at keys age-identity source-key from-env source-ca source-region into parallel verify quick delete ignore-failed allow-unencrypted forget")
 
 func importIdentities(ctx context.Context, a *app.App, file string, m minio.Import) (err error) {
 	var archive *minio.Archive

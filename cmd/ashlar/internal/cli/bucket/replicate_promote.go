@@ -116,19 +116,23 @@ func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, k
 			waiting++
 			continue
 		}
-		line := k.Outcome
-		if k.Why != "" {
-			line += "; " + k.Why
-		}
-		subject := "key " + strings.TrimSpace(k.ID+" "+k.Name)
-		if k.Kind != "" {
-			subject = k.Kind + " " + k.Name + report.OfOwner(k.Owner)
-		}
-		a.Screen.Printf("%s: %s\n", text.SafeName(subject), text.SafeName(line))
+		printKeyPromotion(a, k)
 	}
 	if waiting > 0 {
 		a.Screen.Printf("keys that are not valid until all buckets of their source are promoted: %d\n", waiting)
 	}
+}
+
+func printKeyPromotion(a *app.App, k replicate.KeyPromotion) {
+	line := k.Outcome
+	if k.Why != "" {
+		line += "; " + k.Why
+	}
+	subject := "key " + strings.TrimSpace(k.ID+" "+k.Name)
+	if k.Kind != "" {
+		subject = k.Kind + " " + k.Name + report.OfOwner(k.Owner)
+	}
+	a.Screen.Printf("%s: %s\n", text.SafeName(subject), text.SafeName(line))
 }
 
 func countFailedPromotions(done []replicate.Promotion, keys []replicate.KeyPromotion) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -23,8 +24,10 @@ const healerMemory = 512 << 20
 
 type healFlags struct {
 	heal.Config
-	from    app.Remote
-	keyFrom cmdutil.KeyFlags
+	from        app.Remote
+	keyFrom     cmdutil.KeyFlags
+	export      string
+	exportFlags cmdutil.TargetFlags
 }
 
 // HealCommand returns `ashlar heal`.
@@ -32,7 +35,7 @@ func HealCommand(a *app.App) *cobra.Command {
 	var f healFlags
 	cmd := &cobra.Command{
 		Use:   "heal [BUCKET...]",
-		Short: "Recover lost blocks from another site, an old disk or the original files",
+		Short: "Recover lost blocks from another site, an export, an old disk or files",
 		Long: "heal reads every block of the objects, with their old versions, the trash and snapshots. It looks for\n" +
 			"the unreadable ones in the sources that you name, verifies them by their hashes, and stores them\n" +
 			"again. No object is rewritten, so ids, dates and locks stay. The sources are only read.\n\n" +
@@ -40,6 +43,7 @@ func HealCommand(a *app.App) *cobra.Command {
 			"Without a source it shows what is damaged. It names the objects that stay damaged, and then exits\n" +
 			"with 7.",
 		Example: "  ashlar heal --from-login site-b.pem --from-key site-b.key\n" +
+			"  ashlar heal --from-export /mnt/usb/ashlar\n" +
 			"  ashlar heal --from-disk /mnt/old1 --from-disk /mnt/old2 --quick\n" +
 			"  ashlar heal photos --from-files ~/Pictures --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), a, args) },
@@ -47,6 +51,8 @@ func HealCommand(a *app.App) *cobra.Command {
 	flags := cmd.Flags()
 	f.from.BindFlags(flags)
 	f.keyFrom.Add(cmd)
+	f.exportFlags.Bind(cmd, "source")
+	flags.StringVar(&f.export, "from-export", "", "`folder` or URL of an export; all its kept runs are searched")
 	flags.StringArrayVar(&f.Disks, "from-disk", nil, "`folder` of a server or blockserver that was declared lost; repeat it for each disk")
 	flags.StringArrayVar(&f.Files, "from-files", nil, "`folder` with the original files, under any names; can be repeated")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "find and verify the blocks, but store nothing")
@@ -71,6 +77,13 @@ func (f *healFlags) run(ctx context.Context, a *app.App, args []string) (err err
 	}
 	if f.Keys, err = f.keyFrom.Load(ctx, a); err != nil {
 		return err
+	}
+	if f.export != "" {
+		var files io.Closer
+		if f.Export, files, err = f.exportFlags.OpenExport(ctx, a, f.export); err != nil {
+			return err
+		}
+		defer files.Close()
 	}
 	if f.from.IsSet() {
 		from, err := a.RemoteConfig(f.from)

@@ -1,0 +1,94 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+// keptRun is one line of `ashlar export runs`.
+type keptRun struct {
+	Number   int64     `json:"number"`
+	Started  time.Time `json:"started"`
+	Finished time.Time `json:"finished"`
+	Buckets  []string  `json:"buckets"`
+	Versions int64     `json:"versions"`
+	Bytes    int64     `json:"bytes"`
+	Keys     bool      `json:"keys"`
+	Problems int64     `json:"problems"`
+	// Error says why the run's list of buckets is unreadable.
+	Error string `json:"error,omitempty"`
+}
+
+func exportRunsCommand(a *app.App) *cobra.Command {
+	var from cmdutil.TargetFlags
+	cmd := &cobra.Command{
+		Use:   "runs TARGET",
+		Short: "List the runs that an export can restore",
+		Long: "runs lists the kept runs of an export, the oldest first. It needs no cluster.\n" +
+			"`ashlar import TARGET --at RUN` restores one of them.",
+		Example: "  ashlar export runs /mnt/usb/ashlar",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, files, err := from.OpenExport(cmd.Context(), a, args[0])
+			if err != nil {
+				return err
+			}
+			defer files.Close()
+			runs, err := describeRuns(cmd.Context(), r)
+			return cmp.Or(printRuns(a, r.Cluster(), runs), err)
+		},
+	}
+	from.Bind(cmd, "target")
+	return cmd
+}
+
+// describeRuns returns all runs even if one is unreadable, and the first error.
+func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed error) {
+	runs = []keptRun{}
+	for _, run := range r.Runs() {
+		kept := keptRun{
+			Number: run.Number, Started: run.Time, Finished: run.Finished, Buckets: []string{}, Keys: run.Identities != nil, Problems: run.Problems,
+		}
+		buckets, err := r.Buckets(ctx, run)
+		if err != nil {
+			kept.Error, failed = err.Error(), cmp.Or(failed, err)
+		}
+		for _, b := range buckets {
+			kept.Buckets, kept.Versions, kept.Bytes = append(kept.Buckets, b.Name), kept.Versions+b.Versions, kept.Bytes+b.Bytes
+		}
+		runs = append(runs, kept)
+	}
+	return runs, failed
+}
+
+func printRuns(a *app.App, cluster string, runs []keptRun) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(map[string]any{"cluster": cluster, "runs": runs})
+	}
+	rows := [][]string{{"RUN", "FINISHED", "BUCKETS", "VERSIONS", "SIZE", "KEYS", "STATE"}}
+	for _, run := range runs {
+		keys, state := "no", "complete"
+		if run.Keys {
+			keys = "yes"
+		}
+		if run.Error != "" {
+			state = "unreadable"
+		} else if run.Problems > 0 {
+			state = text.Count(run.Problems, "problem")
+		}
+		rows = append(rows, []string{
+			fmt.Sprint(run.Number), run.Finished.Local().Format(time.DateTime), fmt.Sprint(len(run.Buckets)), fmt.Sprint(run.Versions),
+			text.Size(uint64(run.Bytes)), keys, state,
+		})
+	}
+	return a.Screen.PrintTable(rows)
+}

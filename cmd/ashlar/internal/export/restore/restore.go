@@ -1,0 +1,174 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Config describes an import.
+type Config struct {
+	// Client needs an operator's rights.
+	Client *client.Client
+	Export *export.Reader
+	Run    export.Run
+	// Places are the buckets and prefixes to import. None means all buckets of Run.
+	Places []s3.ImportPlace
+	// Parallel is the number of names that are imported at once.
+	Parallel int
+	// Keys also imports access keys, identities, owners' quotas and rate limits.
+	Keys bool
+	// DryRun changes nothing, and reads only the catalog.
+	DryRun bool
+	// Overwrite lets the export's versions, attributes and identities replace or hide those of the cluster.
+	Overwrite bool
+	// SkipFailed completes a bucket without the versions that cannot be restored.
+	SkipFailed bool
+	// AcceptWiderAccess imports even if clients may then read what they could not read at the source.
+	AcceptWiderAccess bool
+	// AllowUnencrypted accepts that the source required encryption at rest, and this cluster does not.
+	AllowUnencrypted bool
+	// Progress and Problem must be set. Their calls do not overlap.
+	Progress func(s3.ImportProgress)
+	Problem  func(s3.ImportProblem)
+}
+
+// Import restores the chosen buckets, and then the identities, whose outcomes it returns. A failure of one version or
+// bucket goes to Config.Problem, and is no error of Import.
+func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
+	if err := cmp.Or(checkParallel(cfg.Parallel), cfg.checkCluster(ctx)); err != nil {
+		return nil, err
+	}
+	buckets, err := cfg.chooseBuckets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := cfg.readIdentities(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var unfinished string
+	for _, b := range buckets {
+		if err := b.run(ctx); isRefusal(err) {
+			b.fail(export.Entry{}, "%v", err)
+			unfinished = b.name
+		} else if err != nil {
+			return nil, fmt.Errorf("the import of bucket %s has stopped, and the same command resumes it: %w", b.name, err)
+		}
+		if err := b.endRecord(ctx); err != nil {
+			return nil, err
+		}
+		b.count(func(p *s3.ImportProgress) { p.Done = true })
+	}
+	switch {
+	case !cfg.Keys || cfg.DryRun:
+		return nil, nil
+	case unfinished != "": // The keys could take its name or reach a foreign bucket, and its owner's quota could refuse it.
+		cfg.Problem(s3.ImportProblem{Bucket: unfinished, What: "no key or identity was imported; finish this bucket first, or name only the others"})
+		return nil, nil
+	}
+	return replicate.RestoreIdentities(ctx, cfg.Client, keys, cfg.Overwrite)
+}
+
+func checkParallel(n int) error {
+	if n < 1 || n > s3.MaxImportParallel {
+		return protocol.Errorf(protocol.InvalidArgument, "--parallel must be 1 to %d, not %d", s3.MaxImportParallel, n)
+	}
+	return nil
+}
+
+func (cfg Config) checkCluster(ctx context.Context) error {
+	switch status, err := cfg.Client.Status(ctx); {
+	case err != nil:
+		return err
+	case status.GetFeatureLevel() < 4:
+		return protocol.Errorf(protocol.Unsupported, "importing an export needs feature level 4, and the cluster is at %d; upgrade all metaservers",
+			status.GetFeatureLevel())
+	case cfg.Run.EncryptionRequired && !status.GetEncryptionRequired() && !cfg.AllowUnencrypted:
+		return protocol.Errorf(protocol.PreconditionFailed, "the exported cluster required encryption at rest, and this cluster does not; "+
+			"encrypt this cluster (`ashlar cluster set --encryption required`), or import with --allow-unencrypted")
+	}
+	return nil
+}
+
+// chooseBuckets joins the places of each bucket, so that the bucket is opened once, after all of them.
+func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err error) {
+	exported, err := cfg.Export.Buckets(ctx, cfg.Run)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range cfg.Places {
+		if !slices.ContainsFunc(exported, func(b export.Bucket) bool { return b.Name == p.Bucket }) {
+			return nil, protocol.Errorf(protocol.NoSuchBucket, "run %d of the export has no bucket %s; `ashlar export runs` lists the runs for --at",
+				cfg.Run.Number, protocol.Quote(p.Bucket))
+		}
+	}
+	for _, from := range exported {
+		b := &bucket{Config: cfg, exported: from, name: from.Name}
+		for _, p := range cfg.Places {
+			if p.Bucket == from.Name {
+				b.name, b.prefixes = cmp.Or(p.Into, b.name), append(b.prefixes, p.Prefix)
+			}
+		}
+		if len(cfg.Places) == 0 {
+			b.prefixes = []string{""}
+		}
+		if err := protocol.CheckBucket(b.name); err != nil {
+			return nil, err
+		}
+		if b.prefixes, b.progress.Bucket = withoutNested(b.prefixes), b.name; len(b.prefixes) > 0 {
+			chosen = append(chosen, b)
+		}
+	}
+	return chosen, nil
+}
+
+func withoutNested(prefixes []string) (outer []string) {
+	for _, p := range slices.Sorted(slices.Values(prefixes)) {
+		if len(outer) == 0 || !strings.HasPrefix(p, outer[len(outer)-1]) {
+			outer = append(outer, p)
+		}
+	}
+	return outer
+}
+
+func (cfg Config) readIdentities(ctx context.Context) ([]byte, error) {
+	switch {
+	case !cfg.Keys:
+		return nil, nil
+	case cfg.Run.Identities == nil:
+		return nil, protocol.Errorf(protocol.NotFound, "run %d of the export has no keys; leave out --keys, or choose a run from `ashlar export runs` with --at",
+			cfg.Run.Number)
+	}
+	return cfg.Export.Identities(ctx, cfg.Run)
+}
+
+// isRefusal reports whether an error concerns only the version, setting or bucket at hand. Any other ends the import.
+func isRefusal(err error) bool {
+	if err == nil {
+		return false
+	}
+	switch protocol.KindOf(err) {
+	case protocol.Conflict, protocol.PreconditionFailed, protocol.VersionExists, protocol.Locked, protocol.InvalidArgument, protocol.TooLarge,
+		protocol.Unsupported, protocol.MalformedPolicy, protocol.ACLsDisabled, protocol.NeedsVersioning, protocol.NoObjectLock,
+		protocol.LimitExceeded, protocol.QuotaExceeded, protocol.BucketExists, protocol.NotAdopted, protocol.ReadOnly:
+		return true
+	}
+	return isDamage(err)
+}
+
+// isDamage reports whether an error means that one file of the export is missing, corrupt or unreadable.
+func isDamage(err error) bool {
+	kind := protocol.KindOf(err)
+	return kind == protocol.NotFound || kind == protocol.Corrupt || kind == protocol.DataLost || errors.Is(err, syscall.EIO)
+}

@@ -1,0 +1,221 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/twins"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestImport(t *testing.T) {
+	start := func() *client.Client {
+		return ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)).Client()
+	}
+	from, to := start(), start()
+	run := func(name string, test func(*bed)) {
+		t.Run(name, func(t *testing.T) { test(&bed{t, from, to, name, t.TempDir()}) })
+	}
+	run("resumed", testClosedUntilComplete)
+	run("settings", testSettingsComeLast)
+	run("damaged", testDamagedFiles)
+	run("in-use", testBucketInUse)
+	run("history", testHistoryInUse)
+	run("renamed", testEarlierRunIntoAnotherBucket)
+	run("catalog", testDamagedCatalog)
+}
+
+// testClosedUntilComplete stops the import after every version.
+func testClosedUntilComplete(b *bed) {
+	ctx := b.Context()
+	b.create(client.BucketChange{Settings: b.publicPolicy()})
+	b.put(b.from, "a", "the null version", client.WithACL(client.ACL{{Grantee: protocol.Everybody, Permission: protocol.PermissionRead}}))
+	b.must(b.from.SetBucket(ctx, b.bucket, client.BucketChange{Versioning: client.VersioningEnabled, BlockSize: new(256 << 10)}))
+	b.put(b.from, "a", strings.Repeat("no digest ", 30_000), client.WithoutDigest(), client.WithOwner("bob"))
+	b.must(nil, b.from.Delete(ctx, b.bucket, "a"))
+	b.put(b.from, "b", "", client.WithACL(client.ACL{}), client.WithTags(client.Tags{"k": "v"}))
+	b.export()
+	key, operator := b.newKey(b.to, access.All, b.bucket), b.newKey(b.to, access.Admin, "")
+	b.expectImport(Config{DryRun: true}, 4)
+	for n := range 4 {
+		stopping, stop := context.WithCancel(ctx)
+		_, problems, err := b.try(stopping, Config{Progress: func(p s3.ImportProgress) {
+			if p.Copied > 0 {
+				stop()
+			}
+		}})
+		if stop(); err == nil && n > 0 { // A commit can overtake the stop.
+			break
+		}
+		if len(problems) > 0 || b.may("", "s3:GetObject", "a") || b.may(key, "s3:GetObject", "a") || b.may(key, "s3:PutObject", "a") ||
+			!b.may(operator, "s3:GetObject", "a") {
+			b.Fatalf("after stop %d, only operators should have access; problems: %q, error: %v", n, problems, err)
+		}
+		b.expectImport(Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "b"}}}, 0, "closed for another import")
+	}
+	for range 2 {
+		b.expectImport(Config{}, 0)
+	}
+	if twins.RequireEqual(b, b.from, b.to, b.bucket); !b.may("", "s3:GetObject", "b") || !b.may(key, "s3:PutObject", "b") {
+		b.Error("the bucket is still closed")
+	}
+	if cursors, err := b.to.Cursors(ctx, b.bucket); err != nil || len(cursors) != 1 {
+		b.Errorf("doctor would still report the import: %+v, %v", cursors, err)
+	}
+}
+
+func testSettingsComeLast(b *bed) {
+	ctx := b.Context()
+	b.create(client.BucketChange{Owner: new("alice"), Versioning: client.VersioningEnabled, ObjectLock: true})
+	b.put(b.from, "free", "1")
+	b.put(b.from, "locked", "2", client.WithLock(client.Lock{Mode: client.Compliance, Until: time.Now().Add(time.Hour), LegalHold: true}.ToChange()))
+	rules, err := client.LifecycleSetting(lifecycle.Config{Rules: []lifecycle.Rule{{ID: "old", Days: 1}}})
+	b.must(nil, err)
+	b.must(b.from.SetBucket(ctx, b.bucket, client.BucketChange{
+		QuotaObjects: new(int64(1)), DefaultRetention: &client.DefaultRetention{Mode: client.Compliance, Days: 1}, Settings: &client.Settings{rules},
+	}))
+	key := b.newKey(b.from, access.Read, b.bucket)
+	limits := map[*pb.IdentityRef]*pb.Limit{identities.OwnerLimit("alice"): {QuotaObjects: 1}, identities.KeyLimit(key): {RequestsPerSecond: 7}}
+	for ref, limit := range limits {
+		_, _, err := admin.New(b.from).SetLimit(ctx, ref, func(l *pb.Limit) { proto.Merge(l, limit) })
+		b.must(nil, err)
+	}
+	b.export()
+	encrypted := b.runAt("")
+	encrypted.EncryptionRequired = true
+	if _, _, err := b.try(ctx, Config{Run: encrypted}); !errors.Is(err, client.ErrPreconditionFailed) {
+		b.Fatalf("encrypted content for plain disks: %v", err)
+	}
+	b.expectImport(Config{Keys: true, Progress: func(p s3.ImportProgress) {
+		if here, err := b.to.Bucket(ctx, b.bucket); err != nil || here.Lifecycle.IsZero() == p.Done {
+			b.Errorf("at %+v, the lifecycle rules have the version %s: %v", p, here.Lifecycle, err)
+		}
+	}}, 2)
+	if twins.RequireEqual(b, b.from, b.to, b.bucket); !b.may(key, "s3:GetObject", "free") || b.may(key, "s3:PutObject", "free") {
+		b.Error("the key has other rights than at the source")
+	}
+	for ref, limit := range limits {
+		if got, err := admin.New(b.to).Identity(ctx, ref); err != nil || !proto.Equal(got.GetLimit(), limit) {
+			b.Errorf("the limit %v is %v: %v", ref, got, err)
+		}
+	}
+}
+
+func testDamagedFiles(b *bed) {
+	b.create(client.BucketChange{Versioning: client.VersioningEnabled, Settings: b.publicPolicy(), BlockSize: new(256 << 10)})
+	large := strings.Repeat("several blocks ", 50_000)
+	b.put(b.from, "flipped", large)
+	b.put(b.from, "missing", "outdated")
+	b.put(b.from, "missing", "current")
+	b.put(b.from, "sse-c", "ciphertext", client.WithUserMetadata(map[string]string{protocol.EncryptedKey: "x"}))
+	b.export()
+	b.expectDamage()
+	b.flipBit(filepath.Join(b.folder, b.bucket, "flipped"))
+	b.must(nil, os.Remove(filepath.Join(b.folder, b.bucket, "missing")))
+	b.expectDamage("damaged/flipped", "damaged/missing")
+	b.expectImport(Config{Keys: true}, 2, "is damaged", "is missing", "only operators", "no key")
+	if b.expectContent("flipped", ""); b.may("", "s3:GetObject", "missing") {
+		b.Error("an outdated version is public")
+	}
+	b.expectImport(Config{SkipFailed: true}, 1, "is damaged", "is missing")
+	b.expectContent("missing", "")
+	if b.expectContent("sse-c", "ciphertext"); !b.may("", "s3:GetObject", "sse-c") {
+		b.Error("the bucket is still closed")
+	}
+	b.flipBit(filepath.Join(b.folder, b.bucket, "flipped"))
+	b.expectImport(Config{}, 1, "missing: ")
+	b.expectContent("flipped", large)
+}
+
+func testBucketInUse(b *bed) {
+	for _, name := range []string{"a", "b", "raced"} {
+		b.put(b.from, name, "exported")
+	}
+	b.export()
+	b.must(b.to.CreateBucket(b.Context(), b.bucket, client.BucketChange{Settings: b.publicPolicy()}))
+	b.expectImport(Config{Overwrite: true}, 0, "differs from the export in its policy")
+	b.put(b.to, "a", "local")
+	b.put(b.to, "own", "local")
+	var race sync.Once
+	b.expectImport(Config{AcceptWiderAccess: true, Progress: func(p s3.ImportProgress) {
+		if p.Bytes > int64(len("exported")) { // The second object is read, and not yet committed.
+			race.Do(func() { b.put(b.to, "raced", "local") })
+		}
+	}}, 1, "a: restoring it would replace", "raced: a client has changed")
+	b.expectContent("a", "local")
+	b.expectContent("raced", "local")
+	b.expectImport(Config{AcceptWiderAccess: true, Overwrite: true}, 2)
+	b.expectContent("a", "exported")
+	b.expectContent("own", "local")
+}
+
+func testHistoryInUse(b *bed) {
+	b.create(client.BucketChange{Versioning: client.VersioningEnabled})
+	b.put(b.from, "a", "good", client.WithTags(client.Tags{"k": "v"}))
+	b.put(b.from, "b", "1")
+	b.put(b.from, "b", "2")
+	b.export()
+	b.expectImport(Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "a"}}}, 1)
+	b.expectImport(Config{}, 0, "skipped 1 object with noncurrent versions")
+	b.expectImport(Config{AcceptWiderAccess: true}, 2)
+	twins.RequireEqual(b, b.from, b.to, b.bucket)
+
+	b.must(nil, b.to.SetAttributes(b.Context(), b.bucket, "a", client.AttributeChange{ReplaceTags: true}))
+	b.put(b.to, "a", "ransom")
+	b.expectImport(Config{}, 0, "differs in its tags", "a newer one hides it")
+	b.expectImport(Config{Overwrite: true}, 1)
+	b.expectContent("a", "good")
+	b.expectImport(Config{}, 0)
+}
+
+func testEarlierRunIntoAnotherBucket(b *bed) {
+	b.create(client.BucketChange{Settings: b.publicPolicy()})
+	b.put(b.from, "in/a", "first")
+	b.put(b.from, "out", "first")
+	b.export()
+	b.put(b.from, "in/a", "second")
+	b.export()
+	for at, kind := range map[string]protocol.Kind{"3": protocol.NotFound, "1h": protocol.NotFound, "soon": protocol.InvalidArgument, "2999-01-01": 0} {
+		if _, err := ChooseRun(b.open(), at, time.Now()); protocol.KindOf(err) != kind {
+			b.Errorf("--at %s: %v", at, err)
+		}
+	}
+	b.expectImport(Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "typo/"}}}, 0, "no name that begins")
+	cfg := Config{Run: b.runAt("1"), Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "in/", Into: "other"}}}
+	b.expectImport(cfg, 1)
+	b.bucket = "other"
+	b.expectContent("in/a", "first")
+	if b.expectContent("out", ""); b.may("", "s3:GetObject", "in/a") {
+		b.Error("the bucket is public under its new name")
+	}
+	cfg.AcceptWiderAccess = true
+	if b.expectImport(cfg, 0); !b.may("", "s3:GetObject", "in/a") {
+		b.Error("the policy has not followed the name")
+	}
+}
+
+func testDamagedCatalog(b *bed) {
+	b.put(b.from, "a", "1")
+	b.export()
+	pages, err := filepath.Glob(filepath.Join(b.folder, ".ashlar", "catalog", b.bucket, "*"))
+	b.must(nil, err)
+	b.flipBit(pages[0])
+	b.expectDamage(filepath.Base(pages[0]))
+	b.expectImport(Config{}, 0, filepath.Base(pages[0]), "only operators")
+}
