@@ -57,7 +57,7 @@ func (s *site) start(name string, args []string) server.Started {
 	args = slices.Concat(args, []string{"--zone", name, "--https-cert", s.certificate})
 	if s.machines[name] == nil {
 		s.machines[name] = server.NewMachine(s.t, ashlar, nil)
-		s.machines[name].Env = append(s.machines[name].Env, "ASHLAR_CONNECT_TIMEOUT="+wait.Limit.String())
+		s.machines[name].Env = append(s.machines[name].Env, "ASHLAR_CONNECT_TIMEOUT="+wait.Limit.String(), "AWS_CA_BUNDLE="+s.certificate)
 		if s.first == nil {
 			s.first = s.machines[name]
 		} else {

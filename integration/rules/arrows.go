@@ -84,6 +84,7 @@ var rooms = []room{
 	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival")},
 	{program + "console/identity", inConsole(program + "identitysetting")},
 	{program + "console/keys", inConsole(program+"apply", program+"literal")},
+	{program + "console/load", inConsole(program + "identitysetting")},
 	{program + "console/overview", inConsole()},
 	{program + "console/consoletest", withSDK("integration/wait", program+"console/...")},
 	{program + "console", withSDK(program + "console/...")},

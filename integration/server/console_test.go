@@ -48,7 +48,7 @@ func TestConsole(t *testing.T) {
 	NewLoad(t, m.S3(first, first.Key()))
 	expect(t, signIn(t, http.Client{}, first.Console, url.Values{"id": {first.AccessKey}, "secret": {first.SecretKey}}), " /buckets\n", first.AccessKey)
 	link := createLink(t, m, first.Console)
-	expect(t, signIn(t, http.Client{}, first.Console, link), "200 OK /\n", "S3 requests to this machine")
+	expect(t, signIn(t, http.Client{}, first.Console, link), "200 OK /\n", "console transfers on this machine")
 	expect(t, signIn(t, http.Client{}, first.Console, link), "403 Forbidden", "used already")
 	if strings.Contains(m.Output()+m.Log(), "#link=") {
 		t.Error("the log has a link that signs in")

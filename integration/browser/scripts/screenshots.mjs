@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Tab, withBrowser } from "./browser.mjs";
-import { ashlar, join, start } from "./site.mjs";
+import { ashlar, join, makePublic, repeatDuring, start, until } from "./site.mjs";
 
 const disks = ["disk1=2GiB", "disk2=2GiB"];
 
@@ -35,12 +35,13 @@ async function fill() {
   for (const bucket of ["backups", "logs", "releases"]) await ashlar("cp", "-r", resolve(bucket), `${bucket}/`);
   for (const replicas of [2, 3, 5]) await ashlar("put", write("config.yaml", configOf(replicas)), "releases/config.yaml", "--tag", "stage=production");
   await ashlar("key", "create", "--name", "nightly-backup", "--allow", "write,list:backups");
-  await ashlar("key", "create", "--name", "build-server", "--allow", "all:releases", "--expires", "90d");
+  await ashlar("key", "create", "--save", resolve("build.key"), "--name", "build-server", "--allow", "all:releases", "--expires", "90d");
   await ashlar("key", "create", "--name", "log-shipper", "--allow", "write:logs/web/");
+  await makePublic("releases");
 }
 
 await withBrowser(async (browser) => {
-  const origin = (await start("host1", ...disks)).console;
+  const { console: origin, endpoint } = await start("host1", ...disks);
   for (const machine of ["host2", "host3"]) await join(machine, ...disks);
   await fill();
   const tab = await Tab.open(browser, origin);
@@ -59,4 +60,12 @@ await withBrowser(async (browser) => {
   await take("versions", "/buckets/releases/object?name=config.yaml", 895, "dark");
   await take("keys", "/keys", 590);
   await take("cluster", "/cluster", 710);
+
+  const { url } = await ashlar("share", "releases/CHANGELOG.txt", "--gateway", endpoint, "--use-key", resolve("build.key"));
+  const urls = [...range(10).map(() => url), `${endpoint}/backups/`];
+  const send = () => Promise.all(urls.map(async (url) => (await fetch(url)).arrayBuffer()));
+  await repeatDuring(send, async () => {
+    await until("top shows the load", async () => (await ashlar("top", "--once")).total.requests_per_second > 15);
+    await take("load", "/load", 760);
+  });
 });

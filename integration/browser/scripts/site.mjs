@@ -1,4 +1,6 @@
 // The machines of the cluster. site_test.go is the other side.
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 
@@ -33,6 +35,21 @@ export async function join(machine, ...args) {
     const voters = (await ashlar("member", "list")).filter(({ role }) => role === "leader" || role === "voter");
     return zones.has(machine) && (zones.size < 3 || voters.length === 3);
   });
+}
+
+export async function makePublic(bucket) {
+  const statement = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `arn:aws:s3:::${bucket}/*` };
+  writeFileSync("policy.json", JSON.stringify({ Version: "2012-10-17", Statement: [statement] }));
+  await ashlar("bucket", "set", bucket, "--policy", resolve("policy.json"));
+}
+
+// repeatDuring calls send a few times a second, until act has ended.
+export async function repeatDuring(send, act) {
+  let hasEnded = false;
+  const repeat = async () => {
+    for (; !hasEnded; await pause(250)) await send();
+  };
+  await Promise.all([repeat(), act().finally(() => (hasEnded = true))]);
 }
 
 export async function until(what, reached) {

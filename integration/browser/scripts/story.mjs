@@ -1,10 +1,11 @@
 // An operator's first day with the console. The full way has a large upload, a drain, all dialogs and a limit on time.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { Tab, withBrowser } from "./browser.mjs";
 import { findSerious, inspect, inspectDialogs, inspectLinked, isFull } from "./inspect.mjs";
-import { ashlar, join, kill, start } from "./site.mjs";
+import { ashlar, join, kill, makePublic, repeatDuring, start } from "./site.mjs";
 
 // Also the small upload has two parts.
 const film = randomBytes(isFull ? 200e6 : 9e6);
@@ -113,6 +114,8 @@ async function restoreOldVersion({ tab }) {
   assert.equal(await tab.page.locator("#versions tbody tr").count(), 3);
 }
 
+let sharedURL;
+
 async function share({ tab }) {
   await tab.button("Share").click();
   await tab.button("Create URL", tab.dialog).click();
@@ -122,6 +125,7 @@ async function share({ tab }) {
   assert.equal(response.status, 200);
   assert.ok(film.equals(Buffer.from(await response.arrayBuffer())), "the URL gives other bytes than were uploaded");
   assert.equal((await fetch(url.split("?")[0])).status, 403);
+  sharedURL = url;
 }
 
 async function useOddNames({ tab }) {
@@ -174,6 +178,56 @@ async function openStoredPages({ browser, tab }) {
   await unguarded.goto(`data:text/html,<p style="color: silver">Pale</p>`, { timeout: 0 });
   assert.match(String(await findSerious(unguarded)), /color-contrast/);
   await unguarded.close();
+}
+
+// unzip uses another implementation than the one that has written the file. It returns the names.
+function unzip(bytes, folder) {
+  writeFileSync(`${folder}.zip`, bytes);
+  execFileSync("python3", ["-m", "zipfile", "--extract", `${folder}.zip`, folder]);
+  return readdirSync(folder).sort();
+}
+
+async function sortAndDownloadZip({ tab }) {
+  await tab.go("/buckets/media");
+  await tab.follow(tab.link("Size"));
+  const names = await tab.page.locator("a.entry").allInnerTexts();
+  assert.deepEqual(names.slice(0, 3), ["film.bin", "image.svg", "page.html"]);
+  for (const name of ["page.html", "<script>"]) await tab.page.getByLabel(`Select ${name}`, { exact: true }).check();
+  await inspectState(tab);
+  const selected = await tab.download(() => tab.button("Download 2 selected").click());
+  assert.deepEqual(unzip(selected, "selected"), ["%3Cscript%3E", "ashlar-renamed.txt", "page.html"]);
+  assert.equal(unzip(await tab.download(() => tab.button("Download as zip").click()), "all").length, names.length + 1);
+  assert.ok(film.equals(readFileSync("all/film.bin")), "the zip file has other bytes than were uploaded");
+  await tab.button("Delete 2 selected…").click();
+  await tab.page.locator("ul.names").getByText("page.html").waitFor();
+}
+
+async function limitAClient({ tab }) {
+  const key = new URL(sharedURL).searchParams.get("X-Amz-Credential").split("/")[0];
+  const send = async () => {
+    await (await fetch(sharedURL, { headers: { Range: "bytes=0-9" } })).arrayBuffer();
+    await (await fetch(new URL("/media/<img src=x>", sharedURL))).arrayBuffer();
+  };
+  await repeatDuring(send, async () => {
+    await tab.go("/load/errors");
+    await tab.see("media/<img src=x>");
+    await inspect(tab);
+    await tab.follow(tab.link("Top"));
+    await tab.see(key);
+    await inspect(tab);
+    await tab.follow(tab.link(`Limit ${key}`));
+  });
+  await tab.page.getByLabel(/^Requests per second/).fill("25");
+  await tab.follow(tab.button("Save"));
+  await tab.see("25/s");
+  await inspectPage(tab);
+  await tab.follow(tab.link("Quotas"));
+  await tab.follow(tab.link("Edit the limits of ashlar"));
+  await tab.page.getByLabel(/^Size quota/).fill("20GiB");
+  await inspect(tab);
+  await tab.follow(tab.button("Save"));
+  await tab.see("of 20 GiB");
+  await inspectPage(tab);
 }
 
 async function lookAtThePast({ tab }) {
@@ -231,12 +285,16 @@ async function followDrain({ tab }) {
 }
 
 async function inspectOtherPages({ tab }) {
+  await makePublic("media");
   await tab.go("/buckets");
+  assert.deepEqual(await tab.page.locator("tr:has(.badge:text-is('public')) a.entry").allInnerTexts(), ["media"]);
   await inspect(tab);
   console.error("inspected:", (await inspectLinked(tab, inspectPage)).join(" "));
 }
 
-const objectChapters = [upload, overwrite, restoreOldVersion, share, useOddNames, openStoredPages, lookAtThePast];
+const objectChapters = [
+  upload, overwrite, restoreOldVersion, share, limitAClient, useOddNames, openStoredPages, sortAndDownloadZip, lookAtThePast,
+];
 // The short way writes while it has one machine, so that no write depends on a second process that stands still.
 const chapters = isFull
   ? [signIn, createBucket, createKey, addMachines, ...objectChapters, seeKilledNode, followDrain, inspectOtherPages]

@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/explain"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/identity"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/keys"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/load"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 )
@@ -19,6 +20,7 @@ func Sections(history *overview.History) []web.Section {
 		browse.Section(),
 		keys.Section(),
 		identity.Section(),
+		load.Section(),
 		cluster.Section(),
 		explain.Section(),
 		bucketsettings.Section(),

@@ -57,7 +57,7 @@ func (s *runningServer) openConsole() (err error) {
 			s.gateway.reserveHostOf(s.console.URL())
 		}
 		s.gateway.consoleURL = strings.TrimSuffix(f.URL, "/")
-		s.traffic = overview.NewTraffic("S3 requests to this machine, "+s.machine.Name(), time.Now())
+		s.traffic = overview.NewTraffic("S3 requests and console transfers on this machine, "+s.machine.Name(), time.Now())
 		others := s.gateway.cfg.S3.Served
 		s.gateway.cfg.S3.Served = func(r s3.Served) {
 			others(r)
@@ -74,6 +74,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	}
 	cfg := web.Config{
 		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite,
+		Served: s.traffic.Count, TrackLoad: s.gateway.cfg.InProcess.TrackLoad,
 		IsWebsite: func(host string) bool {
 			return s.gateway.isWebsite(host) && !strings.EqualFold(host, hostOf(s.console.URL()))
 		},

@@ -134,9 +134,11 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 		defer listener.Close()
 		p.S3 = &s3Gateway{Endpoint: server.EndpointOf(listener, nil), AccessKey: key.ID, SecretKey: key.Secret}
 	}
-	traffic := overview.NewTraffic("S3 requests", time.Now())
+	traffic := overview.NewTraffic("S3 requests and console transfers", time.Now())
 	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
-	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, history, &p)
+	inProcess := &gateway.InProcess{}
+	pages := web.Config{Client: c, OwnKey: key, Logger: logger, Served: traffic.Count, TrackLoad: inProcess.TrackLoad}
+	console, err := f.startConsole(ctx, pages, history, &p)
 	if err != nil {
 		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)
 	}
@@ -150,7 +152,7 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 		return nil
 	}
 	cfg := gateway.Config{
-		S3: s3.Config{Logger: logger, Served: traffic.Count}, Limits: limits,
+		S3: s3.Config{Logger: logger, Served: traffic.Count}, Limits: limits, InProcess: inProcess,
 		Connect: func(context.Context) (*client.Client, s3.Keys, error) { return c, key, nil },
 		Ready:   func() error { return f.announce(a, p) },
 	}

@@ -9,7 +9,8 @@
 //     content type (content.go).
 //   - Conditional changes. A delete, rename or replacement applies only to the version that the page has shown.
 //   - Bounded pages. A web page has at most web.PageRows rows. A scan for rows stops after scanTime, and the page shows
-//     how far it got.
+//     how far it got. A sorted page reads at most maxSorted rows.
+//   - A zip file is complete or invalid. It gets its central directory only after every object was read whole (zip.go).
 package browse
 
 import (
@@ -24,7 +25,7 @@ var files embed.FS
 
 // Section returns the pages below /buckets, without the settings of a bucket.
 func Section() web.Section {
-	uploads := newUploads()
+	uploads, zips := newUploads(), &zips{}
 	return web.Section{Files: files, Funcs: template.FuncMap{"cause": causeText}, Routes: []web.Route{
 		{Pattern: "GET /buckets", Handle: listBuckets},
 		{Pattern: "POST /buckets", Handle: createBucket},
@@ -32,7 +33,7 @@ func Section() web.Section {
 
 		{Pattern: "GET /buckets/{bucket}", Handle: listObjects},
 		{Pattern: "POST /buckets/{bucket}/folder", Handle: createFolder},
-		{Pattern: "PUT /buckets/{bucket}/upload", Handle: uploads.receivePart, Stream: true},
+		{Pattern: "PUT /buckets/{bucket}/upload", Handle: uploads.receivePart, Stream: true, Operation: "ConsoleUpload"},
 		{Pattern: "POST /buckets/{bucket}/upload/cancel", Handle: uploads.cancel},
 		{Pattern: "POST /buckets/{bucket}/delete/review", Handle: reviewDeletion},
 		{Pattern: "POST /buckets/{bucket}/delete", Handle: deleteSelection},
@@ -40,7 +41,8 @@ func Section() web.Section {
 		{Pattern: "POST /buckets/{bucket}/job/cancel", Handle: cancelJob},
 
 		{Pattern: "GET /buckets/{bucket}/object", Handle: showObject},
-		{Pattern: "GET /buckets/{bucket}/content", Handle: sendContent, Stream: true},
+		{Pattern: "GET /buckets/{bucket}/content", Handle: sendContent, Stream: true, Operation: "ConsoleDownload"},
+		{Pattern: "POST /buckets/{bucket}/zip", Handle: zips.send, Stream: true, Operation: "ConsoleZip"},
 		{Pattern: "POST /buckets/{bucket}/object/share", Handle: share},
 		{Pattern: "POST /buckets/{bucket}/object/restore", Handle: restoreObject},
 		{Pattern: "POST /buckets/{bucket}/object/purge", Handle: deleteVersion},

@@ -28,7 +28,8 @@ type bucketsView struct {
 type bucketRow struct {
 	client.Bucket
 	// Usage is nil if the key may not list the whole bucket.
-	Usage *client.Usage
+	Usage    *client.Usage
+	IsPublic bool
 }
 
 func listBuckets(r *web.Request) error {
@@ -40,7 +41,7 @@ func listBuckets(r *web.Request) error {
 	if v.Pager = r.Pager(); more {
 		v.Pager = r.Pager(buckets[web.PageRows-1].Name)
 	}
-	if v.Rows, err = addUsage(r, buckets); err != nil {
+	if v.Rows, err = describeBuckets(r, buckets); err != nil {
 		return err
 	}
 	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
@@ -54,17 +55,21 @@ func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, 
 	return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
 }
 
-// usageReaders limits the concurrent bucket usage requests of one page load.
-const usageReaders = 8
+// bucketReaders limits the concurrent requests of one page load.
+const bucketReaders = 8
 
-// addUsage requests each bucket's usage separately. ListUsage would also evaluate permissions for all the buckets
+// describeBuckets requests each bucket's usage separately. ListUsage would also evaluate permissions for all the buckets
 // between those that the key can see.
-func addUsage(r *web.Request, buckets []client.Bucket) ([]bucketRow, error) {
+func describeBuckets(r *web.Request, buckets []client.Bucket) ([]bucketRow, error) {
 	rows := make([]bucketRow, len(buckets))
 	var group errgroup.Group
-	group.SetLimit(usageReaders)
+	group.SetLimit(bucketReaders)
 	for i, b := range buckets {
 		rows[i].Bucket = b
+		group.Go(func() (err error) {
+			rows[i].IsPublic, err = r.IsPublic(b.Name)
+			return err
+		})
 		group.Go(func() error {
 			u, err := r.Client.Usage(r.Context(), b.Name, client.WithLevel(client.Session))
 			if err == nil {

@@ -20,6 +20,9 @@ type objectsView struct {
 	// Conditions holds the criteria of a recursive search of the folder.
 	Conditions  map[string]string
 	AllVersions bool
+	// Sort is the requested order, as in sortColumns. It is empty for the cluster's own order, by name.
+	Sort             string
+	IsTooLargeToSort bool
 
 	Rows  []objectRow
 	Pager web.Pager
@@ -76,7 +79,11 @@ func listObjects(r *web.Request) error {
 		}
 	}
 	v.AllVersions = param(r, "versions") != "" && !p.IsFrozen() && len(v.Conditions) == 0
-	switch err := v.readRows(r); {
+	read := v.readRows
+	if order := param(r, "sort"); order != "" && order != "name" && v.canSort() {
+		v.Sort, read = order, v.readSortedRows
+	}
+	switch err := read(r); {
 	case isRefusal(err):
 		v.Refusal, v.OwnFolders = protocol.AsError(err).Detail, listOwnFolders(r, p.Bucket)
 	case len(v.Conditions) > 0 && (errors.Is(err, client.ErrInvalidArgument) || errors.Is(err, client.ErrNotAdopted)):
@@ -104,12 +111,18 @@ func (v *objectsView) readActivity(r *web.Request) (err error) {
 	return err
 }
 
+// isOwnMarker reports whether e is the empty object that exists only to make the page's folder appear in listings.
+func (v *objectsView) isOwnMarker(e client.Entry) bool { return e.Key() == v.Prefix && e.Size == 0 }
+
+func (v *objectsView) addRow(e client.VersionEntry) {
+	v.Rows = append(v.Rows, objectRow{e, cmp.Or(strings.TrimPrefix(e.Key(), v.Prefix), baseOf(e.Key()))})
+}
+
 func (v *objectsView) readRows(r *web.Request) error {
 	entries, more, err := v.readEntries(r)
 	for _, e := range entries {
-		// Hide the folder's own marker, an empty object that exists only to make the folder appear in listings.
-		if e.Key() != v.Prefix || e.Size > 0 || v.AllVersions {
-			v.Rows = append(v.Rows, objectRow{e, cmp.Or(strings.TrimPrefix(e.Key(), v.Prefix), baseOf(e.Key()))})
+		if v.AllVersions || !v.isOwnMarker(e.Entry) {
+			v.addRow(e)
 		}
 	}
 	switch {

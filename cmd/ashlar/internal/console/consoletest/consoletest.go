@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,6 +79,9 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	Must(t, err)
 	gateway, err := s3.New(s3.Config{Client: c.Client, Keys: keys, Served: traffic.Count})
 	Must(t, err)
+	var reporting sync.WaitGroup
+	reporting.Go(func() { gateway.ReportLoad(t.Context(), "gateway") })
+	t.Cleanup(reporting.Wait)
 	s3Server, server := httptest.NewServer(gateway), httptest.NewUnstartedServer(nil)
 	t.Cleanup(s3Server.Close)
 	c.URL, c.S3 = "http://"+server.Listener.Addr().String(), s3Server.URL
@@ -90,6 +94,8 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	c.Config = web.Config{
 		ProxiedClient: proxies.ClientOf,
 		Blockservers:  nodes,
+		Served:        traffic.Count,
+		TrackLoad:     gateway.TrackLoad,
 		Client:        c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -115,7 +116,13 @@ func parseCounters(page []byte) (*slot, error) {
 				s.sent = value
 			case labels["verb"] != "get" && labels["verb"] != "put":
 			case name == "ashlar_blockserver_requests_total":
-				if s.requests += value; labels["outcome"] != "ok" && protocol.ParseKind(labels["outcome"]).HTTPStatus() >= 500 {
+				s.requests += value
+				result := load.Result{Status: protocol.ParseKind(labels["outcome"]).HTTPStatus()}
+				switch {
+				case labels["outcome"] == "ok":
+				case result.IsRefused():
+					s.refused += value
+				case result.IsFailed():
 					s.failed += value
 				}
 			case name == "ashlar_blockserver_request_duration_seconds":

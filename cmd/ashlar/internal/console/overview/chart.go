@@ -78,16 +78,18 @@ func (u unit) roundUp(v float64) float64 {
 func drawTraffic(t *Traffic, now time.Time) []chart {
 	slots, seconds := t.readHour(now)
 	var hour slot
-	var requests, failed, received, sent, median, slowest []float64
+	var served, refused, failed, received, sent, median, slowest []float64
 	for i := range slots {
 		s, per := &slots[i], seconds[i]
 		hour.add(s, 1)
-		requests, failed, received, sent = append(requests, s.requests/per), append(failed, s.failed/per), append(received, s.received/per), append(sent, s.sent/per)
+		served, refused, failed = append(served, s.served()/per), append(refused, s.refused/per), append(failed, s.failed/per)
+		received, sent = append(received, s.received/per), append(sent, s.sent/per)
 		median, slowest = append(median, s.quantile(0.5)), append(slowest, s.quantile(0.99))
 	}
 	return []chart{
 		drawChart("Requests", perSecond,
-			line{Name: "All", Class: "series-1", Total: humanize.Commaf(math.Round(hour.requests)), values: requests},
+			line{Name: "Served", Class: "series-1", Total: humanize.Commaf(math.Round(hour.served())), values: served},
+			line{Name: "Refused", Class: "series-3", Total: humanize.Commaf(math.Round(hour.refused)), values: refused},
 			line{Name: "Failed", Class: "series-bad", Total: humanize.Commaf(math.Round(hour.failed)), values: failed}),
 		drawChart("Throughput", bytesPerSecond,
 			line{Name: "In", Class: "series-1", Total: text.Size(uint64(math.Round(hour.received))), values: received},

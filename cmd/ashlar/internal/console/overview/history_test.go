@@ -29,20 +29,22 @@ func totals(t *Traffic, now time.Time) (texts []string) {
 
 func TestTheLastHour(t *testing.T) {
 	traffic := NewTraffic("", noon)
-	for range 98 {
+	for range 96 {
 		traffic.Count(s3.Served{At: noon, Took: 1500 * time.Microsecond, Status: 404, Sent: 1024})
 	}
+	traffic.Count(s3.Served{At: noon, Status: 403, Code: "AccessDenied"})
+	traffic.Count(s3.Served{At: noon, Status: 503, Code: "SlowDown"})
 	traffic.Count(s3.Served{At: noon, Took: 100 * time.Millisecond, Status: 503})
 	traffic.Count(s3.Served{At: noon, Took: 119 * time.Second, Status: 200, Received: 120 << 20})
 	// A quantile is the end of its class: 0.1 ms times 2^4, and times 2^10.
-	if got := strings.Join(totals(traffic, noon.Add(5*time.Minute)), ", "); got != "100, 1, 120 MiB, 98 KiB, 1.6 ms, 102 ms" {
+	if got := strings.Join(totals(traffic, noon.Add(5*time.Minute)), ", "); got != "97, 2, 1, 120 MiB, 96 KiB, 1.6 ms, 102 ms" {
 		t.Error(got)
 	}
 	throughput := drawTraffic(traffic, noon.Add(5*time.Minute))[1]
 	if before, during := throughput.Tips[trafficSlots-12], throughput.Tips[trafficSlots-10]; before != "" || during != "In 1.0 MiB/s · Out 0 B/s" || throughput.Top != "1.0 MiB/s" {
 		t.Errorf("before the start %q, during the upload %q, at most %s", before, during, throughput.Top)
 	}
-	if got := strings.Join(totals(traffic, noon.Add(63*time.Minute)), ", "); got != "0, 0, 0 B, 0 B, –, –" {
+	if got := strings.Join(totals(traffic, noon.Add(63*time.Minute)), ", "); got != "0, 0, 0, 0 B, 0 B, –, –" {
 		t.Errorf("an hour later: %s", got)
 	}
 }

@@ -27,6 +27,12 @@ func TestOverview(t *testing.T) {
 	operator.Get("/").Expect(200, "Objects 3", "Logical size 3.0 MiB", "Saved by deduplication 2.0 MiB", "Saved 99%")
 	operator.Await("/", "of new data fit, with 3 copies", "Free on the disks")
 
+	operator.Do("PUT", "/buckets/docs/upload?id=1&name=d&offset=0&size=2048", bytes.NewReader(make([]byte, 2048))).Expect(200)
+	operator.Get("/buckets/docs/content?name=a").Expect(200)
+	c.SignIn(c.CreateKey("list:docs")).Get("/buckets/docs/content?name=a").Expect(403)
+	consoletest.NewBrowser(t, c.S3).Get("/docs/a").Expect(403)
+	operator.Await("/", "Served 2 Refused 2 Failed 0", "In 2.0 KiB Out 1.0 MiB")
+
 	operator.Get("/").ExpectNo("Erasure coded")
 	code, _ := protocol.NewCode(2, 1)
 	if _, err := c.Client.SetBucket(t.Context(), "photos", client.BucketChange{Code: &code}); err != nil {

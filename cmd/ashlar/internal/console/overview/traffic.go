@@ -2,11 +2,11 @@ package overview
 
 import (
 	"math"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/load"
 )
 
 const (
@@ -29,10 +29,11 @@ type Traffic struct {
 
 type slot struct {
 	// number is the index of this time slot: the count of slotTime intervals since the Unix epoch.
-	number           int64
-	requests, failed float64
-	received, sent   float64
-	latencies        [latencyClasses]float64
+	number int64
+	// requests includes the refused and the failed ones.
+	requests, refused, failed float64
+	received, sent            float64
+	latencies                 [latencyClasses]float64
 }
 
 // NewTraffic returns request statistics that start at now. source describes which requests they cover.
@@ -40,7 +41,7 @@ func NewTraffic(source string, now time.Time) *Traffic { return &Traffic{Source:
 
 func slotNumber(t time.Time) int64 { return t.Unix() / int64(slotTime/time.Second) }
 
-// Count records a finished S3 request; it is the callback for s3.Config.Served. The bytes of a long request are spread
+// Count records a finished request, for s3.Config.Served and web.Config.Served. The bytes of a long request are spread
 // over its duration.
 func (t *Traffic) Count(r s3.Served) {
 	first, last := slotNumber(r.At), slotNumber(r.At.Add(r.Took))
@@ -54,7 +55,11 @@ func (t *Traffic) Count(r s3.Served) {
 	s := t.findSlot(last)
 	s.requests++
 	s.latencies[class]++
-	if r.Status >= http.StatusInternalServerError || r.Cut == s3.CutByFault {
+	result := load.Result{Status: r.Status, Code: r.Code, IsCutByFault: r.Cut == s3.CutByFault}
+	switch {
+	case result.IsRefused():
+		s.refused++
+	case result.IsFailed():
 		s.failed++
 	}
 }
@@ -83,8 +88,11 @@ func (s *slot) quantile(share float64) float64 {
 	return math.NaN()
 }
 
+func (s *slot) served() float64 { return s.requests - s.refused - s.failed }
+
 func (s *slot) add(other *slot, factor float64) {
 	s.requests, s.failed = s.requests+factor*other.requests, s.failed+factor*other.failed
+	s.refused += factor * other.refused
 	s.received, s.sent = s.received+factor*other.received, s.sent+factor*other.sent
 	for class, n := range other.latencies {
 		s.latencies[class] += factor * n

@@ -31,7 +31,7 @@ func (s *Server) delegateToBrowser(r *Request) error {
 	if bucket := r.PathValue("bucket"); bucket == protocol.BackupBucket || bucket == protocol.GatewayBucket {
 		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is internal to the cluster; choose another one", bucket)
 	}
-	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request), timeout: s.pageLimit()}
+	d := s.newDelegate(r)
 	switch err := d.RenewTicket(r.Context()); {
 	case protocol.KindOf(err) == protocol.Unsupported: // below feature level 3, the metaservers know no policies
 		return nil
@@ -80,6 +80,11 @@ type delegate struct {
 	facts   access.Facts
 	timeout time.Duration
 	encoded atomic.Pointer[[]byte]
+	signIn  *signIn
+}
+
+func (s *Server) newDelegate(r *Request) *delegate {
+	return &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request), timeout: s.pageLimit(), signIn: r.signIn}
 }
 
 // Delegation implements client.Delegate.
@@ -109,6 +114,7 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	encoded, err := (&access.Delegation{Ticket: access.Ticket(resp.GetTicket()), Facts: d.facts}).Encode()
 	if err == nil {
 		d.encoded.Store(&encoded)
+		d.signIn.holder.Store(&pb.KeyTicketAnswer{Parent: resp.GetParent(), Session: resp.GetSession(), Owner: resp.GetOwner()})
 	}
 	return err
 }

@@ -22,6 +22,8 @@ type Page struct {
 	// Nav is the part of the navigation that the page belongs to, such as "buckets".
 	Nav          string
 	Crumbs, Tabs []Link
+	// IsPublic marks the title as that of a public bucket.
+	IsPublic bool
 	// Data is the value passed to the page's template.
 	Data any
 }
@@ -38,6 +40,12 @@ func (r *Request) BucketPage(bucket, tab string) Page {
 	for _, text := range []string{"Objects", "Trash", "Snapshots", "Settings"} {
 		name := strings.ToLower(text)
 		p.Tabs = append(p.Tabs, Link{Text: text, URL: BucketURL(bucket, strings.TrimSuffix("/"+name, "/objects")), Current: name == tab})
+	}
+	if !r.IsRefresh() {
+		var err error
+		if p.IsPublic, err = r.IsPublic(bucket); err != nil {
+			p.Lead = "Whether the bucket is public is unknown: " + protocol.AsError(err).Detail + "."
+		}
 	}
 	return p
 }
@@ -76,9 +84,9 @@ func (s *Server) load(section Section) (pages, error) {
 type layout struct {
 	Page
 	// Places lists the navigation entries. It is empty if the user has not signed in.
-	Places             []place
-	Who                Identity
-	Theme, Toast, Host string
+	Places                    []place
+	Who                       Identity
+	Theme, Toast, Alert, Host string
 }
 
 // place is an entry of the navigation.
@@ -103,6 +111,9 @@ func (r *Request) render(status int, t *template.Template, p Page) error {
 	}
 	if r.signIn != nil {
 		l.Places = listPlaces(r.Who, p.Nav)
+		if alert := r.signIn.alert.Swap(nil); alert != nil {
+			l.Alert = *alert
+		}
 	}
 	if r.signIn != nil && !r.IsRefresh() {
 		if toast := r.signIn.toast.Swap(nil); toast != nil {
@@ -123,6 +134,7 @@ func listPlaces(who Identity, current string) (places []place) {
 		{Link{Text: "My keys", URL: "/my-keys"}, "key"},
 		{Link{Text: "Keys", URL: "/keys"}, "key"},
 		{Link{Text: "Users", URL: "/users"}, "user"},
+		{Link{Text: "Load", URL: "/load"}, "load"},
 		{Link{Text: "Cluster", URL: "/cluster"}, "cluster"},
 		{Link{Text: "Audit", URL: "/audit"}, "audit"},
 	} {

@@ -53,6 +53,7 @@ type Request struct {
 
 	server  *Server
 	pages   pages
+	out     *response
 	signIn  *signIn
 	lasting context.Context
 	limit   *ratelimit.Request
@@ -62,7 +63,8 @@ type Request struct {
 // session ends. Its Done channel is the same for all requests of one session.
 func (r *Request) SignInContext() context.Context { return r.lasting }
 
-func (r *Request) parseForm() error {
+// ReadForm parses the body as a form. Only the handler of a transfer has to call it.
+func (r *Request) ReadForm() error {
 	r.Body = http.MaxBytesReader(r.W, r.Body, maxForm)
 	err := r.ParseForm()
 	if _, isLarge := errors.AsType[*http.MaxBytesError](err); isLarge {
@@ -110,6 +112,14 @@ func (r *Request) Done(address, toast string) error {
 	http.Redirect(r.W, r.Request, address, http.StatusSeeOther)
 	return nil
 }
+
+// IsResponding reports whether the response has begun, and the browser is still receiving it.
+func (r *Request) IsResponding() bool {
+	return r.out.status != 0 && r.out.err == nil && r.Context().Err() == nil
+}
+
+// Alert shows an error on the next page that the browser loads or updates. It is for a response that has already begun.
+func (r *Request) Alert(text string) { r.signIn.alert.Store(new(Sentence(text))) }
 
 // JSON sends v as a JSON response with the status 200.
 func (r *Request) JSON(v any) error { return r.writeJSON(http.StatusOK, v) }

@@ -52,6 +52,8 @@ type Route struct {
 	// Stream marks a route for uploads or downloads. Its requests time out only if they stall, and their body is not
 	// parsed as a form.
 	Stream bool
+	// Operation names the requests of a Stream route for Config.Served and Config.TrackLoad.
+	Operation string
 }
 
 // Gateway describes the cluster's S3 gateway.
@@ -86,6 +88,10 @@ type Config struct {
 	Invite func(context.Context, access.Key) (string, error)
 	// Blockservers is a client with operator rights, used to list the blockservers' disks. It may be nil.
 	Blockservers *rpc.Client
+	// Served is called after each request of an upload or download, as a gateway calls s3.Config.Served. It may be nil.
+	Served func(s3.Served)
+	// TrackLoad is that of the process's gateway, and shows the same requests in `ashlar top`. It may be nil.
+	TrackLoad func(begun s3.Served) (add func(received, sent int), end func(s3.Served))
 	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
 	// that is served beside localhost.
 	URL string
@@ -196,25 +202,26 @@ func (s *Server) pageLimit() time.Duration { return max(pageTimeout, 3*s.cfg.Che
 // serve applies the limits of a route, and shows the error of handle.
 func (s *Server) serve(pages pages, route Route, handle func(*Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, plain *http.Request) {
-		out := &response{ResponseWriter: w}
+		out := &response{ResponseWriter: w, transfer: &transfer{}}
 		ctx := plain.Context()
 		if !route.Stream {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, s.pageLimit())
 			defer cancel()
 		}
-		r := &Request{Request: plain.WithContext(ctx), W: out, server: s, pages: pages}
-		r.Body = &stallingBody{r.Body, http.NewResponseController(w)}
+		r := &Request{Request: plain.WithContext(ctx), W: out, server: s, pages: pages, out: out}
+		r.Body = &stallingBody{r.Body, http.NewResponseController(w), out.transfer}
 		var err error
+		defer func() { s.endTransfer(plain.Context(), out, err) }()
 		if !route.Stream {
-			err = r.parseForm()
+			err = r.ReadForm()
 		}
 		if err == nil {
 			err = handle(r)
 		}
 		switch {
 		case err == nil:
-		case out.begun:
+		case out.status != 0:
 			panic(http.ErrAbortHandler) // or the browser would take half a download for all of it
 		default:
 			r.showError(err)
@@ -238,6 +245,7 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		// without a leader, and the metaservers still verify the key on each call.
 		r.signIn, r.Client, r.Direct, r.Admin = in, in.client, in.client, admin.New(in.client)
 		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load(), Person: in.person, KeyIsTemporary: in.revokeKey != nil}
+		s.beginTransfer(r, route.Operation)
 		switch r.S3 = s.cfg.S3; {
 		case in.key.ID == "":
 			r.S3.Key = s.cfg.OwnKey

@@ -49,8 +49,10 @@ type signIn struct {
 	isOperator atomic.Bool
 	// checked is the cluster's last description of the key, or nil.
 	checked atomic.Pointer[pb.KeyTicketAnswer]
-	// toast is shown on the next page.
-	toast atomic.Pointer[string]
+	// holder has the key's user and owner from the last delegation, or is nil.
+	holder atomic.Pointer[pb.KeyTicketAnswer]
+	// toast is shown on the next page, and alert also at the next update of a page.
+	toast, alert atomic.Pointer[string]
 }
 
 func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }

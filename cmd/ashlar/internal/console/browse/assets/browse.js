@@ -9,17 +9,17 @@ const on = (type, selector, handle) =>
 const checkboxes = () => [...document.querySelectorAll("input[form=selection]")];
 
 function showSelection() {
-  const button = document.getElementById("delete-selected");
-  if (!button) return;
   const all = checkboxes();
   const count = String(all.filter((box) => box.checked).length);
-  button.hidden = count === "0";
-  const label = button.querySelector("span");
-  if (label.textContent !== count) label.textContent = count;
+  for (const button of document.querySelectorAll("button[form=selection]")) {
+    button.hidden = count === "0";
+    const label = button.querySelector("span");
+    if (label.textContent !== count) label.textContent = count;
+  }
   const head = document.getElementById("select-all");
   if (!head) return;
   head.checked = count === String(all.length);
-  head.indeterminate = !button.hidden && !head.checked;
+  head.indeterminate = count !== "0" && !head.checked;
 }
 
 on("change", "#select-all", (head) => {

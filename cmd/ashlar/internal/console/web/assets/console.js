@@ -51,6 +51,12 @@ export function toast(text, kind = "ok") {
   setTimeout(() => notice.remove(), kind === "ok" ? toastTime : 3 * toastTime);
 }
 
+// showAlert reports a failure that had no page of its own, such as that of a download.
+function showAlert(page) {
+  const text = page.getElementById("toasts")?.dataset.alert;
+  if (text) toast(text, "bad");
+}
+
 // Live parts.
 
 let refreshes = 0;
@@ -64,6 +70,7 @@ export async function refresh() {
   const offline = document.getElementById("offline");
   try {
     const fresh = await parsePage(await request(location.href, { headers: { "Ashlar-Refresh": "1" } }));
+    showAlert(fresh);
     if (mine !== refreshes || showsResult) return;
     for (const part of document.querySelectorAll("[data-live]")) {
       const next = fresh.getElementById(part.id);
@@ -95,6 +102,7 @@ function goTo(address) {
 
 function showResult(page) {
   showsResult = true;
+  showAlert(page);
   for (const link of page.querySelectorAll("link[rel=stylesheet]")) {
     if (!document.querySelector(`link[href="${link.getAttribute("href")}"]`)) document.head.append(link);
   }
@@ -120,6 +128,7 @@ document.addEventListener("submit", async (event) => {
   // Attributes, because a field named action or method would hide the property.
   const method = event.submitter?.getAttribute("formmethod") ?? form.getAttribute("method");
   if (event.defaultPrevented || method !== "post") return;
+  if (event.submitter?.hasAttribute("data-download")) return closeMenus(); // fetch would keep the whole file in memory
   event.preventDefault();
   if (form.ariaBusy === "true") return;
   const action = event.submitter?.getAttribute("formaction") ?? form.getAttribute("action") ?? location.href;
@@ -209,6 +218,7 @@ document.addEventListener("pointerover", ({ target }) => {
 
 const toasts = document.getElementById("toasts");
 if (toasts.dataset.toast) toast(toasts.dataset.toast);
+showAlert(document);
 const address = new URL(location.href);
 if (address.searchParams.has("open")) {
   openDialog(address.searchParams.get("open"));
