@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -36,9 +35,8 @@ func limitSetCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar limit set --owner finance --quota 2TiB --quota-buckets 20\n" +
 			"  ashlar limit set --owner finance --user ann --requests 200 --bandwidth 50MiB",
 	}
-	placeholders := strings.NewReplacer("size", "`size`", "number", "`number`")
 	for _, f := range identitysetting.LimitFields {
-		cmd.Flags().String(f.Name, "", placeholders.Replace(f.Help))
+		cmd.Flags().String(f.Name, "", "`limit` on the "+f.Help)
 	}
 	return runForLimit(a, cmd, func(ref *pb.IdentityRef) error {
 		values, err := parseLimitFlags(cmd, ref)
