@@ -120,9 +120,6 @@ func (c *Collector) Add(from Sender, report *pb.LoadReportRequest, now time.Time
 			g.traces = append(g.traces, batch.Id)
 			c.queueLines(g.name, batch)
 		}
-		if g.hasStopped {
-			delete(c.active, from.Address)
-		}
 	}
 	// A restarted gateway replaces its earlier run.
 	maps.DeleteFunc(c.gateways, func(id gatewayID, old *gateway) bool {

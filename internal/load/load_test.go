@@ -190,6 +190,8 @@ func TestMissingGateways(t *testing.T) {
 		b.expectGateways("a:REPORTING b:REPORTING")
 		b.leader.NoteActive(loopback, true, time.Now())
 		b.leader.NoteActive(loopback.Next(), false, time.Now())
+		b.start("d").stop()
+		synctest.Wait()
 		b.expectGateways(":TOO_OLD :TOO_OLD a:REPORTING b:REPORTING")
 		advance(2 * oldMemory)
 		b.expectGateways("a:REPORTING b:REPORTING")

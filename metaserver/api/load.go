@@ -72,8 +72,10 @@ func (a *API) completeSources(r state.Reader, s *pb.LoadSources) (reachable []*p
 		ms, _ := a.leadershipAge()
 		s.IsNewLeader = ms < load.Window.Milliseconds()
 	}
-	if s.IsNewLeader { // A gateway's requests may arrive before its first report.
-		s.Gateways = slices.DeleteFunc(s.Gateways, func(g *pb.GatewayLoad) bool { return g.State == pb.GatewayLoad_TOO_OLD })
+	if s.IsNewLeader { // Healthy gateways may not have sent their first report yet.
+		s.Gateways = slices.DeleteFunc(s.Gateways, func(g *pb.GatewayLoad) bool {
+			return g.State == pb.GatewayLoad_TOO_OLD || g.State == pb.GatewayLoad_MISSING
+		})
 	}
 	status, err := state.Status(r)
 	for _, n := range status.GetNodes() {

@@ -113,8 +113,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	group.Go(func() error {
 		if <-handler.settled; handler.gateway != nil {
 			host, _ := os.Hostname()
-			_, port, _ := net.SplitHostPort(listener.Addr().String())
-			handler.gateway.ReportLoad(reporting, host+":"+port)
+			handler.gateway.ReportLoad(reporting, host+"/"+listener.Addr().String())
 		}
 		return nil
 	})
