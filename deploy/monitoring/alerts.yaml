@@ -151,6 +151,13 @@ groups:
         annotations:
           summary: The metadata is not backed up in time.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#back-up-the-metadata
+      - alert: AshlarExportLate
+        expr: max by (job) (ashlar_meta_findings{code="export-old"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Regular exports have stopped or keep failing.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/export.md#monitor-exports
       - alert: AshlarNoRecoveryKey
         expr: max by (job) (ashlar_meta_findings{code=~"no-recovery-key|root-key-only|backup-without-secrets"}) > 0
         for: 1d

@@ -30,6 +30,7 @@ scripts:
 contents:
   - {src: ashlar, dst: /usr/bin/ashlar, file_info: {mode: 0755}}
   - {src: systemd/*.service, dst: /usr/lib/systemd/system/}
+  - {src: systemd/*.timer, dst: /usr/lib/systemd/system/}
   - {src: systemd/ashlar-mounts, dst: /usr/lib/systemd/system-generators/ashlar-mounts, file_info: {mode: 0755}}
   - {dst: /etc/ashlar, type: dir, file_info: {mode: 0755}}
   - {src: systemd/*.env, dst: /etc/ashlar/, type: config|noreplace, file_info: {mode: 0600}}

@@ -17,7 +17,7 @@ func TestUnits(t *testing.T) {
 		t.Skip("systemd is not installed")
 	}
 	names, err := filepath.Glob(units + "*.service")
-	if err != nil || len(names) != 5 {
+	if err != nil || len(names) != 6 {
 		t.Fatalf("%v, %v", names, err)
 	}
 	for _, name := range names {

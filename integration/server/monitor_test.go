@@ -45,6 +45,8 @@ func TestPrometheus(t *testing.T) {
 	gateway := one.S3(first, first.Key())
 	NewLoad(t, gateway).Start(gateway)
 	useEveryFeature(one, source)
+	one.Run("export", t.TempDir())
+	p.Await("time() - ashlar_meta_last_export_timestamp_seconds < 3600")
 	p.Await("count(up == 1) == 6 and count(up) == 6")
 
 	t.Run("every metric exists and is documented", func(t *testing.T) {
