@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,13 +121,14 @@ func (s *Store) OpenCurrent(ctx context.Context, bucket, name string) (*Content,
 		}
 		return err
 	})
-	if err != nil || c.version.Size >= 0 {
+	// SeaweedFS serves a folder as an empty object without an ETag, but only to GET.
+	if err != nil || c.version.Size >= 0 && c.version.ETag != "" {
 		return c, err
 	}
 	c.Close()
-	v, _, err := s.Current(ctx, bucket, name)
-	if err != nil {
-		return nil, err
+	v, found, err := s.Current(ctx, bucket, name)
+	if err != nil || !found {
+		return nil, cmp.Or(err, ErrGone)
 	}
 	return s.Open(ctx, v)
 }

@@ -148,6 +148,8 @@ type call struct {
 	body        []byte
 	// result, if set, is the XML element that means success. Slow operations report a failure after the status 200.
 	result string
+	// onServerError, if set, runs before the retry of a status 500. Its error replaces that of the request.
+	onServerError func() error
 }
 
 // retry runs try until it succeeds or fails permanently. If all errors were temporary, it returns Unavailable.
@@ -265,6 +267,9 @@ func (b *watchedBody) Close() error {
 func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Header, err error) {
 	err = s.retry(ctx, func() error {
 		response, err := s.send(ctx, c)
+		if c.onServerError != nil && StatusOf(err) == http.StatusInternalServerError {
+			return cmp.Or(c.onServerError(), err)
+		}
 		if err != nil {
 			return err
 		}

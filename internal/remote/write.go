@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -30,7 +31,38 @@ func (w Writer) send(ctx context.Context, c call) ([]byte, http.Header, error) {
 		sum := md5.Sum(c.body)
 		c.header = append(c.header, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
+	if c.method == http.MethodPut || c.method == http.MethodPost {
+		c.onServerError = func() error { return w.removeEmptyFolder(ctx, c.name) }
+	}
 	return w.Store.fetch(ctx, c)
+}
+
+// removeEmptyFolder is for SeaweedFS, which keeps an empty folder for some minutes, and meanwhile fails to store an object
+// of that name. It returns a Refusal if a folder stays.
+func (w Writer) removeEmptyFolder(ctx context.Context, name string) error {
+	if !w.isFolder(ctx, name) {
+		return nil
+	}
+	stays := &Refusal{Status: http.StatusConflict, Code: "ExistingObjectIsDirectory", role: w.Store.cfg.Role}
+	for _, err := range w.Store.Names(ctx, Listing{Bucket: w.Bucket, Prefix: name + "/"}) {
+		return cmp.Or(err, error(stays))
+	}
+	if err := w.Delete(ctx, name); err != nil || !w.isFolder(ctx, name) {
+		return err
+	}
+	return stays
+}
+
+func (w Writer) isFolder(ctx context.Context, name string) bool {
+	response, err := w.Store.send(ctx, call{bucket: w.Bucket, name: name})
+	if err != nil {
+		return false
+	}
+	if response.Body.Close(); response.ContentLength != 0 || etagIn(response.Header) != "" {
+		return false
+	}
+	_, isObject, err := w.Store.Current(ctx, w.Bucket, name)
+	return err == nil && !isObject
 }
 
 func objectHeaders(mtime string) []string {
