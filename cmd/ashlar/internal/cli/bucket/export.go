@@ -82,7 +82,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
 	flags.StringVar(&cfg.TempDir, "temp-dir", "", "`folder` for temporary files (default $TMPDIR, or /var/tmp)")
 	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
-	cmd.AddCommand(exportRunsCommand(a), exportVerifyCommand(a))
+	cmd.AddCommand(exportRunsCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
 	return cmd
 }
 

@@ -1,0 +1,32 @@
+package bucket
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+func exportForgetCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "forget TARGET",
+		Short: "Stop reporting a retired export target",
+		Long: "forget removes the cluster's record of the last export to TARGET, so status, doctor and the metrics no longer\n" +
+			"show it. A new export can then begin there, as on a replaced disk. forget does not touch the target.\n\n" +
+			"Name a folder of another machine as `ashlar status` does: HOST:FOLDER.",
+		Example: "  ashlar export forget /mnt/usb/ashlar\n  ashlar export forget host1:/mnt/usb/ashlar",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				label, err := lastrun.Forget(cmd.Context(), c, args[0])
+				if err == nil {
+					a.Screen.Notef("the cluster has forgotten its exports to %s; no file was deleted", text.SafeName(label))
+				}
+				return err
+			})
+		},
+	}
+}
