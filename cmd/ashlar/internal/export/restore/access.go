@@ -60,7 +60,8 @@ func (b *bucket) prepare(ctx context.Context) error {
 	differing := slices.DeleteFunc(slices.Clone(accessSettings), func(p *carry.BucketProperty) bool { return p.Same(b.source, b.here) })
 	// An unused bucket may take the export's access settings, unless it has some of its own.
 	isUnused := usage.Total.Objects == 0 && !slices.ContainsFunc(differing, func(p *carry.BucketProperty) bool { return p.Has(b.here) })
-	if b.wasEmpty && (isUnused || len(differing) == 0 && !b.isRenamed()) {
+	isComplete := b.exported.Versions == 0 && len(carry.Export.Bucket.Missing(b.source, b.here)) == 0
+	if b.wasEmpty && !isComplete && (isUnused || len(differing) == 0 && !b.isRenamed()) {
 		return b.close(ctx)
 	}
 	return b.checkBucketInUse(differing)

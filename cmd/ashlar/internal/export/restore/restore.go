@@ -59,7 +59,8 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 	}
 	var unfinished string
 	for _, b := range buckets {
-		if err := b.run(ctx); isRefusal(err) {
+		// The policy of a bucket that is open already may deny even this operator.
+		if err := b.run(ctx); isRefusal(err) || errors.Is(err, client.ErrUnauthorized) {
 			b.fail(export.Entry{}, "%v", err)
 			unfinished = b.name
 		} else if err != nil {
@@ -98,7 +99,8 @@ func (cfg Config) checkCluster(ctx context.Context) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "the exported cluster required encryption at rest, and this cluster does not; "+
 			"encrypt this cluster (`ashlar cluster set --encryption required`), or import with --allow-unencrypted")
 	}
-	return nil
+	_, err := cfg.Client.Cursors(ctx, protocol.GatewayBucket) // Only operators may ask.
+	return err
 }
 
 // chooseBuckets joins the places of each bucket, so that the bucket is opened once, after all of them.

@@ -38,6 +38,7 @@ func TestImport(t *testing.T) {
 	run("in-use", testBucketInUse)
 	run("history", testHistoryInUse)
 	run("renamed", testEarlierRunIntoAnotherBucket)
+	run("empty", testEmptyBucket)
 	run("catalog", testDamagedCatalog)
 }
 
@@ -218,4 +219,29 @@ func testDamagedCatalog(b *bed) {
 	b.flipBit(pages[0])
 	b.expectDamage(filepath.Base(pages[0]))
 	b.expectImport(Config{}, 0, filepath.Base(pages[0]), "only operators")
+}
+
+func testEmptyBucket(b *bed) {
+	describe := func() client.Bucket {
+		here, err := b.to.Bucket(b.Context(), b.bucket)
+		b.must(nil, err)
+		return here
+	}
+	b.create(client.BucketChange{Owner: new("carol")})
+	b.export()
+	b.must(b.to.CreateBucket(b.Context(), b.bucket, client.BucketChange{BlockSize: new(256 << 10)}))
+	if b.expectImport(Config{}, 0); describe().Owner != "carol" || describe().BlockSize != 256<<10 {
+		b.Errorf("a prepared bucket must get its owner, and keep its own settings: %+v", describe())
+	}
+	before := describe().Version
+	if b.expectImport(Config{}, 0); describe().Version != before {
+		b.Error("a repeated import has changed the bucket")
+	}
+
+	b.put(b.from, "a", "1")
+	b.export()
+	b.expectImport(Config{}, 1)
+	b.must(b.to.SetBucket(b.Context(), b.bucket, client.BucketChange{Settings: &client.Settings{client.PolicySetting(
+		`{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject*","Resource":"` + arnOf(b.bucket) + `/*"}]}`)}}))
+	b.expectImport(Config{AcceptWiderAccess: true}, 0, "unauthorized")
 }
