@@ -114,11 +114,11 @@ func (c *Collector) Add(from Sender, report *pb.LoadReportRequest, now time.Time
 		g.sequence, g.heard, g.hasStopped, g.traces = report.Sequence, now, report.IsLast, nil
 		if report.IntervalUs > 0 {
 			kept := g.intervals[max(0, len(g.intervals)+1-windowReports):]
-			g.intervals = slices.Concat(kept, []interval{{now, report.IntervalUs, report.Rows}})
+			g.intervals = slices.Concat(kept, []interval{{now, report.IntervalUs, c.limitRows(from, report.Rows)}})
 		}
 		for _, batch := range report.Traces {
 			g.traces = append(g.traces, batch.Id)
-			c.queueLines(g.name, batch)
+			c.queueLines(from, g.name, batch)
 		}
 	}
 	// A restarted gateway replaces its earlier run.
@@ -133,18 +133,13 @@ func (c *Collector) Add(from Sender, report *pb.LoadReportRequest, now time.Time
 	return resp, nil
 }
 
-// findGateway returns the entry of a gateway. In a full list, a new one replaces a missing one.
+// findGateway returns the entry of a gateway, which it creates if needed.
 func (c *Collector) findGateway(id gatewayID, name string, now time.Time) (*gateway, error) {
 	if g := c.gateways[id]; g != nil {
 		return g, nil
 	}
-	listed := slices.DeleteFunc(slices.Collect(maps.Keys(c.gateways)), func(o gatewayID) bool { return o.IsOperator != id.IsOperator })
-	if len(listed) >= maxGateways {
-		i := slices.IndexFunc(listed, func(o gatewayID) bool { return now.Sub(c.gateways[o].heard) > Window })
-		if i < 0 {
-			return nil, protocol.Errorf(protocol.TooLarge, "the leader collects the load of at most %d gateways", maxGateways)
-		}
-		delete(c.gateways, listed[i])
+	if err := c.makeRoom(id.Sender, now); err != nil {
+		return nil, err
 	}
 	if c.gateways == nil {
 		c.gateways = map[gatewayID]*gateway{}

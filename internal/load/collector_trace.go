@@ -19,6 +19,8 @@ const (
 	phaseOverhead = 72
 	// traceTimeout ends a trace whose lines are not fetched.
 	traceTimeout = 15 * time.Second
+	// maxUnixUs is the end of the year 9999. A later time cannot be printed as JSON.
+	maxUnixUs = 253_402_300_799_999_999
 )
 
 type collectedTrace struct {
@@ -42,15 +44,20 @@ func (c *Collector) findTrace(id uint64) *collectedTrace {
 	return nil
 }
 
-func (c *Collector) queueLines(gateway string, batch *pb.TraceBatch) {
+func (c *Collector) queueLines(from Sender, gateway string, batch *pb.TraceBatch) {
 	t := c.findTrace(batch.Id)
 	if t == nil {
 		return
 	}
-	t.dropped += batch.Dropped
+	limit := maxQueued
+	if !from.IsOperator { // It must not crowd out the lines of trusted gateways.
+		limit /= 2
+	}
+	t.dropped = addCount(t.dropped, batch.Dropped, 1)
 	for _, line := range batch.Lines {
+		line.UnixUs = min(max(line.UnixUs, 0), maxUnixUs)
 		line.Gateway, line.Reason = gateway, c.denials.explain(line.Reason, line.Address)
-		if size := memoryOf(line); t.size+size > maxQueued {
+		if size := memoryOf(line); t.size+size > limit {
 			t.dropped++
 		} else {
 			t.lines, t.size = append(t.lines, line), t.size+size

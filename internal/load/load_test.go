@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -256,4 +257,66 @@ func TestFilters(t *testing.T) {
 			t.Errorf("%v: wrong result, or %v", from, err)
 		}
 	}
+}
+
+func TestOneKeyPosesAsManyGateways(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bed{T: t}
+		rows := make([]*pb.LoadRow, 300)
+		for i := range rows {
+			rows[i] = &pb.LoadRow{Table: pb.LoadRow_KEY, Name: strconv.Itoa(i), Requests: 1}
+		}
+		rows[7].Requests = 701
+		add := func(key string, instance uint64, rows []*pb.LoadRow) error {
+			report := &pb.LoadReportRequest{Instance: instance, Sequence: 1, IntervalUs: uint64(Window.Microseconds()), Rows: rows}
+			_, err := b.leader.Add(Sender{Key: key}, report, time.Now())
+			return err
+		}
+		for i := range uint64(maxGateways) {
+			if err := add("many", i, rows); err != nil {
+				b.Fatal(err)
+			}
+		}
+		if held := b.leader.countRows("many"); held > maxRowsOfKey+maxGateways*(orderCount+1) {
+			b.Errorf("the leader holds %d rows", held)
+		}
+		shown, all := b.rows(pb.LoadRow_KEY, pb.LoadRequest_REQUESTS), uint64(0)
+		for _, row := range shown {
+			all += row.Requests
+		}
+		if shown[0].Requests != 701*maxGateways || all != 1000*maxGateways {
+			b.Errorf("the first row is %v, and all have %d requests", shown[0], all)
+		}
+		if other, same := add("other", 1, nil), add("many", maxGateways, nil); other != nil || same == nil {
+			b.Errorf("with a full list, another key got %v, and the same key %v", other, same)
+		}
+	})
+}
+
+func TestFalseReportsLeaveOthersVisible(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, trace := &bed{T: t}, &pb.TraceRequest{}
+		b.fetch(trace)
+		add := func(from Sender, requests uint64, lines int, unixUs int64) {
+			batch := &pb.TraceBatch{Id: trace.Id}
+			for range lines {
+				batch.Lines = append(batch.Lines, &pb.TraceLine{UnixUs: unixUs})
+			}
+			if _, err := b.leader.Add(from, &pb.LoadReportRequest{
+				Name: from.Key, Sequence: 1, IntervalUs: uint64(Window.Microseconds()),
+				Rows: []*pb.LoadRow{{Name: "total", Requests: requests}}, Traces: []*pb.TraceBatch{batch},
+			}, time.Now()); err != nil {
+				b.Fatal(err)
+			}
+		}
+		add(Sender{Key: "false"}, 1<<64-4096, maxQueued/lineOverhead, math.MaxInt64)
+		add(Sender{Key: "trusted", IsOperator: true}, 4096, 2, 1)
+		if total := b.rows(pb.LoadRow_TOTAL, 0)[0]; total.Requests < 4096 {
+			b.Errorf("the total is %v", total)
+		}
+		lines := b.fetch(trace).Lines
+		if _, err := time.UnixMicro(lines[0].UnixUs).UTC().MarshalJSON(); err != nil || lines[len(lines)-2].Gateway != "trusted" {
+			b.Errorf("the trace ends with %v; the time of its first line: %v", lines[len(lines)-2:], err)
+		}
+	})
 }

@@ -107,7 +107,7 @@ func (r *Recorder) count(q *Request, add func(*pb.LoadRow)) {
 			continue
 		}
 		if len(t) >= maxRows {
-			t.evictLight()
+			t.evictLight(keptRows)
 		}
 		row := t.row(q.keys[i])
 		row.ReceivedBytes += received
@@ -161,7 +161,7 @@ func (r *Recorder) takeReport(now time.Time) *pb.LoadReportRequest {
 	}
 	r.mu.Unlock()
 	for i, t := range counted {
-		t.evictLight()
+		t.evictLight(keptRows)
 		for _, row := range t {
 			row.Table, row.Name = pb.LoadRow_Table(i), clip(row.Name, maxLabel)
 			row.Parent, row.Owner = clip(row.Parent, maxLabel), clip(row.Owner, maxLabel)

@@ -51,16 +51,20 @@ func (t table) row(k rowKey) *pb.LoadRow {
 
 func keyOf(r *pb.LoadRow) rowKey { return rowKey{r.Name, r.Parent, r.Owner} }
 
+// addCount returns sum plus n times scale. It saturates, so that a false report cannot cancel the counts of other gateways.
+func addCount(sum, n uint64, scale float64) uint64 {
+	return uint64(min(float64(sum)+math.Round(float64(n)*scale), 1<<53))
+}
+
 // addRow adds the counts of from, multiplied by scale, to to.
 func addRow(to, from *pb.LoadRow, scale float64) {
-	scaled := func(n uint64) uint64 { return uint64(math.Round(float64(n) * scale)) }
-	to.Requests += scaled(from.Requests)
-	to.Refused += scaled(from.Refused)
-	to.Failed += scaled(from.Failed)
-	to.Throttled += scaled(from.Throttled)
-	to.ReceivedBytes += scaled(from.ReceivedBytes)
-	to.SentBytes += scaled(from.SentBytes)
-	to.Running += from.Running
+	to.Requests = addCount(to.Requests, from.Requests, scale)
+	to.Refused = addCount(to.Refused, from.Refused, scale)
+	to.Failed = addCount(to.Failed, from.Failed, scale)
+	to.Throttled = addCount(to.Throttled, from.Throttled, scale)
+	to.ReceivedBytes = addCount(to.ReceivedBytes, from.ReceivedBytes, scale)
+	to.SentBytes = addCount(to.SentBytes, from.SentBytes, scale)
+	to.Running += min(from.Running, math.MaxUint32-to.Running)
 	for bucket, n := range slices.Backward(from.Latencies) {
 		addLatency(to, bucket, n)
 	}
@@ -70,7 +74,7 @@ func addLatency(r *pb.LoadRow, bucket int, n uint32) {
 	if missing := bucket + 1 - len(r.Latencies); missing > 0 {
 		r.Latencies = append(r.Latencies, make([]uint32, missing)...)
 	}
-	r.Latencies[bucket] += n
+	r.Latencies[bucket] += min(n, math.MaxUint32-r.Latencies[bucket])
 }
 
 func latencyBucket(took time.Duration) int {
@@ -145,14 +149,14 @@ func (t table) keepOnly(rows []*pb.LoadRow) {
 	}
 }
 
-// evictLight keeps the first keptRows of each order.
-func (t table) evictLight() {
-	if len(t) <= orderCount*keptRows {
+// evictLight keeps the first n rows of each order.
+func (t table) evictLight(n int) {
+	if len(t) <= orderCount*n {
 		return
 	}
 	var kept []*pb.LoadRow
 	for order := range orderCount {
-		kept = append(kept, t.heaviest(pb.LoadRequest_Order(order), keptRows)...)
+		kept = append(kept, t.heaviest(pb.LoadRequest_Order(order), n)...)
 	}
 	t.keepOnly(kept)
 }

@@ -84,10 +84,10 @@ func ReadLoad(ctx context.Context, c *client.Client, order string, limit int) (L
 	return loadOf(&resp), nil
 }
 
-// ExplainLoadError replaces the error of a leader that does not have the routes for the load.
+// ExplainLoadError replaces the error of a metaserver that does not have the routes for the load.
 func ExplainLoadError(err error) error {
 	if kind := protocol.KindOf(err); kind == protocol.Unsupported || kind == protocol.NotFound {
-		return protocol.Errorf(protocol.Unsupported, "the leader is too old to collect the load of gateways; upgrade all metaservers to release 0.5")
+		return protocol.Errorf(protocol.Unsupported, "a metaserver is too old to collect the load of gateways; upgrade all metaservers to release 0.5")
 	}
 	return err
 }
