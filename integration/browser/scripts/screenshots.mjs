@@ -66,6 +66,6 @@ await withBrowser(async (browser) => {
   const send = () => Promise.all(urls.map(async (url) => (await fetch(url)).arrayBuffer()));
   await repeatDuring(send, async () => {
     await until("top shows the load", async () => (await ashlar("top", "--once")).total.requests_per_second > 15);
-    await take("load", "/load", 760);
+    await take("load", "/load", 690);
   });
 });

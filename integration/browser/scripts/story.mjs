@@ -205,7 +205,8 @@ async function sortAndDownloadZip({ tab }) {
 async function limitAClient({ tab }) {
   const key = new URL(sharedURL).searchParams.get("X-Amz-Credential").split("/")[0];
   const send = async () => {
-    await (await fetch(sharedURL, { headers: { Range: "bytes=0-9" } })).arrayBuffer();
+    // The key sends the most, so that its row does not move during a click.
+    for (let i = 0; i < 2; i++) await (await fetch(sharedURL, { headers: { Range: "bytes=0-9" } })).arrayBuffer();
     await (await fetch(new URL("/media/<img src=x>", sharedURL))).arrayBuffer();
   };
   await repeatDuring(send, async () => {

@@ -68,7 +68,9 @@ func (all *zips) send(r *web.Request) error {
 	r.W.Header().Set("Content-Type", "application/zip")
 	r.W.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": plan.filename}))
 	if err = plan.write(r); err != nil && r.IsResponding() {
-		r.Alert(fmt.Sprintf("the download of %s has failed: %s", protocol.Quote(plan.filename), protocol.AsError(err).Detail))
+		if r.Context().Err() == nil {
+			r.Alert(fmt.Sprintf("the download of %s has failed: %s", protocol.Quote(plan.filename), protocol.AsError(err).Detail))
+		}
 		// A proxy may hide that the response is aborted. If the last object was itself a zip file, programs would then
 		// take its central directory for that of the download.
 		_, _ = r.W.Write(make([]byte, abortPadding))

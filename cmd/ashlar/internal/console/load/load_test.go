@@ -1,6 +1,8 @@
 package load_test
 
 import (
+	"crypto/rand"
+	"io"
 	"strings"
 	"testing"
 
@@ -26,11 +28,14 @@ func TestTopAndErrors(t *testing.T) {
 	var top, refusals *consoletest.Page
 	wait.For(func() bool {
 		reader.Get("/buckets/docs/content?name=a").Expect(200)
+		_, err := c.Client.Put(t.Context(), "docs", "block", io.LimitReader(rand.Reader, 256<<10))
+		consoletest.Must(t, err)
 		visitor.Get("/docs/%3Cb%3E").Expect(403)
 		top, refusals = operator.Get("/load?sort=bytes").Expect(200), operator.Get("/load/errors").Expect(200)
-		return strings.Contains(top.Body, "/load/limit?name="+key.ID) && strings.Contains(refusals.Body, "AccessDenied")
+		return strings.Contains(top.Body, "/load/limit?name="+key.ID) && strings.Contains(refusals.Body, "AccessDenied") &&
+			strings.Contains(top.Body, "Slowest disks")
 	})
-	top.Expect(200, key.ID+" (test, user/ann)", "ConsoleDownload", "docs", "127.0.0.1")
+	top.Expect(200, key.ID+" (test, user/ann)", "ConsoleDownload", "docs", "127.0.0.1", "Mean latency Node ")
 	if refusals.Expect(200, "403", "docs/<b>").ExpectNo(key.ID); strings.Contains(refusals.Body, "<b>") {
 		t.Error("the name of an object has become markup")
 	}

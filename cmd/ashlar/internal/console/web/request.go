@@ -113,9 +113,9 @@ func (r *Request) Done(address, toast string) error {
 	return nil
 }
 
-// IsResponding reports whether the response has begun, and the browser is still receiving it.
+// IsResponding reports whether the response has begun, and no write has failed.
 func (r *Request) IsResponding() bool {
-	return r.out.status != 0 && r.out.err == nil && r.Context().Err() == nil
+	return r.out.status != 0 && r.out.err == nil
 }
 
 // Alert shows an error on the next page that the browser loads or updates. It is for a response that has already begun.
