@@ -52,7 +52,7 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Buckets",
-			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ImportCommand(a), bucket.ExportCommand(a)},
+			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ImportCommand(a)},
 			rare: list{
 				bucket.EstimateCommand(a), bucket.TrashCommand(a), bucket.LifecycleCommand(a), bucket.ReplicateCommand(a),
 				bucket.ApplyCommand(a), bucket.FeedCommand(a), bucket.WebhookCommand(a), bucket.WebsiteCommand(a),
@@ -69,16 +69,16 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Cluster",
-			daily: list{cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a), cluster.NodeCommand(a)},
+			daily: list{cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.NodeCommand(a)},
 			rare: list{
 				cluster.DiskCommand(a), cluster.MemberCommand(a), cluster.Command(a), cluster.LayoutCommand(a),
 				cluster.JobCommand(a), cluster.GCCommand(a), cluster.ScrubCommand(a), cluster.VerifyCommand(a),
-				cluster.HealthCommand(a), cluster.TraceCommand(a),
+				cluster.HealthCommand(a), cluster.TopCommand(a), cluster.TraceCommand(a),
 			},
 		},
 		{
 			title: "Recovery",
-			rare:  list{cluster.HealCommand(a), cluster.RebuildCommand(a), cluster.SalvageCommand(a)},
+			rare:  list{bucket.ExportCommand(a), cluster.HealCommand(a), cluster.RebuildCommand(a), cluster.SalvageCommand(a)},
 		},
 		{
 			title: "Advanced",
