@@ -17,6 +17,7 @@ import (
 
 const (
 	snapshotPrefix = "export-"
+	snapshotDigits = 8
 	// releaseTimeout bounds the deletion of the snapshot after a run was canceled.
 	releaseTimeout = 10 * time.Second
 )
@@ -53,7 +54,8 @@ func (w *writer) loadPrevious(ctx context.Context) (names []string, err error) {
 	if maps.Copy(w.catalogs, w.manifest.Catalogs); len(w.manifest.Runs) > 0 {
 		buckets, err := w.Reader.Buckets(ctx, w.manifest.Runs.last())
 		if isDamage(err) {
-			return nil, fmt.Errorf("%w; put an intact copy back, or export to a new target", err)
+			w.lastRunDamaged = true
+			w.problemf("", "run %d cannot be restored: %v", w.manifest.Runs.last().Number, err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -96,6 +98,11 @@ func (w *writer) exportBuckets(ctx context.Context, live []string) error {
 			w.problemf(name, "the bucket is not exported: %v", err)
 		} else if err != nil {
 			return err
+		}
+	}
+	for _, name := range w.Catalogs() {
+		if w.lastRunDamaged && !w.updated[w.folderOf(name)] {
+			return protocol.Errorf(protocol.Corrupt, "this run must copy bucket %s, because the last run's list of buckets is damaged; export all buckets", name)
 		}
 	}
 	return nil
@@ -141,7 +148,7 @@ func (w *writer) dropBucket(ctx context.Context, name string) error {
 		w.warnf(name, "the bucket was deleted; run %d is the last that has it, and expires after --keep", w.manifest.Runs.last().Number)
 	}
 	delete(w.buckets, name)
-	if w.catalogs[name], w.updated[w.folderOf(name)] = c, true; len(c.Pages) == 0 {
+	if w.catalogs[name], w.updated[w.folderOf(name)] = c, true; len(c.Pages)+len(c.Gaps) == 0 {
 		delete(w.catalogs, name)
 	}
 	return nil
@@ -174,7 +181,13 @@ func (w *writer) copyBucket(ctx context.Context, name string) error {
 }
 
 // snapshotName is the same in all runs of an export, so that each finds the snapshot of a killed one.
-func (w *writer) snapshotName() string { return snapshotPrefix + w.ID()[:8] }
+func (w *writer) snapshotName() string { return snapshotPrefix + w.ID()[:snapshotDigits] }
+
+// IsSnapshotName reports whether name has the form of an export's temporary snapshot.
+func IsSnapshotName(name string) bool {
+	id, found := strings.CutPrefix(name, snapshotPrefix)
+	return found && len(id) == snapshotDigits && strings.Trim(id, "0123456789abcdef") == ""
+}
 
 func (w *writer) takeSnapshot(ctx context.Context, bucket string) (client.Snapshot, error) {
 	past, err := w.Client.Past(ctx, bucket)
@@ -188,7 +201,7 @@ func (w *writer) takeSnapshot(ctx context.Context, bucket string) (client.Snapsh
 			if _, err := w.Client.DeleteSnapshot(ctx, bucket, s.Name); err != nil {
 				return client.Snapshot{}, err
 			}
-		case strings.HasPrefix(s.Name, snapshotPrefix) && len(s.Name) == len(w.snapshotName()):
+		case IsSnapshotName(s.Name):
 			w.warnf(bucket, "snapshot %s seems to belong to an export to another target; unless that is running, delete it with `ashlar snapshot rm`", s.Name)
 		default:
 			others++

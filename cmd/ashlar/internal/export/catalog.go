@@ -25,6 +25,7 @@ type catalog struct {
 	Run   int64     `json:"run"`
 	Time  time.Time `json:"time"`
 	Pages []page    `json:"pages,omitempty"`
+	Gaps  []gap     `json:"gaps,omitempty"`
 }
 
 type page struct {

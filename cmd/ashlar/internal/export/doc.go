@@ -13,5 +13,5 @@
 //   - Content that a kept run needs is never deleted. A run expires only if both the wall clock and the cluster's
 //     counted time say so, and the latest run never does.
 //   - The journal names a plain file before it is written. A file outside .ashlar that neither the catalog nor the
-//     journal names belongs to the user, and is never changed.
+//     journal names belongs to the user, and is never changed. Only Config.RebuildCatalog moves it.
 package export

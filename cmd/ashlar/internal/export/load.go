@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,6 +37,8 @@ type bucketRun struct {
 	journalDamaged bool
 	hasUserFiles   bool
 	unavailable    atomic.Int64
+	purged         atomic.Int64
+	newGaps        []gap
 
 	// lines has the entries of the catalog that a kept run needs, and after those of each version the source's entry.
 	lines table[Entry]
@@ -85,7 +89,7 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 	}
 	// The source comes first, so that little can change between the snapshot and the reading of tags and locks.
 	for _, step := range []func(context.Context) error{
-		b.loadSource, b.loadCatalog, b.loadJournal, b.loadListings,
+		b.loadSource, b.loadCatalog, b.loadJournal, b.displaceUnlisted, b.loadListings,
 		b.retirePlainFiles, b.planTransfers, b.prepareTransfers, b.runTransfers, b.writeCatalog,
 	} {
 		err := step(ctx)
@@ -95,6 +99,12 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 		if err != nil {
 			return Bucket{}, catalog{}, err
 		}
+	}
+	if n := b.purged.Load(); n > 0 {
+		w.warnf(name, "the run lacks %s that a client or a lifecycle rule has permanently deleted meanwhile", text.Count(n, "noncurrent version"))
+	}
+	if from != nil && from.replacedMarkers > 0 {
+		w.warnf(name, "the run has new ids for %s that a client has removed meanwhile", text.Count(from.replacedMarkers, "delete marker"))
 	}
 	return b.result, b.catalog, nil
 }
@@ -132,6 +142,7 @@ func (b *bucketRun) loadVersion(ctx context.Context, e Entry) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.describe(), err)
 		} else if purged {
+			b.purged.Add(1)
 			return nil
 		}
 		if e.PartTable, err = b.source.readPartTable(ctx, e); protocol.KindOf(err) == protocol.DataLost {
@@ -153,17 +164,24 @@ func (b *bucketRun) loadVersion(ctx context.Context, e Entry) error {
 
 // isDamage reports whether a metadata file of the export is damaged or missing.
 func isDamage(err error) bool {
-	return protocol.KindOf(err) == protocol.Corrupt || protocol.KindOf(err) == protocol.NotFound
+	return protocol.KindOf(err) == protocol.Corrupt || protocol.KindOf(err) == protocol.NotFound || errors.Is(err, syscall.EIO)
 }
 
 func (b *bucketRun) loadCatalog(ctx context.Context) error {
+	var lastName string
 	for e, err := range b.entries(ctx, b.name, "") {
-		switch {
-		case isDamage(err):
-			return bucketError{fmt.Errorf("%w; put an intact copy back, or export to a new target", err)}
-		case err != nil:
+		if isDamage(err) {
+			if err = b.dropDamagedPage(err, lastName); err == nil {
+				continue
+			}
+		}
+		if err != nil {
 			return err
-		case !b.manifest.Runs.need(e):
+		}
+		if n := len(b.newGaps); n > 0 && b.newGaps[n-1].Last == "" {
+			b.newGaps[n-1].Last = e.Name
+		}
+		if lastName = e.Name; !b.manifest.Runs.need(e) {
 			continue
 		}
 		if b.putLine(e); e.SHA256 != "" {

@@ -42,7 +42,8 @@ func (b *bucketRun) writeCatalog(ctx context.Context) error {
 	if err == nil {
 		err = out.flush()
 	}
-	b.catalog = catalog{Run: b.run.Number, Time: time.Now().UTC(), Pages: out.pages}
+	gaps := append(b.manifest.Runs.gaps(b.manifest.Catalogs[b.name]), b.newGaps...)
+	b.catalog = catalog{Run: b.run.Number, Time: time.Now().UTC(), Pages: out.pages, Gaps: gaps}
 	return err
 }
 

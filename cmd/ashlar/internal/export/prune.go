@@ -75,7 +75,8 @@ func (w *writer) pruneVersions(ctx context.Context, buckets map[string]string, r
 			}
 		}
 		isNeeded, known := needed.get(f.Name)
-		if isNeeded || !intact[folder] || !known && resumable[folder] {
+		hasGaps := len(w.manifest.Runs.gaps(w.manifest.Catalogs[buckets[folder]])) > 0
+		if isNeeded || !intact[folder] || !known && (resumable[folder] || hasGaps) {
 			return true, nil
 		}
 		w.result.PrunedFiles++

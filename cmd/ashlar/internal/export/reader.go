@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +14,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/protocol"
@@ -32,6 +35,9 @@ type Reader struct {
 	files     target.Target
 	encrypted bool
 	manifest  manifest
+
+	refreshing sync.Mutex
+	refreshed  atomic.Pointer[Reader]
 }
 
 func newReader(t target.Target, keys *target.Keys) *Reader {
@@ -44,22 +50,29 @@ func newReader(t target.Target, keys *target.Keys) *Reader {
 // Open reads the manifest of an export. keys must be nil unless the export is encrypted.
 func Open(ctx context.Context, t target.Target, keys *target.Keys) (*Reader, error) {
 	r := newReader(t, keys)
+	if err := r.loadManifest(ctx); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Reader) loadManifest(ctx context.Context) error {
 	file := r.withSuffix(manifestPath)
 	data, err := r.readFile(ctx, file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, r.explainNoManifest(ctx)
+		return r.explainNoManifest(ctx)
 	case errors.Is(err, target.ErrWrongIdentity):
-		return nil, err
+		return err
 	case err != nil:
-		return nil, r.fileError(file, err)
+		return r.fileError(file, err)
 	}
 	if r.manifest, err = parseManifest(data); errors.Is(err, errNewerFormat) {
-		return nil, protocol.Errorf(protocol.Unsupported, "cannot read %s in %s: %w", file, t.Name(), err)
+		return protocol.Errorf(protocol.Unsupported, "cannot read %s in %s: %w", file, r.files.Name(), err)
 	} else if err != nil {
-		return nil, r.damaged(file, err)
+		return r.damaged(file, err)
 	}
-	return r, nil
+	return nil
 }
 
 func (r *Reader) explainNoManifest(ctx context.Context) error {
@@ -98,7 +111,7 @@ func (r *Reader) Catalogs() []string { return slices.Sorted(maps.Keys(r.manifest
 
 // Buckets returns the buckets of a run, sorted by name.
 func (r *Reader) Buckets(ctx context.Context, run Run) (buckets []Bucket, err error) {
-	data, err := r.readRef(ctx, run.Buckets)
+	data, err := r.readRunFile(ctx, run, run.Buckets)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +129,7 @@ func (r *Reader) Identities(ctx context.Context, run Run) ([]byte, error) {
 	if run.Identities == nil {
 		return nil, nil
 	}
-	return r.readRef(ctx, *run.Identities)
+	return r.readRunFile(ctx, run, *run.Identities)
 }
 
 // Versions iterates over the versions and delete markers that a run has below a prefix: by name, and for each name
@@ -124,7 +137,7 @@ func (r *Reader) Identities(ctx context.Context, run Run) ([]byte, error) {
 // file follows. Any other error ends the iteration.
 func (r *Reader) Versions(ctx context.Context, run Run, bucket, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		for e, err := range r.entries(ctx, bucket, prefix) {
+		for e, err := range r.followEntries(ctx, runList{run}, bucket, prefix) {
 			if err == nil && !strings.HasPrefix(e.Name, prefix) {
 				return
 			}
@@ -139,8 +152,8 @@ func (r *Reader) Versions(ctx context.Context, run Run, bucket, prefix string) i
 func (r *Reader) Contents(ctx context.Context, bucket string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		var last string
-		for e, err := range r.entries(ctx, bucket, "") {
-			if err == nil && (e.DeleteMarker || e.File == last || !r.manifest.Runs.need(e)) {
+		for e, err := range r.followEntries(ctx, r.manifest.Runs, bucket, "") {
+			if err == nil && (e.DeleteMarker || e.File == last || !r.manifest.Runs.need(e) || !r.newest().manifest.Runs.need(e)) {
 				continue
 			}
 			if last = e.File; !yield(e, err) {
@@ -153,6 +166,17 @@ func (r *Reader) Contents(ctx context.Context, bucket string) iter.Seq2[Entry, e
 // Open returns the content of a version. It fails with NotFound if the file is missing, and with DataLost if it was
 // never copied. If the content is damaged, Read fails with Corrupt instead of returning the last bytes.
 func (r *Reader) Open(ctx context.Context, e Entry) (io.ReadCloser, error) {
+	content, err := r.openContent(ctx, e)
+	if protocol.KindOf(err) != protocol.NotFound {
+		return content, err
+	}
+	if e, err = r.refreshEntry(ctx, e); err != nil {
+		return nil, err
+	}
+	return r.openContent(ctx, e)
+}
+
+func (r *Reader) openContent(ctx context.Context, e Entry) (io.ReadCloser, error) {
 	switch {
 	case e.DeleteMarker:
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%s is a delete marker, which has no content", e.describe())
@@ -175,13 +199,18 @@ func (r *Reader) Open(ctx context.Context, e Entry) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, r.fileError(file, err)
 	}
-	return &verifier{ReadCloser: content, export: r, file: file, size: e.Size, want: e.SHA256, hash: sha256.New()}, nil
+	damaged := func(cause error) error {
+		_, err := r.refreshEntry(ctx, e) // If e has expired, its path may have other content now.
+		return cmp.Or(err, r.damaged(file, cause))
+	}
+	return &verifier{ReadCloser: content, export: r, damaged: damaged, file: file, size: e.Size, want: e.SHA256, hash: sha256.New()}, nil
 }
 
 // verifier checks the size and the checksum of a file, even for a caller that never reads up to io.EOF.
 type verifier struct {
 	io.ReadCloser
 	export     *Reader
+	damaged    func(cause error) error
 	file, want string
 	size, read int64
 	hash       hash.Hash
@@ -202,9 +231,9 @@ func (v *verifier) Read(p []byte) (int, error) {
 	}
 	switch ended := err == io.EOF; {
 	case v.read > v.size || ended && v.read < v.size:
-		v.err = v.export.damaged(v.file, fmt.Errorf("its size is not %d bytes", v.size))
+		v.err = v.damaged(fmt.Errorf("its size is not %d bytes", v.size))
 	case ended && hex.EncodeToString(v.hash.Sum(nil)) != v.want:
-		v.err = v.export.damaged(v.file, errChecksum)
+		v.err = v.damaged(errChecksum)
 	case ended || err == nil:
 		v.err = err
 		return n, err

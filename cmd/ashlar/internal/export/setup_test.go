@@ -154,8 +154,8 @@ type world struct {
 // state describes the versions of each BUCKET/NAME, the oldest first.
 type state map[string][]string
 
-func newWorld(t *testing.T) *world {
-	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1))
+func newWorld(t *testing.T, opts ...ashlartest.Option) *world {
+	cluster := ashlartest.Start(t, append(opts, ashlartest.WithMetaservers(1))...)
 	w := &world{T: t, cluster: cluster, c: cluster.Client(), dir: t.TempDir(), states: map[int64]state{}}
 	w.cfg = Config{Client: w.c, Keep: time.Hour, TempDir: t.TempDir()}
 	must(w.c.CreateBucket(t.Context(), "plain", client.BucketChange{}))

@@ -28,6 +28,8 @@ type source struct {
 	bucket    string
 	snapshot  client.Snapshot
 	versioned bool
+	// replacedMarkers counts the delete markers for which list has substituted another.
+	replacedMarkers int64
 }
 
 // readSettings returns the bucket's settings as JSON. It must run after the snapshot was taken.
@@ -87,6 +89,7 @@ func (s *source) list(ctx context.Context, emit func(Entry) error) error {
 			if latest = s.entryOf(v.Object, true, true); !e.DeleteMarker {
 				// The delete marker that hid this version has been removed since. Another one keeps the name deleted.
 				latest.VersionID, latest.LogVersion, latest.Modified = protocol.VersionIDOf(s.snapshot.At), s.snapshot.At, s.time()
+				s.replacedMarkers++
 			}
 			err = emit(latest)
 		}

@@ -54,6 +54,7 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 		case failed != nil:
 			return bucketError{failed}
 		case purged:
+			b.purged.Add(1)
 			b.outcomes.put(e.key(), outcome{Purged: true})
 			return nil
 		case protocol.KindOf(read.error) != protocol.DataLost && b.unavailable.Add(1) > maxUnavailable:

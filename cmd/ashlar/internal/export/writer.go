@@ -44,6 +44,8 @@ type Config struct {
 	AllowUnencrypted bool
 	// AcceptRollback continues an export although the cluster was restored from a backup since its last run.
 	AcceptRollback bool
+	// RebuildCatalog drops damaged catalog files. Earlier runs then lack their entries permanently.
+	RebuildCatalog bool
 	// PortableNames makes a new export map names for Windows and macOS, even if the target could hold them.
 	PortableNames bool
 	// Parallel is DefaultParallel if it is zero.
@@ -69,6 +71,8 @@ type writer struct {
 	catalogs map[string]catalog
 	// updated has the folders of the buckets that this run has brought up to date.
 	updated map[string]bool
+	// lastRunDamaged means that buckets began empty, so a bucket that is not updated would drop out of the export.
+	lastRunDamaged bool
 
 	mu       sync.Mutex
 	progress Progress
@@ -267,8 +271,11 @@ func (w *writer) commitRun(ctx context.Context, atStart *pb.ClusterStatus) (err 
 
 func (w *writer) exportIdentities(ctx context.Context) error {
 	if w.Config.Identities == nil {
-		if last := w.manifest.Runs.last(); last.Identities != nil {
-			w.warnf("", "run %d has keys and identities, and this run has none; add --keys, or they expire with that run", last.Number)
+		for _, run := range slices.Backward(w.manifest.Runs) {
+			if run.Identities != nil {
+				w.warnf("", "run %d has keys and identities, and this run has none; add --keys, or they expire with that run", run.Number)
+				break
+			}
 		}
 		return nil
 	}

@@ -13,10 +13,16 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
 func (w *world) latestEntry(bucket, name string) (latest Entry) {
@@ -111,6 +117,7 @@ func TestChangesAfterTheSnapshot(t *testing.T) {
 	w.states[1] = want
 	w.checkRuns()
 	w.expectNotice("snapshots are not exported")
+	w.expectNotice("lacks 1 noncurrent version")
 }
 
 func TestDeletedAndRecreatedBuckets(t *testing.T) {
@@ -253,6 +260,35 @@ func TestRefusals(t *testing.T) {
 	check(os.RemoveAll(w.dir))
 	check(os.Mkdir(w.dir, 0o700))
 	w.expectRefusal("not mounted")
+}
+
+func TestEncryptedCluster(t *testing.T) {
+	w := newWorld(t, func(c *embedded.Config) { c.DisksAreEncrypted = true })
+	w.put("plain/a", "1")
+	check(w.c.Ask(w.Context(), protocol.PathClusterSet, &pb.ClusterSetRequest{RequireEncryption: true}, &pb.ClusterSetAnswer{}))
+	w.expectRefusal("the cluster requires encryption")
+	w.cfg.AllowUnencrypted = true
+	w.export()
+	w.cfg.AllowUnencrypted = false
+	w.expectRefusal("the cluster requires encryption")
+	w.dir, w.cfg.Keys = t.TempDir(), newKeys()
+	w.export()
+	w.equal("the run says so", true, w.open().Runs()[0].EncryptionRequired)
+}
+
+func TestHiddenBuckets(t *testing.T) {
+	ca, dir := trusttest.New(t), t.TempDir()
+	check(os.Mkdir(filepath.Join(dir, "meta-1"), 0o700))
+	check(os.WriteFile(filepath.Join(dir, "meta-1", "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
+	w := newWorld(t, func(c *embedded.Config) {
+		c.Dir, c.MetaTLS, c.BlockTLS = dir, ca.Issue(trust.Meta), ca.Issue(trust.Block)
+	})
+	w.c = w.cluster.Open(client.Config{TLS: ca.Issue(trust.Admin)})
+	must(w.c.CreateBucket(w.Context(), "tenant", client.BucketChange{Owner: new("other")}))
+	made := must(admin.New(w.c).CreateKey(w.Context(), &pb.KeyCreateRequest{Grants: []*pb.Grant{{Verbs: uint32(access.All)}}}))
+	key := must(access.NewKey(made.GetKey().GetId(), made.GetSecret()))
+	w.cfg.Client = w.cluster.Open(client.Config{TLS: ca.Issue(trust.Client), Key: key})
+	w.expectRefusal("buckets that this key does not see")
 }
 
 func secretIdentities(context.Context, *client.Client) ([]byte, []string, error) {

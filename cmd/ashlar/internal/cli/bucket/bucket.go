@@ -81,6 +81,10 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				b, err := c.DeleteBucket(cmd.Context(), cmdutil.BucketArgument(args))
+				if errors.Is(err, client.ErrBucketNotEmpty) {
+					past, _ := c.Past(cmd.Context(), cmdutil.BucketArgument(args)) // The key may not be allowed to list snapshots.
+					noteExportSnapshots(a, cmdutil.BucketArgument(args), past.Snapshots)
+				}
 				switch {
 				case errors.Is(err, client.ErrBucketNotEmpty):
 					return app.WithHint(err,

@@ -37,7 +37,8 @@ func ExportCommand(a *app.App) *cobra.Command {
 		Long: "export copies all buckets, or those of --bucket, to TARGET: an existing folder, or the URL\n" +
 			"https://HOST/BUCKET[/PREFIX] of an S3 store. Each bucket is copied from a snapshot, while writers go on.\n" +
 			"Current objects become the files TARGET/BUCKET/NAME. TARGET/.ashlar has the older versions, and a catalog\n" +
-			"with ids, checksums, metadata, tags, locks and settings. `ashlar import TARGET` restores them.\n\n" +
+			"with ids, checksums, metadata, tags, locks and settings. `ashlar import TARGET` restores them.\n" +
+			"Snapshots hold only current objects, so tags, locks and noncurrent versions are read during the run.\n\n" +
 			"A later run sends only what has changed. What was deleted or replaced stays restorable for --keep. You can\n" +
 			"stop export at any time: the previous run stays restorable, and the same command resumes. If a bucket or an\n" +
 			"object cannot be read, export copies the rest and exits with 10.\n\n" +
@@ -77,6 +78,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&keys, "keys", false, "also export access keys with their secrets, users, groups, roles and policies")
 	flags.BoolVar(&cfg.AllowUnencrypted, "allow-unencrypted", false, "write secrets, or the content of an encrypted cluster, without encryption")
 	flags.BoolVar(&cfg.AcceptRollback, "accept-rollback", false, "continue although the cluster was restored from a backup since the last run")
+	flags.BoolVar(&cfg.RebuildCatalog, "rebuild-catalog", false, "rebuild damaged catalog files from the cluster; earlier runs lose the versions in them")
 	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
 	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
 	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")

@@ -68,7 +68,7 @@ func verifyExport(ctx context.Context, a *app.App, r *export.Reader, parallel in
 	switch latest := r.Runs()[done.Runs-1]; {
 	case done.Damaged > 0:
 		return app.WithHint(protocol.Errorf(protocol.Corrupt, "files of the export that are missing or damaged: %d", done.Damaged),
-			"if an export ran meanwhile, verify again; otherwise delete the damaged files of objects, and `ashlar export` copies those that the cluster still has")
+			"delete the damaged files of objects, and `ashlar export` copies those that the cluster still has")
 	case latest.Problems > 0:
 		a.Screen.Notef("%s", describeIncomplete(latest))
 		return &app.Partial{Failed: int(latest.Problems), All: int(done.Files + latest.Problems)}

@@ -128,6 +128,7 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
 	}
+	noteExportSnapshots(a, bucket, past.Snapshots)
 	// A key may have permission to read a bucket's history but not its settings.
 	if b, err := c.Bucket(ctx, bucket); err == nil && b.SnapshotSchedule.Every > 0 {
 		a.Screen.Printf("schedule: %s\n", bucketsetting.ScheduleText(b.SnapshotSchedule))

@@ -85,6 +85,8 @@ func (f *TargetFlags) Open(a *app.App, arg string) (t target.Target, keys *targe
 	switch {
 	case strings.Contains(f.IdentityFile, "AGE-SECRET-KEY-"):
 		err = protocol.Errorf(protocol.InvalidArgument, "--age-identity must name a file, and not be the key itself")
+	case f.cmd.Flags().Changed("age-recipient") && len(f.recipients) == 0:
+		err = protocol.Errorf(protocol.InvalidArgument, "--age-recipient must be a public key, but is empty")
 	case f.IdentityFile != "":
 		keys, err = target.ReadKeys(f.IdentityFile, f.recipients)
 	case f.cmd.Flags().Changed("age-identity"): // An unset shell variable must not turn encryption off.

@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"sync"
 
@@ -103,6 +104,8 @@ func (v *verification) note(e export.Entry, err error) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
+	case errors.Is(err, export.ErrExpired):
+		return nil
 	case err == nil && e.Name != "":
 		v.done.Files, v.done.Bytes = v.done.Files+1, v.done.Bytes+e.Size
 		v.report(v.done, nil)
