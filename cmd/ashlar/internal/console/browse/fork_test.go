@@ -61,7 +61,9 @@ func TestUnfinishedFork(t *testing.T) {
 	f := &site{s.Console, s.Browser, t, "slow"}
 	page := s.Await(f.url(""), "1 of 2 objects so far").Expect(200, "read-only").ExpectNo("Fork bucket…")
 	s.Get("/buckets").Expect(200, "forking")
+	s.Post(f.url("/zip"), "item", "folder:").Expect(412, "could lack objects")
 	s.Post(s.link(page, "/job/cancel")).Expect(200, "Canceled")
 	s.Get(f.url("")).Expect(200, "an incomplete fork of docs", "Delete all objects")
 	s.Get("/buckets").Expect(200, "incomplete fork")
+	s.Post(f.url("/zip"), "item", "folder:").Expect(412, "could lack objects")
 }

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxZips limits the console's concurrent zip downloads, and maxKeyZips those of one access key.
-	maxZips, maxKeyZips = 8, 3
+	// maxZips limits the console's concurrent zip downloads, and maxOwnZips those of one user or key.
+	maxZips, maxOwnZips = 8, 3
 	// abortPadding is more than the 64 KiB at the end of a file in which programs look for a zip file's central directory.
 	abortPadding = 128 << 10
 	// renamedList is the file in a zip file that lists the objects whose names were changed.
@@ -29,24 +29,24 @@ const (
 // zips tracks one console's running zip downloads.
 type zips struct {
 	mu sync.Mutex
-	// keyIDs has the access key of each download.
-	keyIDs []string
+	// principals has the user or key of each download.
+	principals []string
 }
 
-func (all *zips) begin(keyID string) (end func(), err error) {
+func (all *zips) begin(principal string) (end func(), err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	own := len(slices.DeleteFunc(slices.Clone(all.keyIDs), func(id string) bool { return id != keyID }))
-	if own >= maxKeyZips || len(all.keyIDs) >= maxZips {
+	own := len(slices.DeleteFunc(slices.Clone(all.principals), func(id string) bool { return id != principal }))
+	if own >= maxOwnZips || len(all.principals) >= maxZips {
 		return nil, protocol.Errorf(protocol.Busy,
-			"too many zip downloads are running: %d of yours, and %d in all; try again when one has finished", own, len(all.keyIDs))
+			"too many zip downloads are running: %d of yours, and %d in all; try again when one has finished", own, len(all.principals))
 	}
-	all.keyIDs = append(all.keyIDs, keyID)
+	all.principals = append(all.principals, principal)
 	return func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		i := slices.Index(all.keyIDs, keyID)
-		all.keyIDs = slices.Delete(all.keyIDs, i, i+1)
+		i := slices.Index(all.principals, principal)
+		all.principals = slices.Delete(all.principals, i, i+1)
 	}, nil
 }
 
@@ -55,7 +55,7 @@ func (all *zips) send(r *web.Request) error {
 	if err := r.ReadForm(); err != nil {
 		return err
 	}
-	end, err := all.begin(r.Who.Key.ID)
+	end, err := all.begin(r.Principal())
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (all *zips) send(r *web.Request) error {
 		}
 		// A proxy may hide that the response is aborted. If the last object was itself a zip file, programs would then
 		// take its central directory for that of the download.
-		_, _ = r.W.Write(make([]byte, abortPadding))
+		r.Pad(abortPadding)
 	}
 	return err
 }

@@ -26,20 +26,20 @@ func TestZipPlanIsBounded(t *testing.T) {
 
 func TestRunningZipsAreBounded(t *testing.T) {
 	var all zips
-	begin := func(keyID string, fits bool) func() {
+	begin := func(principal string, fits bool) func() {
 		t.Helper()
-		end, err := all.begin(keyID)
+		end, err := all.begin(principal)
 		if (err == nil) != fits {
-			t.Fatalf("%s after %q: %v", keyID, all.keyIDs, err)
+			t.Fatalf("%s after %q: %v", principal, all.principals, err)
 		}
 		return end
 	}
 	var end func()
-	for range maxKeyZips {
+	for range maxOwnZips {
 		end = begin("ann", true)
 	}
 	begin("ann", false)
-	for i := maxKeyZips; i <= maxZips; i++ {
+	for i := maxOwnZips; i <= maxZips; i++ {
 		begin(fmt.Sprint(i), i < maxZips)
 	}
 	end()

@@ -44,6 +44,10 @@ func planZip(r *web.Request) (*zipPlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if fork := s.UnfinishedFork(); fork != "" && s.HasFolders {
+		return nil, protocol.Errorf(protocol.PreconditionFailed,
+			"the zip file could lack objects, because the bucket is %s; select single objects, or download from the source bucket", fork)
+	}
 	folder := s.Prefix[:strings.LastIndexByte(s.Prefix, '/')+1]
 	p := &zipPlan{place: s.place, base: folder, paths: newZipPaths()}
 	if len(s.Items) == 1 && s.HasFolders {

@@ -12,10 +12,14 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // expectZip compares a download with paths and contents.
@@ -78,23 +82,25 @@ func (w onWrite) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-func TestAFailedZipIsInvalid(t *testing.T) {
-	t.Parallel()
-	s := openSite(t, "docs", client.BucketChange{})
-	// The bytes before the failure are those of valid zip files.
-	var inner bytes.Buffer
-	must(t, zip.NewWriter(&inner).Close())
-	s.put("a.zip", strings.Repeat(inner.String(), 20_000))
-	s.put("b", "deleted during the download")
-
+// serveZips starts a console that calls before ahead of each write of a zip file.
+func (s *site) serveZips(before func(*web.Request)) *consoletest.Browser {
 	section := browse.Section()
 	route := &section.Routes[slices.IndexFunc(section.Routes, func(r web.Route) bool { return strings.HasSuffix(r.Pattern, "/zip") })]
 	send := route.Handle
 	route.Handle = func(r *web.Request) error {
-		r.W = onWrite{r.W, func() { _ = s.Client.Delete(t.Context(), "docs", "b") }}
+		r.W = onWrite{r.W, func() { before(r) }}
 		return send(r)
 	}
-	b, key := s.Serve(s.Config, section), s.CreateKey("all:docs")
+	return s.Serve(s.Config, section)
+}
+
+// expectInvalidZip downloads the bucket, whose first object consists of valid zip files.
+func (s *site) expectInvalidZip(b *consoletest.Browser, key access.Key) {
+	t := s.t
+	var inner bytes.Buffer
+	must(t, zip.NewWriter(&inner).Close())
+	s.put("a.zip", strings.Repeat(inner.String(), 20_000))
+	s.put("b", "never sent")
 	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/buckets").Expect(200)
 	r, err := http.NewRequest(http.MethodPost, b.Header.Get("Origin")+s.url("/zip")+"?item="+url.QueryEscape("folder:"), nil)
 	must(t, err)
@@ -109,7 +115,45 @@ func TestAFailedZipIsInvalid(t *testing.T) {
 	if _, err := zip.NewReader(bytes.NewReader(received), int64(len(received))); err == nil {
 		t.Error("the incomplete download opens as a zip file")
 	}
+}
+
+func TestAFailedZipIsInvalid(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	b := s.serveZips(func(*web.Request) { _ = s.Client.Delete(t.Context(), "docs", "b") })
+	s.expectInvalidZip(b, s.CreateKey("all:docs"))
 	if alert := findAll(b.Get("/buckets"), `data-alert="([^"]*)"`); !strings.Contains(alert[0], `"b" cannot be read`) {
 		t.Errorf("the next page says %q", alert)
+	}
+}
+
+func TestARateLimitedZipIsInvalidAfterSignOut(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	key := s.CreateKey("all:docs")
+	_, _, err := admin.New(s.Client).SetLimit(t.Context(), identities.KeyLimit(key.ID), func(l *pb.Limit) { l.BytesPerSecond = 32 << 10 })
+	must(t, err)
+	var b *consoletest.Browser
+	b = s.serveZips(func(r *web.Request) {
+		if r.Context().Err() == nil {
+			b.Post("/signout")
+			<-r.Context().Done()
+		}
+	})
+	s.expectInvalidZip(b, key)
+}
+
+func TestZipsCountForTheUserOfAKey(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	s.put("a", "text")
+	ann := &pb.Identity{Kind: identities.User, Name: "ann", Grants: []*pb.Grant{{Verbs: uint32(access.Read | access.List), Bucket: "docs"}}}
+	_, err := admin.New(s.Client).PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: ann})
+	must(t, err)
+	b := s.serveZips(func(r *web.Request) { r.W.Header().Set("Principal", r.Principal()) })
+	key := s.CreateKeyAs(&pb.KeyCreateRequest{Name: "test", User: "ann"})
+	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/buckets").Expect(200)
+	if got := b.Post(s.url("/zip"), "item", "folder:").Expect(200).Header.Get("Principal"); got != "user/ann/ashlar" {
+		t.Errorf("the download counts for %q", got)
 	}
 }

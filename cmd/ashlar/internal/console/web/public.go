@@ -34,9 +34,10 @@ func (r *Request) IsPublic(bucket string) (bool, error) {
 	return byPolicy || byACL && !block.GetIgnorePublicAcls() && string(values[kindOwnership]) != protocol.BucketOwnerEnforced, nil
 }
 
-// readSettings adds the settings that the bucket has and the user may read to values.
+// readSettings adds the settings that the bucket has and the user may read to values. The level Session saves the list of
+// buckets a quorum round trip for each row.
 func (r *Request) readSettings(bucket string, values map[pb.SettingKind][]byte, kinds ...pb.SettingKind) error {
-	b, err := r.Client.Bucket(r.Context(), bucket, client.WithSettings(kinds...))
+	b, err := r.Client.Bucket(r.Context(), bucket, client.WithSettings(kinds...), client.WithLevel(client.Session))
 	switch failure := protocol.KindOf(err); {
 	case failure == protocol.Unauthorized && len(kinds) > 1:
 		return errors.Join(r.readSettings(bucket, values, kinds[0]), r.readSettings(bucket, values, kinds[1:]...))

@@ -3,8 +3,10 @@ package web
 import (
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 )
 
@@ -32,6 +34,20 @@ func (s *Server) limitTransfer(r *Request, handle func(*Request) error) error {
 
 // AwaitRateLimit counts one more request for the rate limits, and waits for its turn. It is for downloads of many objects.
 func (r *Request) AwaitRateLimit() error { return r.limit.AwaitRequest() }
+
+// Principal identifies the user behind the request, or else its long-term key. Limits on concurrency count by it, because
+// users can make themselves new keys and STS sessions.
+func (r *Request) Principal() string {
+	subjects := r.signIn.checked.Load().GetLimitSubjects()
+	for _, scope := range []string{identities.ScopeUser, identities.ScopeKey} {
+		for _, subject := range subjects {
+			if strings.HasPrefix(subject, scope+"/") {
+				return subject
+			}
+		}
+	}
+	return r.Who.Key.ID
+}
 
 type limitedBody struct {
 	io.Reader

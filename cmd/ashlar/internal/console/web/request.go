@@ -113,6 +113,9 @@ func (r *Request) Done(address, toast string) error {
 	return nil
 }
 
+// Pad sends n zero bytes. It bypasses the rate limits, whose waits fail once the sign-in has ended.
+func (r *Request) Pad(n int) { _, _ = r.out.Write(make([]byte, n)) }
+
 // IsResponding reports whether the response has begun, and no write has failed.
 func (r *Request) IsResponding() bool {
 	return r.out.status != 0 && r.out.err == nil
