@@ -60,14 +60,19 @@ func (v *visit) walkCommands(at *target, changes bool) {
 	}
 	fill := strings.NewReplacer("OWN", v.key.ownBucket(), "AT", versionText(at), "B", at.bucket)
 	for _, line := range lines {
-		line = fill.Replace(line)
-		args := append(strings.Fields(line), "--use-key", filepath.Join(v.w.machine.Dir, v.key.id+".key"), "--connect-timeout", "1m")
-		if !strings.HasPrefix(line, "get ") {
-			args = append(args, "-o", "json")
-		}
-		out, _ := v.w.runAsUser(args...)
-		if v.judge("ashlar "+line, out); strings.Contains(string(out), "--help") {
-			v.w.t.Errorf("the probe `ashlar %s` is not understood: %s", line, out)
-		}
+		_, _ = v.runCommand(fill.Replace(line))
 	}
+}
+
+// runCommand runs a command with the key, and judges its output.
+func (v *visit) runCommand(line string) ([]byte, error) {
+	args := append(strings.Fields(line), "--use-key", filepath.Join(v.w.machine.Dir, v.key.id+".key"), "--connect-timeout", "1m")
+	if !strings.HasPrefix(line, "get ") {
+		args = append(args, "-o", "json")
+	}
+	out, err := v.w.runAsUser(args...)
+	if v.judge("ashlar "+line, out); strings.Contains(string(out), "--help") {
+		v.w.t.Errorf("the probe `ashlar %s` is not understood: %s", line, out)
+	}
+	return out, err
 }

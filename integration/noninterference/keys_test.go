@@ -89,7 +89,7 @@ func draw[T any](w *world, choices ...T) T { return choices[w.random.IntN(len(ch
 func (w *world) drawKeys() []*key {
 	keys := []*key{
 		{owner: neighbour, hasWildcard: true, manages: true, lists: nothing, reads: nothing},
-		{owner: protocol.DefaultOwner, hasWildcard: true, lists: nothing, reads: nothing},
+		{owner: protocol.DefaultOwner, hasWildcard: true, manages: true, lists: nothing, reads: nothing},
 		{form: byGrants, lists: nothing, reads: nothing, writes: true},
 		{form: byGrants, lists: everything},
 		{form: draw(w, byKeyPolicy, byBucketPolicy), lists: topLevel},

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEveryRouteHasAProbe(t *testing.T) {
-	native, operations := append(nativeProbes(&target{}, "own"), identityProbes(nil)...), s3Probes(&target{}, "own")
+	native, operations := slices.Concat(nativeProbes(&target{}, "own"), identityProbes(nil), refusedLimitProbes("")), s3Probes(&target{}, "own")
 	for _, r := range api.Routes() {
 		if r.Action != access.Operate && !slices.ContainsFunc(native, func(p nativeProbe) bool { return p.path == r.Name }) {
 			t.Errorf("%s is missing in nativeProbes", r.Name)
@@ -61,6 +61,7 @@ func TestNonInterference(t *testing.T) {
 			for _, k := range w.keys {
 				w.walk(k)
 			}
+			w.checkRateLimits()
 		})
 	}
 }
@@ -94,6 +95,8 @@ func (w *world) walk(k *key) {
 		v.walkOperatorRoutes()
 		v.checkPaging()
 		v.checkFork()
+		v.walkLimits()
+		v.walkExport()
 	}
 	for what, now := range w.observe() {
 		if now != before[what] {
@@ -119,6 +122,10 @@ func (w *world) checkControl() {
 	v.channel, v.found = "SDK", map[access.Data]bool{}
 	if v.walkIdentities(false); !v.found[access.Identities] {
 		w.t.Error("the probes show no identities to a key that may see them")
+	}
+	clear(v.found)
+	if v.walkExport(); !v.found[access.Content] {
+		w.t.Error("the exports have no content for a key that may read it")
 	}
 	clear(v.found)
 	if v.walkMinIOCalls(false); !v.found[access.Identities] {

@@ -84,6 +84,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		}
 	}
 	w.clerk = w.plantIdentities()
+	w.plantLimits()
 	for _, bucket := range []string{versioned, plain, deleted, reused} {
 		w.targets = append(w.targets, w.plant(bucket))
 	}
@@ -274,7 +275,7 @@ func (w *world) plantHidden() {
 
 // observe returns what an operator sees of the victim's buckets.
 func (w *world) observe() map[string]string {
-	seen := map[string]string{"the identities": w.observeIdentities()}
+	seen := map[string]string{"the identities": w.observeIdentities(), "the limits": w.observeLimits()}
 	var kinds []pb.SettingKind
 	for _, number := range slices.Sorted(maps.Keys(pb.SettingKind_name)) {
 		kinds = append(kinds, pb.SettingKind(number))

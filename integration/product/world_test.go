@@ -26,7 +26,7 @@ type step struct {
 }
 
 func allSteps() []step {
-	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, uniqueSteps, identitySteps, limitSteps,
+	return slices.Concat(objectSteps, bucketSteps, cutSteps, copySteps, forkSteps, uniqueSteps, identitySteps, limitSteps, loadSteps,
 		faultSteps, siteSteps, accidentSteps, promiseSteps, exportSteps)
 }
 
