@@ -177,15 +177,15 @@ func TestChangesReachRunningTransfers(t *testing.T) {
 func TestLimitedSendersLeaveCapacity(t *testing.T) {
 	for memory, most := range map[int64]int64{1: 150, 100: 8, 5000: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, bandwidth(key, 1<<20), bandwidth(otherKey, 1<<20))
+			w := newWorld(t, bandwidth(key, 1<<20), bandwidth(owner, 1<<20))
 			for range 200 {
-				_, _ = w.begin(memory, key)
+				_, _ = w.begin(memory, owner, key)
 			}
 			w.expect("requests in progress", w.running.Used(), 1, most)
-			if _, err := w.begin(1, otherKey); err != nil {
+			if _, err := w.begin(1, owner, otherKey); err != nil {
 				t.Errorf("another limited key: %v", err)
 			}
-			if r, err := w.begin(1000, owner); err != nil || r.Grow(2000) != nil || r.Borrow(2000) == nil {
+			if r, err := w.begin(1000, otherKey); err != nil || r.Grow(2000) != nil || r.Borrow(2000) == nil {
 				t.Errorf("a sender without a limit lacks memory: %v", err)
 			}
 		})

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -44,7 +46,7 @@ type Request struct {
 	memory int64
 }
 
-// Begin attaches r to l once its sender is authenticated. subjects lists the sender's subjects, the narrowest first; it is
+// Begin attaches r to l once its sender is authenticated. subjects lists the sender's subjects in any order; it is
 // not called in a cluster without limits. If Begin returns true, Admit must follow. End must follow in any case.
 func (r *Request) Begin(ctx context.Context, l *Limiter, subjects func() []string, memory int64) (isLimited bool) {
 	r.ctx, r.limiter, r.subjects, r.memory = ctx, l, subjects, l.clamp(memory)
@@ -74,7 +76,19 @@ func (r *Request) findLimits(t *table) (limits []*limit) {
 	return limits
 }
 
-func holderOf(limits []*limit) rpc.Sender { return rpc.SenderAt(netip.Addr{}, limits[0].subject) }
+// narrowestOf returns the limit whose share of the capacity a request uses. So a limited key cannot use up its owner's.
+func narrowestOf(limits []*limit) *limit {
+	for _, scope := range []string{identities.ScopeKey, identities.ScopeUser} {
+		if at := slices.IndexFunc(limits, func(m *limit) bool { return strings.HasPrefix(m.subject, scope) }); at >= 0 {
+			return limits[at]
+		}
+	}
+	return limits[0]
+}
+
+func holderOf(limits []*limit) rpc.Sender {
+	return rpc.SenderAt(netip.Addr{}, narrowestOf(limits).subject)
+}
 
 // Admit waits until the request may run, for at most maxWait. The caller should hold no resources meanwhile.
 func (r *Request) Admit() error {
@@ -108,7 +122,7 @@ func (r *Request) tryAdmit(t *table, limits []*limit, maxDelay time.Duration) (d
 		}
 	}
 	if !r.bind(t, limits) {
-		return 0, refuseConcurrency(limits[0])
+		return 0, refuseConcurrency(narrowestOf(limits))
 	}
 	return reserveRequest(limits, now), nil
 }
@@ -212,7 +226,7 @@ func (r *Request) Grow(memory int64) error {
 		defer r.mu.Unlock()
 		more := max(r.limiter.clamp(memory)-r.memory, 0)
 		if more > 0 && len(r.limits) > 0 && r.limiter.memory.Take(r.holder, more) != nil {
-			return refuseConcurrency(r.limits[0])
+			return refuseConcurrency(narrowestOf(r.limits))
 		}
 		r.memory += more
 		return nil
