@@ -5,8 +5,7 @@
 // generates access keys, whose rights come from grants, a key policy or a bucket policy. Some are keys of users or STS
 // sessions of roles, and in some these rights only limit a parent that may do everything. Each key tries every route of
 // api.Routes and s3.Routes, the commands, and the pages of the console. No response may contain a canary that the key
-// has no right to, in any encoding, and an operator must find the same data and limits afterwards. The files of
-// the key's exports count as responses.
+// has no right to, in any encoding, and an operator must find the same data and limits afterwards.
 //
 // The expected rights of a key are derived from how it was generated, independently of package access. A route without
 // a probe fails the test.

@@ -2,9 +2,7 @@ package noninterference
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,23 +71,13 @@ func (v *visit) walkLimits() {
 	}
 }
 
-// walkExport judges the names and contents of all files that the key's exports leave.
+// walkExport fails unless an export, which is for operators, is refused before it writes anything.
 func (v *visit) walkExport() {
-	v.channel = "export"
 	dir := v.w.t.TempDir()
-	for i, flags := range []string{"", "--bucket " + v.fewTargets[0], "--keys --allow-unencrypted --bucket " + v.key.ownBucket()} {
-		to := filepath.Join(dir, fmt.Sprint(i))
-		v.w.must(os.Mkdir(to, 0o700))
-		_, _ = v.runCommand(fmt.Sprintf("export %s --temp-dir %s %s", to, v.w.machine.Dir, flags))
+	out, err := v.runCommand("export " + dir + " --keys --allow-unencrypted --bucket " + v.fewTargets[0])
+	if files, _ := os.ReadDir(dir); err == nil || len(files) > 0 || !strings.Contains(string(out), protocol.Unauthorized.String()) {
+		v.w.t.Errorf("%s is not refused an export, or it leaves the files %v: %s", v.key, files, out)
 	}
-	v.w.must(filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		var content []byte
-		if err == nil && !entry.IsDir() {
-			content, err = os.ReadFile(path)
-		}
-		v.judge(path, append(content, path...))
-		return err
-	}))
 }
 
 // checkRateLimits limits the parent of each session and of each user's key. These must get SlowDown, and no other key.

@@ -124,10 +124,6 @@ func (w *world) checkControl() {
 		w.t.Error("the probes show no identities to a key that may see them")
 	}
 	clear(v.found)
-	if v.walkExport(); !v.found[access.Content] {
-		w.t.Error("the exports have no content for a key that may read it")
-	}
-	clear(v.found)
 	if v.walkMinIOCalls(false); !v.found[access.Identities] {
 		w.t.Error("MinIO's admin calls show no identities to a key that may see them")
 	}
