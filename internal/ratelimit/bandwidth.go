@@ -40,7 +40,15 @@ func (r *Request) awaitBytes(limits []*limit, n int) error {
 		now := time.Now()
 		delay = max(delay, m.bytes.ReserveN(now, n).DelayFrom(now))
 	}
-	return r.pause(delay)
+	err := r.pause(delay)
+	for _, m := range limits {
+		// Without a refund, clients that disconnect would build up an unbounded debt for the others. Reservation.Cancel
+		// refunds nothing once later reservations exist.
+		if err != nil && m.bytes != nil {
+			m.bytes.ReserveN(time.Now(), -n)
+		}
+	}
+	return err
 }
 
 // AwaitChunk waits until the request may send some of n bytes, and returns how many. Without a limit, that is n.

@@ -247,3 +247,31 @@ func TestNoAllocationsWithoutLimits(t *testing.T) {
 		})), 0, 0)
 	})
 }
+
+func TestCanceledTransfersLeaveNoDebt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, bandwidth(owner, 1<<20))
+		patient, _ := w.begin(1, owner)
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 1000 {
+			r, _ := w.begin(1, owner)
+			r.ctx = gone
+			_, _ = r.AwaitChunk(1 << 20)
+			r.End()
+		}
+		w.expect("bytes in ten seconds", w.download(patient, 10*time.Second), 9<<20, 11<<20)
+	})
+}
+
+func TestSlowKeyLeavesCapacityToItsOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, bandwidth(key, 1<<20), bandwidth(owner, 1<<30))
+		for range 100 {
+			_, _ = w.begin(10, owner, key) // in the order of the metaservers
+		}
+		if _, err := w.begin(10, owner, otherKey); err != nil {
+			t.Error(err)
+		}
+	})
+}
