@@ -32,6 +32,7 @@ var pureStd = map[string]bool{
 // pureForeign are the third-party libraries that a pure package may use.
 var pureForeign = []string{
 	"google.golang.org/protobuf/proto", "google.golang.org/protobuf/encoding", "lukechampine.com/blake3", "github.com/dustin/go-humanize",
+	"github.com/planetscale/vtprotobuf/protohelpers",
 }
 
 // pureCalls are functions that read the outside world or depend on the order of a map.

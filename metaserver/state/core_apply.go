@@ -98,7 +98,14 @@ func (a *applier) runEntry(data []byte) []*record.Result {
 // all replicas must behave alike.
 func decodeCommands(data []byte, level uint32) ([]*record.Command, error) {
 	var e record.Entry
-	err := e.UnmarshalAtLevel(data, level)
+	if level >= 5 {
+		err := e.UnmarshalAtLevel(data, level)
+		return e.Commands, err
+	}
+	err := e.UnmarshalAtLevel(wrapLimits(data, identityInEntry), level)
+	for _, c := range e.Commands {
+		unwrapLimits(c.GetPutStandbyKey().GetRow())
+	}
 	return e.Commands, err
 }
 

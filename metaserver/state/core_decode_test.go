@@ -86,15 +86,29 @@ func TestLevel4StoresUnknownFields(t *testing.T) {
 }
 
 // TestLevel4StoresLimitAsUnknown: the release of level 4 accepts the field limit in a standby user, and stores it after
-// the fields that it knows. For a canonically encoded limit, this build stores the same bytes.
+// the fields that it knows. This build stores the same bytes, whatever they are, and can read the row.
 func TestLevel4StoresLimitAsUnknown(t *testing.T) {
-	b, user := newLimitTest(t, 4), newIdentity(identities.User, "ann")
-	user.ProtoReflect().SetUnknown(marshal(t, &pb.Identity{Limit: &pb.Limit{QuotaBytes: 1, BytesPerSecond: 2}}))
-	id := identities.StandbyID(user.Id)
-	row := &record.StandbyKey{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Source: idOf("other"), Identity: user}}
-	b.mustApply(&record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: &record.PutStandbyKey{Id: id, Row: row}}})
-	if got, _, err := b.table.Get([]byte("Q" + id)); err != nil || !bytes.Equal(got, marshal(t, row)) {
-		t.Errorf("stored %x, %v", got, err)
+	field := func(number uint64, kind protowire.Type, value string) string {
+		return string(protowire.AppendVarint(nil, number<<3|uint64(kind))) + value
+	}
+	b, canonical := newLimitTest(t, 4), string(marshal(t, &pb.Identity{Limit: &pb.Limit{QuotaBytes: 1, BytesPerSecond: 2}}))
+	b.unchecked = true // Check reports such rows as not canonical.
+	for _, unknown := range []string{
+		field(800, protowire.BytesType, "\x01\xff"), field(800+1<<32, protowire.BytesType, "\x01\xff"), field(800, protowire.VarintType, "\x01"),
+		field(800, protowire.StartGroupType, "\x08\x01\x0c"), field(800, protowire.BytesType, "\x02\x08\x00"), canonical, canonical + canonical,
+		field(900, protowire.VarintType, "\x01") + canonical + field(19000, protowire.BytesType, "\x01a"),
+	} {
+		user := newIdentity(identities.User, "ann")
+		user.ProtoReflect().SetUnknown([]byte(unknown))
+		id := identities.StandbyID(user.Id)
+		row := &record.StandbyKey{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Source: idOf("other"), Identity: user}}
+		b.mustApply(&record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: &record.PutStandbyKey{Id: id, Row: row}}})
+		if got, _, err := b.table.Get([]byte("Q" + id)); err != nil || !bytes.Equal(got, marshal(t, row)) {
+			t.Errorf("with %x: stored %x, %v", unknown, got, err)
+		}
+		if list, err := state.ListStandbyKeys(b.table, &pb.KeyStandbyListRequest{}); err != nil || len(list.Keys) != 1 {
+			t.Errorf("with %x: listed %v, %v", unknown, list, err)
+		}
 	}
 }
 

@@ -56,6 +56,9 @@ func decodeSharingInline(key, value []byte, o *record.Object) error {
 
 func decode(key, value []byte, out row) error {
 	if err := out.UnmarshalVT(value); err != nil {
+		if standby, ok := out.(*record.StandbyKey); ok && decodeStandbyOfLevel4(value, standby) == nil {
+			return nil
+		}
 		return protocol.Errorf(protocol.Corrupt, "the row at key %x is damaged: %w", key, err)
 	}
 	return nil

@@ -40,6 +40,7 @@
 //   - bucket: creating, changing, deleting and adopting buckets.
 //   - website: the snapshot from which a static website is served.
 //   - quota: usage and quotas.
+//   - limit: the stored quotas and rate limits of owners, users and keys.
 //   - lock: object lock.
 //   - lifecycle: lifecycle rules and expiry.
 //   - feed: change feeds and their readers.

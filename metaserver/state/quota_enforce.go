@@ -166,12 +166,14 @@ func (a *applier) guardPage(upload *record.Upload, blocks *pb.Blocks) error {
 	}
 	_, size := measureBlocks(blocks)
 	size += upload.Size
-	if row := a.bucketRow(upload.Bucket); row.QuotaBytes > 0 && size > row.QuotaBytes {
-		if used := a.usageOf(upload.Bucket); size > used.total().bytes {
-			return a.refuseGrowth(quotaLimits[0], upload.Bucket, row, used, amount{1, size})
-		}
+	quota := a.bucketRow(upload.Bucket).QuotaBytes
+	if quota > 0 && size > max(quota, a.usageOf(upload.Bucket).total().bytes) || a.outgrowsOwnerQuota(upload.Bucket, size) {
+		// Only the commit is authorized for the bucket, so this error must name neither its usage, its quota nor its owner.
+		return protocol.Errorf(protocol.QuotaExceeded,
+			"the upload has reached %s, which exceeds the quota of bucket %s or of its owner; "+
+				"ask an operator to raise it with `ashlar bucket set %[2]s --quota` or `ashlar limit set`", text.Size(size), upload.Bucket)
 	}
-	return a.guardOwnerPage(upload.Bucket, size)
+	return nil
 }
 
 // quotaLimit describes one of the two kinds of quota: on bytes, or on the number of objects.

@@ -94,17 +94,15 @@ func (a *applier) guardOwnerQuota(w write, bucket string) error {
 	return a.guardOwnerGrowth(owner, quota, growth)
 }
 
-// guardOwnerPage is guardPage for the quota of the bucket's owner.
-func (a *applier) guardOwnerPage(bucket string, size uint64) error {
+// outgrowsOwnerQuota reports whether an object of this size could never fit the quota of the bucket's owner.
+func (a *applier) outgrowsOwnerQuota(bucket string, size uint64) bool {
 	if !a.cluster.OwnersCounted {
-		return nil
+		return false
 	}
 	a.storeOwnerUsage()
 	owner := a.chargeOf(bucket).owner
-	if quota := a.quotaOfOwner(owner); quota != nil && size > max(quota.QuotaBytes, a.loadOwnerUsage(owner).bytes) {
-		return a.guardOwnerGrowth(owner, quota, ownerUsage{amount: amount{bytes: size}})
-	}
-	return nil
+	quota := a.quotaOfOwner(owner).GetQuotaBytes()
+	return quota > 0 && size > max(quota, a.loadOwnerUsage(owner).bytes)
 }
 
 // guardOwnerGrowth returns QuotaExceeded if growth does not fit. The error omits the usage, which includes buckets that

@@ -186,3 +186,30 @@ func TestOwnerUsageHasPages(t *testing.T) {
 		b.mustApply(countOwnersCommand(protocol.MaxListPage))
 	}
 }
+
+func TestOwnerQuotaStopsStagedUploads(t *testing.T) {
+	b := bucketTest{newMachine(t)}
+	b.bootstrapAt(5, 3)
+	b.apply(ownedBucketCommand("docs", "eve"), sizedCommit("docs", "a", 77), countOwnersCommand(10), openSessionCommand("s"))
+	b.setLimit(identities.OwnerLimit("eve"), &pb.Limit{QuotaBytes: 155})
+	create := &record.CreateUpload{Call: b.sessionCall("s", 1, 1), Upload: idOf("u"), Bucket: "docs"}
+	b.mustApply(&record.Command{Body: &record.Command_CreateUpload{CreateUpload: create}})
+	page := func(n uint32) *record.Command {
+		q := &pb.UploadAppendRequest{Upload: idOf("u"), Page: n, Blocks: blocksOf("x"), Claims: claimsOf(1, b.Version(), 1, 2)}
+		return &record.Command{Body: &record.Command_AppendUpload{AppendUpload: q}}
+	}
+	b.mustApply(page(0))
+	b.refuses(protocol.QuotaExceeded, page(1))
+	b.refuses(protocol.QuotaExceeded, commitCommand(&pb.CommitRequest{Bucket: "docs", Name: "b", Upload: idOf("u"), Size: 100}))
+
+	// The sender may be another tenant.
+	ofOwner := b.applyOne(page(1)).Detail
+	b.mustApply(quotaCommand("docs", 166, 0))
+	if ofBucket := b.applyOne(page(1)).Detail; ofBucket != ofOwner || strings.Contains(ofOwner, "eve") || strings.ContainsAny(ofOwner, "567") {
+		t.Errorf("the errors describe the bucket: %q, %q", ofOwner, ofBucket)
+	}
+	b.store(&pb.CommitRequest{Bucket: "docs", Name: "a", Upload: idOf("u"), Size: 100})
+	if got := b.sumOfOwner("eve"); got != [3]uint64{100, 1, 1} {
+		t.Error(got)
+	}
+}

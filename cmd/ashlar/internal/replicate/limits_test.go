@@ -14,6 +14,27 @@ func TestLimits(t *testing.T) {
 	startSites(t).with("limits", client.BucketChange{}, testLimitsThereAndBack)
 }
 
+func TestPromotionAboveQuota(t *testing.T) {
+	startSites(t).with("above quota", client.BucketChange{Owner: new("finance")}, func(s *sites) {
+		s.put(s.source, "a", "more than the quota")
+		s.runWithKeys(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate, access.Secrets)})})
+		promote := func(quota uint64) (failed []LeftOut, owner string) {
+			_, _, err := admin.New(s.target).SetLimit(s.Context(), identities.OwnerLimit("finance"), func(l *pb.Limit) { l.QuotaBytes = quota })
+			s.must(err)
+			done, _ := s.promote(s.target)
+			b, err := s.target.Bucket(s.Context(), s.bucket)
+			s.must(err)
+			return done.Failed, b.Owner
+		}
+		if failed, owner := promote(1); len(failed) != 1 || owner == "finance" {
+			s.Errorf("above the quota, the owner is %q, and these have failed: %v", owner, failed)
+		}
+		if failed, owner := promote(100); len(failed) != 0 || owner != "finance" {
+			s.Errorf("within the quota, the owner is %q, and these have failed: %v", owner, failed)
+		}
+	})
+}
+
 func (s *sites) setRequests(c *client.Client, ref *pb.IdentityRef, n uint64) {
 	s.Helper()
 	_, _, err := admin.New(c).SetLimit(s.Context(), ref, func(l *pb.Limit) { l.RequestsPerSecond = n })

@@ -1,0 +1,105 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/planetscale/vtprotobuf/protohelpers"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+)
+
+// Release 0.4 stores a standby identity with all its unknown fields, byte for byte, and Identity.limit is one of them.
+// To store the same bytes below feature level 5, this release must not decode that field: it may be malformed, or not
+// canonical. So the field is wrapped in an unknown field before decoding, and unwrapped afterwards.
+
+const (
+	limitField = 800
+	// wrapperField is reserved by protobuf, so no message will ever define it.
+	wrapperField = protowire.FirstReservedNumber
+)
+
+// These are the field numbers that lead to a standby identity from a record.StandbyKey, and from a record.Entry.
+var (
+	identityInStandbyRow = []protowire.Number{1, 4}
+	identityInEntry      = slices.Concat([]protowire.Number{1, 400, 2}, identityInStandbyRow)
+)
+
+// wrapLimits wraps the field limit in the identities at path. It also wraps fields that look like a wrapper.
+func wrapLimits(message []byte, path []protowire.Number) []byte {
+	return replaceFields(message, func(number protowire.Number, field, value []byte) []byte {
+		switch {
+		case len(path) == 0 && (number == limitField || number == wrapperField):
+			return encodeBytesField(wrapperField, field)
+		case len(path) > 0 && number == path[0]:
+			if wrapped := wrapLimits(value, path[1:]); !slices.Equal(wrapped, value) {
+				return encodeBytesField(number, wrapped)
+			}
+		}
+		return nil
+	})
+}
+
+// unwrapLimits undoes wrapLimits in a decoded row, which may be nil.
+func unwrapLimits(row *record.StandbyKey) {
+	x := row.GetStandby().GetIdentity()
+	if x == nil {
+		return
+	}
+	x.ProtoReflect().SetUnknown(replaceFields(x.ProtoReflect().GetUnknown(), func(number protowire.Number, _, value []byte) []byte {
+		if number == wrapperField {
+			return value
+		}
+		return nil
+	}))
+}
+
+// decodeStandbyOfLevel4 decodes a row whose field limit may be malformed.
+func decodeStandbyOfLevel4(value []byte, row *record.StandbyKey) error {
+	row.Reset()
+	err := row.UnmarshalVT(wrapLimits(value, identityInStandbyRow))
+	if x := row.GetStandby().GetIdentity(); x != nil {
+		x.ProtoReflect().SetUnknown(nil) // Clients could not decode the field either.
+	}
+	return err
+}
+
+func encodeBytesField(number protowire.Number, value []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
+}
+
+// replaceFields replaces each field of an encoded message for which replace does not return nil. value is nil unless the
+// field is length-delimited. It parses as the generated decoder does, which accepts more than protowire, and leaves
+// malformed bytes in place.
+func replaceFields(message []byte, replace func(number protowire.Number, field, value []byte) []byte) (out []byte) {
+	copied := 0
+	for at := 0; at < len(message); {
+		size, err := protohelpers.Skip(message[at:])
+		if err != nil || size > len(message)-at {
+			break
+		}
+		var value []byte
+		tag, rest := cutVarint(message[at : at+size])
+		if protowire.Type(tag&7) == protowire.BytesType {
+			_, value = cutVarint(rest)
+		}
+		if next := replace(protowire.Number(tag>>3), message[at:at+size], value); next != nil {
+			out, copied = append(append(out, message[copied:at]...), next...), at+size
+		}
+		at += size
+	}
+	if copied == 0 {
+		return message
+	}
+	return append(out, message[copied:]...)
+}
+
+// cutVarint reads a varint that Skip has accepted.
+func cutVarint(b []byte) (value uint64, rest []byte) {
+	for i := 0; ; i++ {
+		value |= uint64(b[i]&0x7f) << (7 * i)
+		if b[i] < 0x80 {
+			return value, b[i+1:]
+		}
+	}
+}
