@@ -2,7 +2,9 @@ package noninterference
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,12 +73,22 @@ func (v *visit) walkLimits() {
 	}
 }
 
-// walkExport fails unless an export, which is for operators, is refused before it writes anything.
+// walkExport expects that the key can export neither the victim's bucket nor secrets, and judges the files that are left.
 func (v *visit) walkExport() {
-	dir := v.w.t.TempDir()
-	out, err := v.runCommand("export " + dir + " --keys --allow-unencrypted --bucket " + v.fewTargets[0])
-	if files, _ := os.ReadDir(dir); err == nil || len(files) > 0 || !strings.Contains(string(out), protocol.Unauthorized.String()) {
-		v.w.t.Errorf("%s is not refused an export, or it leaves the files %v: %s", v.key, files, out)
+	for _, flags := range []string{"--bucket " + v.fewTargets[0], "--keys --allow-unencrypted --bucket " + v.key.ownBucket()} {
+		dir := v.w.t.TempDir()
+		out, err := v.runCommand("export " + dir + " " + flags)
+		if err == nil || !strings.Contains(string(out), "unauthorized") && !strings.Contains(string(out), "no-such-bucket") {
+			v.w.t.Errorf("%s is not refused an export with %s: %s", v.key, flags, out)
+		}
+		v.w.must(filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+			var content []byte
+			if err == nil && !entry.IsDir() {
+				content, err = os.ReadFile(path)
+			}
+			v.judge(path, append(content, path...))
+			return err
+		}))
 	}
 }
 
