@@ -256,7 +256,7 @@ func restoreAfterDisaster(w *world) bool {
 
 	s := w.newSite("C", []int{pick(w, 1, 1, 3)}, false)
 	w.active, w.standby, w.principals, w.limits = s, nil, run.principals, run.limits
-	args := append(e.command("import"), "--keys", "--at", fmt.Sprint(run.number))
+	args := append(e.command("import"), "--keys", "--accept-old-keys", "--at", fmt.Sprint(run.number))
 	running, watched := s.begin(args...), pick(w, slices.Sorted(maps.Keys(run.moments))...)
 	running.pollUntil(func() bool {
 		return bytes.Contains(s.read(request{key: operator, method: "GET", path: watched, query: "versions"}).Body, []byte("<Key>"))

@@ -74,6 +74,12 @@ func TestImportCommand(plain *testing.T) {
 	if said := t.expect(app.ExitUsage, "without credentials", "import", "http://id:hidden@127.0.0.1", "--source-key", t.keyFile); strings.Contains(said, "hidden") {
 		t.Error("the error shows a secret")
 	}
+	if said := t.expect(app.ExitUsage, "must be a URL", "import", "id:hidden@"+t.gateway.Listener.Addr().String()); strings.Contains(said, "hidden") {
+		t.Error("the error for a URL without a scheme shows a secret")
+	}
+	for _, end := range []string{"/", "/#/"} {
+		t.expect(0, "would copy", "import", t.gateway.URL+end, "--source-key", t.keyFile, "docs", "--into", "other", "--dry-run")
+	}
 	secure := httptest.NewTLSServer(t.gateway.Config.Handler)
 	defer secure.Close()
 	t.expect(app.ExitFailed, "--source-ca", "import", secure.URL, "--source-key", t.keyFile)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -144,6 +145,37 @@ func decodeIdentities(data []byte) (all []*pb.KeyStandbyRequest, err error) {
 		all = append(all, &pb.KeyStandbyRequest{Standby: s, Secret: line.Secret})
 	}
 	return all, nil
+}
+
+// CompareIdentities describes each key and identity of earlier that later lacks or has changed. Both are results of
+// CollectIdentities.
+func CompareIdentities(earlier, later []byte) (changes []string, err error) {
+	before, err := decodeIdentities(earlier)
+	after, laterErr := decodeIdentities(later)
+	if err = cmp.Or(err, laterErr); err != nil {
+		return nil, err
+	}
+	byID := map[string]*pb.KeyStandbyRequest{}
+	for _, q := range after {
+		byID[q.Standby.Key.GetId()] = q
+	}
+	for _, old := range before {
+		key, x := old.Standby.Key, old.Standby.Identity
+		title := "key " + strings.TrimSpace(key.GetId()+" "+key.GetName())
+		switch now := byID[key.GetId()]; {
+		case x != nil && now.GetStandby().GetIdentity() == nil:
+			changes = append(changes, identities.Title(x)+" was deleted")
+		case x != nil && !isSameIdentity(x, now.Standby.Identity):
+			changes = append(changes, identities.Title(x)+" was changed")
+		case now == nil:
+			changes = append(changes, title+" was revoked")
+		case now.Secret != old.Secret:
+			changes = append(changes, title+" was rotated")
+		case !proto.Equal(now.Standby.Key.GetVersion(), key.GetVersion()):
+			changes = append(changes, title+" was changed")
+		}
+	}
+	return changes, nil
 }
 
 // RestoreIdentities creates the identities and access keys that CollectIdentities has returned. Those that the cluster

@@ -29,6 +29,7 @@ type importFlags struct {
 	into, at             string
 	identities, rootUser string
 	acceptWiderAccess    bool
+	acceptOldKeys        bool
 	keys, forget         bool
 }
 
@@ -100,6 +101,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	f.source.Bind(cmd, "source")
 	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
 	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
+	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys and --at, restore keys and rights that were revoked after that run")
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped")

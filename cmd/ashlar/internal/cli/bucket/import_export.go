@@ -5,6 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,13 +29,23 @@ import (
 
 // isExport tells an export from an S3 store, whose URL has no path.
 func isExport(arg string) bool {
-	_, rest, isURL := strings.Cut(arg, "://")
-	_, path, _ := strings.Cut(rest, "/")
-	return !isURL || strings.Trim(path, "/") != ""
+	u, err := url.Parse(arg)
+	return !strings.Contains(arg, "://") || err == nil && strings.Trim(u.Path, "/") != ""
+}
+
+// isBareHost reports whether arg may be a URL without its scheme, because it does not even begin with a folder.
+func isBareHost(arg string) bool {
+	first, _, _ := strings.Cut(arg, "/")
+	_, err := os.Lstat(first)
+	return !strings.Contains(arg, "://") && !filepath.IsAbs(arg) && errors.Is(err, fs.ErrNotExist)
 }
 
 // importExport restores places from the export at arg. m has the flags that all imports share.
 func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m s3.Import, places []s3.ImportPlace) error {
+	if isBareHost(arg) { // The argument is not quoted, because it may contain credentials.
+		return protocol.Errorf(protocol.InvalidArgument,
+			"the source must be a URL without credentials, such as https://minio.example.com:9000, or an existing folder with an export")
+	}
 	if m.Verify || m.Quick || m.Delete {
 		return protocol.Errorf(protocol.InvalidArgument, "--verify, --quick and --delete are for an S3 store, whose URL has no bucket; "+
 			"`ashlar export verify` checks an export, and --dry-run compares it with the cluster")
@@ -48,7 +62,7 @@ func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m
 	defer files.Close()
 	cfg := restore.Config{
 		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, s3.DefaultImportParallel), Keys: f.keys, DryRun: m.DryRun, Overwrite: m.Overwrite,
-		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AllowUnencrypted: m.AllowUnencrypted,
+		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AcceptOldKeys: f.acceptOldKeys, AllowUnencrypted: m.AllowUnencrypted,
 	}
 	if cfg.Run, err = restore.ChooseRun(r, f.at, time.Now()); err != nil {
 		return err
@@ -83,6 +97,8 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	case a.Screen.JSON || cfg.Run.Identities == nil:
 	case cfg.Keys && cfg.DryRun:
 		a.Screen.Notef("a dry run does not compare keys and identities")
+	case len(keys) > 0:
+		a.Screen.Notef("the keys and identities are those of %s; revoke again those that were revoked since", cfg.Run.Finished.Local().Format(time.DateTime))
 	case !cfg.Keys && len(cfg.Places) == 0:
 		a.Screen.Notef("the export also has keys and identities; --keys imports them")
 	}
@@ -133,7 +149,9 @@ func (v *restoreView) clear() {
 }
 
 func (v *restoreView) showProblem(p s3.ImportProblem) {
-	v.clear()
+	if v.clear(); p.Bucket == "" && !v.app.Screen.JSON {
+		p.Bucket = "--keys"
+	}
 	if printImportProblem(v.app, p); !p.Warning {
 		v.outcome.Failed, v.outcome.All = v.outcome.Failed+1, v.outcome.All+1
 	}

@@ -57,7 +57,7 @@ func (b *bucket) prepare(ctx context.Context) error {
 		}
 		return b.close(ctx)
 	}
-	differing := slices.DeleteFunc(slices.Clone(accessSettings), func(p *carry.BucketProperty) bool { return p.Same(b.source, b.here) })
+	differing := differingAccess(b.source, b.here)
 	// An unused bucket may take the export's access settings, unless it has some of its own.
 	isUnused := usage.Total.Objects == 0 && !slices.ContainsFunc(differing, func(p *carry.BucketProperty) bool { return p.Has(b.here) })
 	isComplete := b.exported.Versions == 0 && len(carry.Export.Bucket.Missing(b.source, b.here)) == 0
@@ -148,13 +148,20 @@ func policyID(b client.Bucket) string {
 func (b *bucket) describeImport() string {
 	description := fmt.Sprintf("run %d of bucket %s in export %.8s", b.exported.Run, b.exported.Name, b.Export.ID())
 	if b.prefixes[0] != "" {
-		description += fmt.Sprintf(", prefixes %.200s with the hash %.8s", fmt.Sprintf("%+q", b.prefixes), protocol.HashOf(fmt.Appendf(nil, "%q", b.prefixes)))
+		description += fmt.Sprintf(", prefixes %.200s with the hash %.8s", fmt.Sprintf("%+q", b.prefixes), b.hashPrefixes())
 	}
 	return description
 }
 
+func (b *bucket) hashPrefixes() string {
+	return protocol.HashOf(fmt.Appendf(nil, "%q", b.prefixes)).String()
+}
+
 // close creates or changes the bucket so that only operators have access, and no setting gets in the import's way.
 func (b *bucket) close(ctx context.Context) error {
+	if carry.Lifecycle.Has(b.here) && !carry.Lifecycle.Same(b.source, b.here) {
+		b.warn(export.Entry{}, "the bucket has lifecycle rules of its own, which apply to the restored versions too; their days count from now")
+	}
 	if b.isClosed = true; b.DryRun {
 		return nil
 	}

@@ -103,9 +103,11 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 	var group errgroup.Group
 	group.SetLimit(b.Parallel)
 	name, queue := "", make(chan *export.Entry)
+	listed, isWhole := int64(0), b.prefixes[0] == ""
 	for _, prefix := range b.prefixes {
 		for e, err := range b.Export.Versions(ctx, b.Run, b.exported.Name, prefix) {
 			if err != nil && isDamage(err) {
+				isWhole = false
 				if b.fail(export.Entry{}, "a part of the catalog is unreadable: %v", err); b.SkipFailed {
 					continue
 				}
@@ -115,7 +117,7 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 			if err != nil || ctx.Err() != nil {
 				break
 			}
-			if e.Name != name {
+			if listed++; e.Name != name {
 				close(queue)
 				name, queue = e.Name, make(chan *export.Entry, maxQueuedVersions)
 				h := &history{bucket: b, object: name, queue: queue}
@@ -133,7 +135,22 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 		}
 	}
 	close(queue)
-	return cmp.Or(group.Wait(), context.Cause(ctx))
+	if err := cmp.Or(group.Wait(), context.Cause(ctx)); err != nil || !isWhole {
+		return err
+	}
+	if err := checkCount(b.exported, listed); err != nil {
+		b.fail(export.Entry{}, "%v", err)
+	}
+	return nil
+}
+
+// checkCount detects a catalog that has lost lines although its checksums match.
+func checkCount(b export.Bucket, listed int64) error {
+	if listed == b.Versions {
+		return nil
+	}
+	return protocol.Errorf(protocol.Corrupt, "the catalog lists %s, but run %d has exported %d; use another copy of the export",
+		text.Count(listed, "version"), b.Run, b.Versions)
 }
 
 func (b *bucket) count(change func(*s3.ImportProgress)) {

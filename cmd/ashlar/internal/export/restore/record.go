@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/importrecord"
@@ -22,6 +24,9 @@ type record struct {
 	Format int `json:"format"`
 	// Pending names the settings that the cluster has refused. A later import tries them again.
 	Pending []string `json:"pending,omitempty"`
+	// Prefixes is the hash of the prefixes that unfinishedCursor is about, if they are those of one command. That cursor
+	// has only their common part.
+	Prefixes string `json:"prefixes,omitempty"`
 
 	earlier  importrecord.Record
 	versions map[string]client.Version
@@ -46,6 +51,11 @@ func (b *bucket) beginRecord(ctx context.Context) error {
 			}
 		}
 	}
+	coversEarlier := r.earlier.IsClean() || r.Prefixes == b.hashPrefixes() ||
+		slices.ContainsFunc(b.prefixes, func(p string) bool { return strings.HasPrefix(string(r.earlier.Prefix), p) })
+	if r.Prefixes = ""; coversEarlier {
+		r.Prefixes = b.hashPrefixes()
+	}
 	b.record = r
 	return b.storeRecord(ctx, b.scope().Join(r.earlier))
 }
@@ -62,7 +72,7 @@ func (b *bucket) endRecord(ctx context.Context) error {
 	}
 	r := b.scope()
 	r.Ended, r.Problems, r.Example = true, b.progress.Problems, b.firstProblem
-	if !r.Covers(b.record.earlier) {
+	if b.record.Prefixes == "" {
 		r = r.Join(b.record.earlier)
 	}
 	return b.storeRecord(ctx, r)

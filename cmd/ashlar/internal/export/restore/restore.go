@@ -36,6 +36,8 @@ type Config struct {
 	SkipFailed bool
 	// AcceptWiderAccess imports even if clients may then read what they could not read at the source.
 	AcceptWiderAccess bool
+	// AcceptOldKeys imports keys and identities that a later run shows as revoked or changed.
+	AcceptOldKeys bool
 	// AllowUnencrypted accepts that the source required encryption at rest, and this cluster does not.
 	AllowUnencrypted bool
 	// Progress and Problem must be set. Their calls do not overlap.
@@ -57,6 +59,7 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.warnOfOldAccess(ctx, buckets)
 	var unfinished string
 	for _, b := range buckets {
 		// The policy of a bucket that is open already may deny even this operator.
@@ -128,6 +131,9 @@ func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err erro
 		if err := protocol.CheckBucket(b.name); err != nil {
 			return nil, err
 		}
+		if b.name == protocol.GatewayBucket || b.name == protocol.BackupBucket {
+			return nil, protocol.Errorf(protocol.InvalidArgument, "bucket %s is reserved for the cluster; import --into another bucket", b.name)
+		}
 		if b.prefixes, b.progress.Bucket = withoutNested(b.prefixes), b.name; len(b.prefixes) > 0 {
 			chosen = append(chosen, b)
 		}
@@ -152,7 +158,11 @@ func (cfg Config) readIdentities(ctx context.Context) ([]byte, error) {
 		return nil, protocol.Errorf(protocol.NotFound, "run %d of the export has no keys; leave out --keys, or choose a run from `ashlar export runs` with --at",
 			cfg.Run.Number)
 	}
-	return cfg.Export.Identities(ctx, cfg.Run)
+	keys, err := cfg.Export.Identities(ctx, cfg.Run)
+	if err != nil {
+		return nil, err
+	}
+	return keys, cfg.checkOldKeys(ctx, keys)
 }
 
 // isRefusal reports whether an error concerns only the version, setting or bucket at hand. Any other ends the import.

@@ -2,7 +2,10 @@ package restore
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,6 +43,10 @@ func TestImport(t *testing.T) {
 	run("renamed", testEarlierRunIntoAnotherBucket)
 	run("empty", testEmptyBucket)
 	run("catalog", testDamagedCatalog)
+	run("edited", testEditedManifest)
+	run("old-keys", testOldKeys)
+	run("prefixes", testRecordOfSeveralPrefixes)
+	run("locks", testWeakerLockMode)
 }
 
 // testClosedUntilComplete stops the import after every version.
@@ -244,4 +251,85 @@ func testEmptyBucket(b *bed) {
 	b.must(b.to.SetBucket(b.Context(), b.bucket, client.BucketChange{Settings: &client.Settings{client.PolicySetting(
 		`{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject*","Resource":"` + arnOf(b.bucket) + `/*"}]}`)}}))
 	b.expectImport(Config{AcceptWiderAccess: true}, 0, "unauthorized")
+}
+
+func testEditedManifest(b *bed) {
+	b.put(b.from, "a", "1")
+	b.export()
+	reserved := Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Into: protocol.GatewayBucket}}}
+	if _, _, err := b.try(b.Context(), reserved); protocol.KindOf(err) != protocol.InvalidArgument {
+		b.Errorf("an import into the gateways' bucket: %v", err)
+	}
+	path := filepath.Join(b.folder, ".ashlar", "manifest.json")
+	data, err := os.ReadFile(path)
+	var file struct{ Export map[string]json.RawMessage }
+	b.must(nil, errors.Join(err, json.Unmarshal(data, &file)))
+	delete(file.Export, "catalogs")
+	data, err = json.Marshal(file.Export)
+	b.must(nil, err)
+	b.must(nil, os.WriteFile(path, fmt.Appendf(nil, `{"format":1,"sha256":"%x","export":%s}`+"\n", sha256.Sum256(data), data), 0o600))
+	b.expectDamage("lists 0 versions")
+	b.expectImport(Config{}, 0, "lists 0 versions", "only operators")
+}
+
+func testOldKeys(b *bed) {
+	ctx, source := b.Context(), admin.New(b.from)
+	b.put(b.from, "a", "1")
+	key := b.newKey(b.from, access.Read, b.bucket)
+	b.export()
+	cfg := Config{Run: b.runAt("1"), Keys: true}
+	b.newKey(b.from, access.Read, b.bucket)
+	b.export()
+	b.expectImport(Config{Run: cfg.Run, Keys: true, DryRun: true}, 1)
+	for i, change := range []func(){func() { b.must(source.RotateKey(ctx, key, 0)) }, func() { b.must(nil, source.RevokeKey(ctx, key)) }} {
+		change()
+		b.export()
+		if _, _, err := b.try(ctx, cfg); !errors.Is(err, client.ErrPreconditionFailed) {
+			b.Fatalf("after change %d of the key: %v", i, err)
+		}
+	}
+	cfg.AcceptOldKeys = true
+	if b.expectImport(cfg, 1); !b.may(key, "s3:GetObject", "a") {
+		b.Error("the accepted key is not valid")
+	}
+}
+
+func testRecordOfSeveralPrefixes(b *bed) {
+	expectUnfinished := func(want bool) {
+		b.Helper()
+		if cursors, err := b.to.Cursors(b.Context(), b.bucket); err != nil || (len(cursors) > 1) != want {
+			b.Fatalf("doctor should report the import: %v; the cursors are %+v, %v", want, cursors, err)
+		}
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		b.put(b.from, name, "1")
+	}
+	b.export()
+	two := Config{Places: []s3.ImportPlace{{Bucket: b.bucket, Prefix: "a"}, {Bucket: b.bucket, Prefix: "b"}}}
+	b.flipBit(filepath.Join(b.folder, b.bucket, "b"))
+	b.expectImport(two, 1, "is damaged", "only operators")
+	b.flipBit(filepath.Join(b.folder, b.bucket, "b"))
+	b.expectImport(two, 1)
+	expectUnfinished(false)
+	b.flipBit(filepath.Join(b.folder, b.bucket, "c"))
+	b.expectImport(Config{}, 0, "is damaged")
+	b.expectImport(two, 0)
+	expectUnfinished(true)
+}
+
+func testWeakerLockMode(b *bed) {
+	ctx, until := b.Context(), time.Now().Add(time.Hour).Truncate(time.Second)
+	b.create(client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true})
+	b.put(b.from, "a", "1", client.WithLock(client.Lock{Mode: client.Compliance, Until: until}.ToChange()))
+	b.export()
+	o, err := b.from.Stat(ctx, b.bucket, "a")
+	b.must(nil, err)
+	b.must(b.to.CreateBucket(ctx, b.bucket, client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}))
+	b.put(b.to, "a", "1", client.Importing(client.Import{VersionID: o.VersionID, Modified: o.Modified}),
+		client.WithLock(client.Lock{Mode: client.Governance, Until: until, LegalHold: true}.ToChange()))
+	b.expectImport(Config{}, 0, "differs in its")
+	b.expectImport(Config{Overwrite: true}, 0, "governance retention") // An import never bypasses a retention.
+	if o, err = b.to.Stat(ctx, b.bucket, "a"); err != nil || !o.Lock.Until.Equal(until) || !o.Lock.LegalHold {
+		b.Errorf("the lock is %+v: %v", o.Lock, err)
+	}
 }

@@ -44,6 +44,9 @@ func Verify(ctx context.Context, r *export.Reader, parallel int, report func(Ver
 	if err := v.checkRuns(ctx); err != nil {
 		return v.done, err
 	}
+	if err := v.checkCounts(ctx, r.Runs()[v.done.Runs-1]); err != nil {
+		return v.done, err
+	}
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for _, bucket := range r.Catalogs() {
@@ -82,6 +85,30 @@ func (v *verification) checkRuns(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkCounts leaves damaged files to the other checks, so that each is reported once.
+func (v *verification) checkCounts(ctx context.Context, run export.Run) error {
+	buckets, err := v.reader.Buckets(ctx, run)
+	if err != nil && !isDamage(err) {
+		return err
+	}
+	for _, b := range buckets {
+		var listed int64
+		var failed error
+		for _, failed = range v.reader.Versions(ctx, run, b.Name, "") {
+			if listed++; failed != nil {
+				break
+			}
+		}
+		if failed == nil {
+			failed = v.note(export.Entry{Bucket: b.Name}, checkCount(b, listed))
+		}
+		if failed != nil && !isDamage(failed) {
+			return failed
 		}
 	}
 	return nil

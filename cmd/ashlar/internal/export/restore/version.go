@@ -20,7 +20,7 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
 	err := retry(ctx, func() (err error) {
 		switch m := (client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after}); {
-		case h.DryRun && e.Unreadable == "":
+		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):
 		case e.DeleteMarker:
 			stored, err = h.Client.ImportMarker(ctx, h.name, e.Name, m)
 		default:
@@ -88,7 +88,8 @@ func (h *history) restoreAttributes(ctx context.Context, e export.Entry, here cl
 	differing := slices.DeleteFunc([]*carry.VersionProperty{carry.Tags, carry.ACL, carry.Owner},
 		func(p *carry.VersionProperty) bool { return p.Same(e.Object(), here) })
 	var lock client.Lock
-	if e.Lock.Until.After(here.Lock.Until) {
+	isStricter := e.Lock.Mode == client.Compliance && here.Lock.Mode != client.Compliance
+	if e.Lock.Until.After(here.Lock.Until) || isStricter && e.Lock.Until.Equal(here.Lock.Until) {
 		lock.Mode, lock.Until, differing = e.Lock.Mode, e.Lock.Until, append(differing, carry.Retention)
 	}
 	if e.Lock.LegalHold && !here.Lock.LegalHold {
