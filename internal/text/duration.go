@@ -85,7 +85,7 @@ func Duration(d time.Duration) string {
 func Age(d time.Duration) string {
 	switch d = max(d, 0); {
 	case d < time.Minute:
-		return d.Round(time.Second).String()
+		return d.Truncate(time.Second).String()
 	case d < time.Hour:
 		return Count(d/time.Minute, "minute")
 	case d < 2*day:
