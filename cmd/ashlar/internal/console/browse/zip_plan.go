@@ -57,27 +57,27 @@ func planZip(r *web.Request) (*zipPlan, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), r.Stretch(zipPlanTimeout))
 	defer cancel()
 	for _, it := range s.Items {
-		if err := p.addItem(ctx, r.Client, it); err != nil {
+		if err := p.addItem(ctx, r, it); err != nil {
 			return nil, err
 		}
 	}
-	return p, p.checkReadable(ctx, r.Client, time.Now().Add(r.Timeout()))
+	return p, p.checkReadable(ctx, r, time.Now().Add(r.Timeout()))
 }
 
-func (p *zipPlan) addItem(ctx context.Context, c *client.Client, it item) error {
+func (p *zipPlan) addItem(ctx context.Context, r *web.Request, it item) error {
 	if !strings.HasPrefix(it.Name, p.base) {
 		return protocol.Errorf(protocol.InvalidArgument, "%s is not in the folder %s; load the page again",
 			protocol.Quote(it.Name), protocol.Quote(p.base))
 	}
 	if !it.IsFolder {
-		o, err := c.Stat(ctx, p.Bucket, it.Name, client.At(p.Moment.Version))
+		o, err := r.Client.Stat(ctx, p.Bucket, it.Name, client.At(p.Moment.Version))
 		if err != nil {
 			return explainUnreadable(err, it.Name)
 		}
 		return p.add(o)
 	}
 	isEmpty := true
-	for e, err := range c.List(ctx, p.Bucket, client.WithPrefix(it.Name), client.At(p.Moment.Version)) {
+	for e, err := range r.Client.List(ctx, p.Bucket, client.WithPrefix(it.Name), client.At(p.Moment.Version)) {
 		if err == nil {
 			err = p.add(e.Object)
 		}
@@ -114,7 +114,7 @@ func (p *zipPlan) add(o client.Object) error {
 
 // checkReadable looks objects up until end, so that a refusal is usually reported before the download begins. Each read is
 // authorized again.
-func (p *zipPlan) checkReadable(ctx context.Context, c *client.Client, end time.Time) error {
+func (p *zipPlan) checkReadable(ctx context.Context, r *web.Request, end time.Time) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(zipCheckers)
 	for _, e := range p.entries {
@@ -123,7 +123,7 @@ func (p *zipPlan) checkReadable(ctx context.Context, c *client.Client, end time.
 		}
 		if !e.isFolder() {
 			group.Go(func() error {
-				_, err := c.Stat(ctx, p.Bucket, e.name, client.At(p.Moment.Version))
+				_, err := r.Client.Stat(ctx, p.Bucket, e.name, client.At(p.Moment.Version))
 				return explainUnreadable(err, e.name)
 			})
 		}
