@@ -213,6 +213,8 @@ func TestAlertsLeadToHelp(t *testing.T) {
 			}
 		}
 	}
+	// No alert says that a whole cluster is lost. The page on restores leads on to that on exports.
+	linked["../../docs/recover/export.md"] = strings.Contains(readFile(t, "../../docs/recover/restore.md"), "](export.md")
 	pages, _ := filepath.Glob("../../docs/recover/*.md")
 	for _, page := range pages {
 		if !linked[filepath.ToSlash(page)] {
