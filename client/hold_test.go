@@ -92,7 +92,15 @@ func TestReadHoldsWhatHasEnded(t *testing.T) {
 
 func TestHoldOfAGoneClientExpires(t *testing.T) {
 	w := newWorldWithoutGrace(t, func(c *embedded.Config) { c.Timing.SessionIdle = time.Second })
-	w.putSmallBlocks("object", 5)
+	// The writer's session is as short. On a busy machine it expires, and the blocks are collected before their commit.
+	wait.Until(t, "the object is stored", func() bool {
+		content := bytes.NewReader(randomBytes(w.rng, 5*client.MinBlockSize))
+		_, err := w.c.Put(t.Context(), "bucket", "object", content, client.WithBlockSize(client.MinBlockSize))
+		if err != nil && protocol.KindOf(err) != protocol.ClaimsRefused {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 	c := w.Open(client.Config{ReadAhead: -1})
 	c.SetKeepAlive(time.Hour)
 	c.SetHoldAfter(0)
