@@ -3,6 +3,8 @@ package blockserver
 import (
 	"fmt"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -24,13 +26,19 @@ func TestDiskFailsWhileRunning(t *testing.T) {
 	n := startNode(t, cfg)
 	n.waitReady()
 	old := n.mustPut([]byte("on the roomier disk"))
+	// The failure begins when the put looks for its block. Background writes must not find it first.
+	next := []byte("on the other one")
+	var failing atomic.Bool
 	bad.SetHook(func(op crashfs.Op) *crashfs.Fault {
-		if op.Verb.Changes() {
+		if strings.Contains(op.Name, protocol.HashOf(next).String()) {
+			failing.Store(true)
+		}
+		if failing.Load() && op.Verb.Changes() {
 			return &crashfs.Fault{Err: syscall.EROFS}
 		}
 		return nil
 	})
-	n.mustPut([]byte("on the other one"))
+	n.mustPut(next)
 	if !wait.For(func() bool { return len(r.registerRequests()) == 2 && n.Node() != 0 }) {
 		t.Fatalf("it registered %d times", len(r.registerRequests()))
 	}
