@@ -2,6 +2,7 @@ package nodememory
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -139,6 +140,21 @@ func TestDoubtsAreBounded(t *testing.T) {
 	m.AddDoubts(makeDoubts(2, 0, 10)...)
 	if n := len(m.takeSuspectCopies()); n != maxSuspectCopies || len(m.takeSuspectCopies()) != 0 {
 		t.Errorf("%d doubts are remembered", n)
+	}
+}
+
+// A reader may find a copy bad just after a repair has made it, and reports that only once a minute.
+func TestDoubtWaitsForOrderAboutItsCopy(t *testing.T) {
+	m := newTestMemory()
+	b := m.beginBatch(start, schedule.Node{ID: 1}, []*pb.Order{copyOrder("0")}, terms{most: 100})
+	m.AddDoubts(makeDoubts(1, 0, 1)...)
+	m.AddDoubts(makeDoubts(1, 0, 2)...)
+	if got := m.takeSuspectCopies(); !slices.Equal(got, makeDoubts(1, 1, 1)) {
+		t.Errorf("while the order runs, %v are verified", got)
+	}
+	m.EndBatch(start, b, nil, errSilent, 0)
+	if got := m.takeSuspectCopies(); !slices.Equal(got, makeDoubts(1, 0, 1)) {
+		t.Errorf("after the order, %v are verified", got)
 	}
 }
 

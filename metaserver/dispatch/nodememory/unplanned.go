@@ -109,6 +109,8 @@ func (at *link) isQueueFull() bool { return at != nil && len(at.unplanned.list) 
 func (m *Memory) AddDoubts(refs ...schedule.Ref) {
 	for _, r := range refs {
 		switch {
+		case slices.Contains(m.doubts, r):
+			continue
 		case len(m.doubts) < maxSuspectCopies:
 		case m.links[r.Node].isQueueFull():
 			continue
@@ -142,16 +144,18 @@ func (m *Memory) VerifyDoubts(r state.Reader, obs schedule.Observation) error {
 	return err
 }
 
-// takeSuspectCopies removes and returns, sorted, the suspect copies on nodes whose queues can take more orders.
+// takeSuspectCopies removes and returns, sorted, the suspect copies on nodes whose queues can take more orders. A copy
+// with a running or just completed order waits, because its verification would be dropped as a duplicate.
 func (m *Memory) takeSuspectCopies() []schedule.Ref {
 	var refs, wait []schedule.Ref
 	given := map[protocol.NodeID]int{}
 	for _, r := range m.doubts {
-		has := given[r.Node]
+		has, isBusy := given[r.Node], false
 		if at := m.links[r.Node]; at != nil {
 			has += len(at.unplanned.list)
+			isBusy = at.hasOrderAbout(r) && !at.unplanned.of[r.Hash]
 		}
-		if has >= maxSuspectCopies {
+		if isBusy || has >= maxSuspectCopies {
 			wait = append(wait, r)
 			continue
 		}
