@@ -203,7 +203,7 @@ func (r *Replica) updateRoom(s space) {
 	if now.own.Level != w.level {
 		r.cfg.Logger.Warn("the space for metadata has changed", "state", [...]string{"enough", "short", "none"}[now.own.Level], "left", s.describe(r.cfg.Dir))
 	}
-	last, _ := r.logs.LastIndex()
+	last := r.raftNode().LastIndex() // The log is empty after the leader has sent a snapshot.
 	if now.own.Level == link.None && w.level != link.None {
 		w.lastLog = last
 	}
@@ -292,7 +292,9 @@ func (r *Replica) askEveryRoom(servers []raft.Server, before map[string]neighbou
 			continue
 		}
 		if old.mute && time.Since(old.at) < time.Minute {
+			mu.Lock()
 			heard[id] = old
+			mu.Unlock()
 			continue
 		}
 		asking.Go(func() {

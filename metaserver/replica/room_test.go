@@ -137,13 +137,17 @@ func TestAFollowerWithoutRoom(t *testing.T) {
 		return why == "" && strings.Contains(without[m.name], "are left on the disk of")
 	}
 	wait.Until(t, "the leader knows why", isKnown)
-	at, _ := m.logs.LastIndex()
-	wait.Until(t, "the others go on without it", func() bool {
+	// The limit is a count, because each put waits for the disk.
+	for puts, at := 0, m.raftNode().LastIndex(); ; puts++ {
 		g.put("key", "value")
-		last, _ := g.leader().logs.LastIndex()
-		mine, _ := m.logs.LastIndex()
-		return last > mine+2*thriftyLogs && mine > at
-	})
+		last, mine := g.leader().raftNode().LastIndex(), m.raftNode().LastIndex()
+		if last > mine+2*thriftyLogs && mine > at {
+			break
+		}
+		if puts == 200*thriftyLogs {
+			t.Fatalf("the follower was full at entry %d, and has entry %d of %d", at, mine, last)
+		}
+	}
 	if err := m.checkHealthy(); err != nil {
 		t.Errorf("the follower has ended: %v", err)
 	}
