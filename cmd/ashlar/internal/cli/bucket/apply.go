@@ -34,11 +34,12 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"      id: app\n" +
 			"      secret-env: APP_SECRET\n\n" +
 			"A bucket has trash, copies, code, code-writes, versioning, quota, quota-objects, block-size, cut,\n" +
-			"compression, lock, retention, feed, lifecycle, tags, cors, block-public-access, ownership and acl. The section\n" +
+			"compression, lock, retention, feed, lifecycle, tags, cors, block-public-access, ownership, acl,
+snapshots, website and website-snapshot. The section\n" +
 			"cluster has gc-grace, code, block-size, code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
 			"has allow and expires, and either key-file, or id or id-env with secret-file or secret-env. For a key\n" +
 			"without a secret, apply makes one and prints it once.\n\n" +
-			"The section webhooks has names with url, token-file or token-env, ca-file, buckets and batch. A bucket's\n" +
+			"The section webhooks has names with url, token-file or token-env, ca-file, buckets, batch and format. A bucket's\n" +
 			"notifications are a list of rules with webhook, events, prefix, suffix and id.\n\n" +
 			"The sections users, groups, roles, policies and providers have names with owner and the settings of\n" +
 			"`ashlar user create` and the related commands. The lists are allow, attach, groups, audiences, claims\n" +
