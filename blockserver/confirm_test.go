@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -87,7 +88,12 @@ func TestNodeFollowsALaterGenerationOnlyWithoutALeader(t *testing.T) {
 	n.waitReady()
 	want := func(generation uint32, leader string) {
 		t.Helper()
-		if got, found := n.ownGeneration(), n.findLeader(t.Context()); got != generation || found != leader {
+		var found string
+		wait.For(func() bool { // A search that times out finds no leader.
+			found = n.findLeader(t.Context())
+			return found != "" || leader == ""
+		})
+		if got := n.ownGeneration(); got != generation || found != leader {
 			t.Fatalf("generation %d with the leader %q, not %d with %q", got, found, generation, leader)
 		}
 	}

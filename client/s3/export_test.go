@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -32,6 +33,13 @@ func (g *Gateway) SwapTicket(ticket access.Ticket) (hadAnother bool) {
 
 // WaitForMemory sets how long requests wait for memory, before g is used.
 func (g *Gateway) WaitForMemory(timeout time.Duration) { g.admission.queue.timeout = timeout }
+
+// KnowsRateLimit reports whether g has read the rate limit of a subject. It takes no tokens.
+func (g *Gateway) KnowsRateLimit(ctx context.Context, subject string) bool {
+	var r ratelimit.Request
+	defer r.End()
+	return r.Begin(ctx, g.limiter, func() []string { return []string{subject} }, 0)
+}
 
 // Waiting returns how many requests wait for memory.
 func (g *Gateway) Waiting() int { return int(g.admission.queue.length.Load()) }

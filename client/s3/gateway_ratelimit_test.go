@@ -40,6 +40,12 @@ func (g *granted) newLimitedTenant(owner string, requests, bytes uint64, cfg s3.
 	return w
 }
 
+// awaitLimit is needed because a new gateway waits only a second for the limits, and then admits requests without them.
+func (w limitedTenant) awaitLimit() {
+	subject := identities.LimitSubject(identities.OwnerLimit(w.bucket))
+	wait.Until(w.t, "the gateway has read the limit", func() bool { return w.gateway.KnowsRateLimit(w.t.Context(), subject) })
+}
+
 // countSlowDowns sends ten requests at once.
 func (w limitedTenant) countSlowDowns(send func(limitedTenant) reply) (n int) {
 	var clients sync.WaitGroup
@@ -93,6 +99,7 @@ func TestRateLimits(t *testing.T) {
 
 func testStrangersAreNotCounted(g *granted) {
 	w := g.newLimitedTenant("strangers", 1, 0, s3.Config{})
+	w.awaitLimit()
 	w.must(200, "HEAD", w.path, "")
 	wrong := w.in(g.t)
 	wrong.key.Secret = "not-the-secret"
@@ -121,6 +128,7 @@ func testBandwidth(g *granted) {
 func testSlowedTenantLeavesMemory(g *granted) {
 	const uploads, admitted = 20, 3
 	w, body := g.newLimitedTenant("memory", 0, 1<<10, s3.Config{MaxMemory: s3.MinMemory}), strings.Repeat("x", 1<<20)
+	w.awaitLimit()
 	var clients sync.WaitGroup
 	g.t.Cleanup(clients.Wait)
 	statuses := make(chan int, uploads)
@@ -135,6 +143,7 @@ func testSlowedTenantLeavesMemory(g *granted) {
 		})
 	}
 	wait.Until(g.t, "the excess uploads end", func() bool { return len(statuses) >= uploads-admitted })
+	wait.Until(g.t, "an admitted upload holds memory", func() bool { return w.gateway.MemoryUsed() > 0 })
 	if status, used := <-statuses, w.gateway.MemoryUsed(); status != http.StatusServiceUnavailable || used == 0 || used > s3.MinMemory/2 {
 		g.t.Errorf("an upload has got %d, and the others hold %d bytes", status, used)
 	}

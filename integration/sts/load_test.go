@@ -94,6 +94,7 @@ func TestLoad(t *testing.T) {
 	w.putText(root, "/site?website", "<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>")
 	w.putText(root, "/site?policy", `{"Version":"2012-10-17","Statement":[
 		{"Sid":"Drafts","Effect":"Deny","Principal":"*","Action":["s3:GetObject","s3:PutObject"],"Resource":"arn:aws:s3:::site/*"}]}`)
+	w.awaitGateway(pb.GatewayLoad_REPORTING) // This starts the trace again if it has expired during these writes.
 
 	for _, method := range []string{"GET", "PUT"} {
 		if r := w.s3(tenant, method, "/site/x"); r.outcome() != "AccessDenied" || strings.Contains(r.body, "Drafts") {

@@ -126,7 +126,13 @@ func TestACopyOfAMemberTakesNoPlace(t *testing.T) {
 	twin := g.clone(original).members[0]
 	twin.start()
 	l.LearnAddress(twin.name, twin.address)
-	wantDuplicate(t, l.MoveMember(testContext(t), twin.name, twin.address), original, twin)
+	var err error
+	wait.Until(t, "the original responds to a probe in time", func() bool {
+		err = l.MoveMember(testContext(t), twin.name, twin.address)
+		_, isDuplicate := errors.AsType[*link.Duplicate](err)
+		return isDuplicate || protocol.KindOf(err) != protocol.Unavailable
+	})
+	wantDuplicate(t, err, original, twin)
 	original.kill()
 	wantDuplicate(t, l.MoveMember(testContext(t), twin.name, twin.address), original, twin)
 	wantDuplicate(t, l.CheckAnswers(testContext(t), twin.name), original, twin)
