@@ -34,9 +34,9 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"      id: app\n" +
 			"      secret-env: APP_SECRET\n\n" +
 			"A bucket has trash, copies, code, code-writes, versioning, quota, quota-objects, block-size, cut,\n" +
-			"compression, lock, retention, feed, lifecycle, tags, cors, block-public-access, ownership, acl,
-snapshots, website and website-snapshot. The section\n" +
-			"cluster has gc-grace, code, block-size, code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
+			"compression, lock, retention, feed, lifecycle, tags, cors, block-public-access, ownership, acl,\n" +
+			"snapshots, website and website-snapshot. The section cluster has gc-grace, code, block-size,\n" +
+			"code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
 			"has allow and expires, and either key-file, or id or id-env with secret-file or secret-env. For a key\n" +
 			"without a secret, apply makes one and prints it once.\n\n" +
 			"The section webhooks has names with url, token-file or token-env, ca-file, buckets, batch and format. A bucket's\n" +
