@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -15,12 +14,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	snapshotPrefix = "export-"
-	snapshotDigits = 8
-	// releaseTimeout bounds the deletion of the snapshot after a run was canceled.
-	releaseTimeout = 10 * time.Second
-)
+func isInternal(bucket string) bool {
+	return bucket == protocol.GatewayBucket || bucket == protocol.BackupBucket
+}
 
 // listBuckets returns the cluster's buckets without the internal ones, and checks that the chosen ones are among them.
 func (w *writer) listBuckets(ctx context.Context) (names []string, err error) {
@@ -37,7 +33,7 @@ func (w *writer) listBuckets(ctx context.Context) (names []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if b.Name != protocol.GatewayBucket && b.Name != protocol.BackupBucket {
+		if !isInternal(b.Name) {
 			names = append(names, b.Name)
 		}
 	}
@@ -86,7 +82,7 @@ func (w *writer) exportBuckets(ctx context.Context, live []string) error {
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(previous, live...)))) {
 		if len(w.Config.Buckets) > 0 && !slices.Contains(w.Config.Buckets, name) {
-			w.skipBucket(ctx, name)
+			w.skipBucket(name)
 			continue
 		}
 		err := w.updateBucket(ctx, name)
@@ -108,14 +104,12 @@ func (w *writer) exportBuckets(ctx context.Context, live []string) error {
 	return nil
 }
 
-func (w *writer) skipBucket(ctx context.Context, name string) {
+func (w *writer) skipBucket(name string) {
 	if b, exported := w.buckets[name]; b.Incomplete > 0 {
-		w.problemf(name, "the bucket was not chosen, and its copy of run %d lacks %s; export it again", b.Run, text.Count(b.Incomplete, "version"))
+		w.problemf(name, "the bucket was not chosen, and its copy of run %d has %s; export it again",
+			b.Run, text.Count(b.Incomplete, "incomplete version"))
 	} else if exported {
 		w.warnf(name, "the bucket was not chosen, so the export keeps its copy of run %d, from %s", b.Run, b.Time.Format(time.RFC3339))
-	}
-	if _, err := w.Client.Snapshot(ctx, name, w.snapshotName()); err == nil { // of a killed run
-		w.releaseSnapshot(ctx, name)
 	}
 }
 
@@ -135,7 +129,15 @@ func (w *writer) updateBucket(ctx context.Context, name string) error {
 	case b.UnfinishedFork != client.UnfinishedFork{}:
 		return bucketError{errors.New("it is an unfinished fork; wait for its job, or delete it")}
 	}
-	return w.copyBucket(ctx, name)
+	if err := w.warnOfUserSnapshots(ctx, name); err != nil {
+		return bucketError{err}
+	}
+	for attempt := 1; ; attempt++ {
+		if err := w.copyBucket(ctx, name, attempt < maxSnapshotAttempts); !errors.Is(err, errSourceChanged) {
+			return err
+		}
+		w.count(func(p *Progress) { *p = Progress{Bucket: name} })
+	}
 }
 
 // dropBucket ends all entries of a deleted bucket. Its catalog goes when the last run that has the bucket has expired.
@@ -154,15 +156,19 @@ func (w *writer) dropBucket(ctx context.Context, name string) error {
 	return nil
 }
 
-func (w *writer) copyBucket(ctx context.Context, name string) error {
-	snapshot, err := w.takeSnapshot(ctx, name)
-	if err == nil || ctx.Err() != nil {
-		defer w.releaseSnapshot(ctx, name)
+func (w *writer) copyBucket(ctx context.Context, name string, mayRetry bool) error {
+	before, err := w.Client.Usage(ctx, name)
+	if err != nil {
+		return bucketError{err}
+	}
+	snapshot, err := w.Client.CreateSnapshot(ctx, name, w.snapshotName())
+	if err == nil || ctx.Err() != nil || protocol.KindOf(err) == protocol.UnknownOutcome {
+		defer w.releaseSnapshot(ctx, name, w.snapshotName())
 	}
 	if err != nil {
 		return bucketError{fmt.Errorf("cannot take a snapshot: %w", err)}
 	}
-	from := &source{client: w.Client, bucket: name, snapshot: snapshot}
+	from := &source{client: w.Client, bucket: name, snapshot: snapshot, before: before, mayRetry: mayRetry}
 	settings, clusterEncrypts, err := from.readSettings(ctx)
 	if err != nil {
 		return bucketError{err}
@@ -178,45 +184,4 @@ func (w *writer) copyBucket(ctx context.Context, name string) error {
 	w.buckets[name], w.catalogs[name], w.updated[w.folderOf(name)] = b, c, true
 	w.count(func(p *Progress) { p.Versions, p.Bytes, p.Done = b.Versions, b.Bytes, true })
 	return nil
-}
-
-// snapshotName is the same in all runs of an export, so that each finds the snapshot of a killed one.
-func (w *writer) snapshotName() string { return snapshotPrefix + w.ID()[:snapshotDigits] }
-
-// IsSnapshotName reports whether name has the form of an export's temporary snapshot.
-func IsSnapshotName(name string) bool {
-	id, found := strings.CutPrefix(name, snapshotPrefix)
-	return found && len(id) == snapshotDigits && strings.Trim(id, "0123456789abcdef") == ""
-}
-
-func (w *writer) takeSnapshot(ctx context.Context, bucket string) (client.Snapshot, error) {
-	past, err := w.Client.Past(ctx, bucket)
-	if err != nil {
-		return client.Snapshot{}, err
-	}
-	others := 0
-	for _, s := range past.Snapshots {
-		switch {
-		case s.Name == w.snapshotName():
-			if _, err := w.Client.DeleteSnapshot(ctx, bucket, s.Name); err != nil {
-				return client.Snapshot{}, err
-			}
-		case IsSnapshotName(s.Name):
-			w.warnf(bucket, "snapshot %s seems to belong to an export to another target; unless that is running, delete it with `ashlar snapshot rm`", s.Name)
-		default:
-			others++
-		}
-	}
-	if others > 0 {
-		w.warnf(bucket, "the bucket has %s, and snapshots are not exported", text.Count(others, "snapshot"))
-	}
-	return w.Client.CreateSnapshot(ctx, bucket, w.snapshotName())
-}
-
-func (w *writer) releaseSnapshot(ctx context.Context, bucket string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	if _, err := w.Client.DeleteSnapshot(ctx, bucket, w.snapshotName()); err != nil && !errors.Is(err, client.ErrNotFound) {
-		w.warnf(bucket, "snapshot %s takes space until the next run, or `ashlar snapshot rm`, deletes it: %v", w.snapshotName(), err)
-	}
 }

@@ -31,10 +31,11 @@ func examples() [][]byte {
 	ref := r.refTo(runsFolder, nil)
 	r.manifest.Runs = runList{{
 		Number: 1, Time: date, Finished: date, ElapsedMs: 5, LogVersion: version, EncryptionRequired: true, Problems: 1, Buckets: ref, Identities: &ref,
+		Chosen: []string{"photos"},
 	}}
 	r.manifest.Catalogs = map[string]catalog{"photos": {Run: 1, Time: date, Pages: []page{{r.refTo(catalogFolder+"/photos", nil), e.Name}}}}
 	marker := Entry{Bucket: "photos", Name: "b", From: 1, VersionID: "null", LogVersion: version, DeleteMarker: true, Modified: date}
-	bucket := Bucket{Name: "photos", Run: 1, At: version, Time: date, Versions: 2, Bytes: 1, Incomplete: 1, Settings: []byte(`{}`)}
+	bucket := Bucket{Name: "photos", Run: 1, At: version, Time: date, Versions: 2, Bytes: 1, Incomplete: 1, Inexact: true, Settings: []byte(`{}`)}
 	lines := bytes.NewBuffer(wrapManifest(must(json.Marshal(r.manifest))))
 	r.encrypted = true
 	for _, v := range []any{e, marker, bucket, recordOf(e), r.fileOf(e)} {

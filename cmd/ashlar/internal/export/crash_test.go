@@ -112,7 +112,7 @@ func TestRandomChangesAndInterruptions(t *testing.T) {
 				}
 			}
 			w.states[last+1] = next
-			f := &faulty{failAt: 10 + random.IntN(50), takesEffect: random.IntN(2) == 0}
+			f := &faulty{failAt: 10 + random.IntN(70), takesEffect: random.IntN(2) == 0}
 			if _, err := w.call(run, f); !errors.Is(err, errInjected) {
 				check(err)
 			}

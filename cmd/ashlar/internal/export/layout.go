@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/filename"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -46,7 +47,7 @@ func (r *Reader) folderOf(bucket string) string {
 	switch {
 	case r.encrypted:
 		return r.hashName("bucket " + bucket)
-	case r.manifest.PortableNames && isDeviceName(bucket):
+	case r.manifest.PortableNames && filename.IsDevice(bucket):
 		return "_" + bucket
 	}
 	return bucket

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -43,9 +42,10 @@ type bucketRun struct {
 	// lines has the entries of the catalog that a kept run needs, and after those of each version the source's entry.
 	lines table[Entry]
 	// These are keyed by Entry.key. checksums has the versions of the catalog, and objects those of the source.
-	checksums table[string]
-	objects   table[Entry]
-	outcomes  table[outcome]
+	checksums      table[string]
+	objects        table[Entry]
+	outcomes       table[outcome]
+	lostPartTables table[string]
 	// These are keyed by namer.fold of a path. owned has what the catalog and the journal say about files.
 	owned      table[ownedFile]
 	plainFiles table[ownedFile]
@@ -85,11 +85,11 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 		journal: &journal{writer: w, folder: folder, base: w.manifest.Catalogs[name].Run, flushed: time.Now()},
 		lines:   table[Entry]{s, "l"}, checksums: table[string]{s, "h"}, objects: table[Entry]{s, "o"}, outcomes: table[outcome]{s, "r"},
 		owned: table[ownedFile]{s, "k"}, plainFiles: table[ownedFile]{s, "p"}, unverified: table[ownedFile]{s, "u"},
-		transfers: table[transfer]{s, "t"}, versionFiles: table[int64]{s, "v"},
+		transfers: table[transfer]{s, "t"}, versionFiles: table[int64]{s, "v"}, lostPartTables: table[string]{s, "x"},
 	}
 	// The source comes first, so that little can change between the snapshot and the reading of tags and locks.
 	for _, step := range []func(context.Context) error{
-		b.loadSource, b.loadCatalog, b.loadJournal, b.displaceUnlisted, b.loadListings,
+		b.loadSource, b.checkConsistency, b.loadCatalog, b.loadJournal, b.displaceUnlisted, b.loadListings,
 		b.retirePlainFiles, b.planTransfers, b.prepareTransfers, b.runTransfers, b.writeCatalog,
 	} {
 		err := step(ctx)
@@ -101,10 +101,7 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 		}
 	}
 	if n := b.purged.Load(); n > 0 {
-		w.warnf(name, "the run lacks %s that a client or a lifecycle rule has permanently deleted meanwhile", text.Count(n, "noncurrent version"))
-	}
-	if from != nil && from.replacedMarkers > 0 {
-		w.warnf(name, "the run has new ids for %s that a client has removed meanwhile", text.Count(from.replacedMarkers, "delete marker"))
+		b.warnInexact(describePurged(n))
 	}
 	return b.result, b.catalog, nil
 }
@@ -127,6 +124,9 @@ func (b *bucketRun) loadSource(ctx context.Context) error {
 			if e.Latest && !e.DeleteMarker {
 				b.namer.announce(e.Name)
 			}
+			if !b.source.before.Version.Less(e.LogVersion) {
+				b.source.listedBefore++
+			}
 			return submit(e)
 		})
 	}, b.loadVersion)
@@ -145,13 +145,13 @@ func (b *bucketRun) loadVersion(ctx context.Context, e Entry) error {
 			b.purged.Add(1)
 			return nil
 		}
+		e.File = b.fileOf(e)
 		if e.PartTable, err = b.source.readPartTable(ctx, e); protocol.KindOf(err) == protocol.DataLost {
 			e.PartTable = nil
-			b.problemf(b.name, "%s is exported without its table of parts: %v", e.describe(), err)
+			b.lostPartTables.put(e.key(), err.Error())
 		} else if err != nil {
 			return fmt.Errorf("the table of parts of %s: %w", e.describe(), err)
 		}
-		e.File = b.fileOf(e)
 		b.objects.put(e.key(), Entry{
 			Bucket: e.Bucket, Name: e.Name, VersionID: e.VersionID, LogVersion: e.LogVersion, Latest: e.Latest,
 			Modified: e.Modified, Size: e.Size, File: e.File,

@@ -42,6 +42,8 @@ type Run struct {
 	LogVersion protocol.Version `json:"log_version"`
 	// EncryptionRequired means that the cluster encrypts its content at rest.
 	EncryptionRequired bool `json:"encryption_required,omitempty"`
+	// Chosen has the buckets to which the run was limited. It is empty for all buckets.
+	Chosen []string `json:"chosen,omitempty"`
 	// Problems counts the buckets and versions that the run could not copy. It is zero for a complete run.
 	Problems   int64 `json:"problems,omitempty"`
 	Buckets    Ref   `json:"buckets"`
@@ -65,8 +67,10 @@ type Bucket struct {
 	// Versions includes delete markers.
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes"`
-	// Incomplete counts the versions whose content could not be copied.
+	// Incomplete counts the versions whose content or table of parts could not be copied.
 	Incomplete int64 `json:"incomplete,omitempty"`
+	// Inexact means that the copy may include changes from after At, and that the run has warned of them.
+	Inexact bool `json:"inexact,omitempty"`
 	// Settings is the JSON form of Info.
 	Settings json.RawMessage `json:"settings"`
 }
@@ -89,6 +93,17 @@ func (runs runList) last() Run {
 		return Run{}
 	}
 	return runs[len(runs)-1]
+}
+
+// refs returns each file of the runs once.
+func (runs runList) refs() (refs []Ref) {
+	for _, run := range runs {
+		if refs = append(refs, run.Buckets); run.Identities != nil {
+			refs = append(refs, *run.Identities)
+		}
+	}
+	slices.SortFunc(refs, func(a, b Ref) int { return cmp.Compare(a.File, b.File) })
+	return slices.Compact(refs)
 }
 
 // need reports whether e is valid in one of the runs.
@@ -158,10 +173,8 @@ func (m *manifest) check() error {
 // files returns the metadata files that m refers to.
 func (m *manifest) files() map[string]bool {
 	files := map[string]bool{}
-	for _, run := range m.Runs {
-		if files[run.Buckets.File] = true; run.Identities != nil {
-			files[run.Identities.File] = true
-		}
+	for _, ref := range m.Runs.refs() {
+		files[ref.File], files[copyOf(ref.File)] = true, true
 	}
 	for _, c := range m.Catalogs {
 		for _, p := range c.Pages {

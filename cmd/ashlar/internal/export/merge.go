@@ -4,6 +4,8 @@ import (
 	"context"
 	"reflect"
 	"time"
+
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // writeCatalog merges the previous catalog with the source's versions and the outcomes of this run.
@@ -67,7 +69,7 @@ func (b *bucketRun) mergeVersion(lines []Entry) []Entry {
 	if inSource {
 		b.result.Versions++
 		b.result.Bytes += now.Size
-		if stored.Unreadable != "" || stored.Lost {
+		if b.reportLostPartTable(now) || stored.Unreadable != "" || stored.Lost {
 			b.result.Incomplete++
 		}
 		if !unchanged {
@@ -78,6 +80,21 @@ func (b *bucketRun) mergeVersion(lines []Entry) []Entry {
 		lines[i].Stored = stored
 	}
 	return lines
+}
+
+// reportLostPartTable returns true if the cluster has lost the table of parts of e, and no earlier run has copied it.
+func (b *bucketRun) reportLostPartTable(e Entry) bool {
+	if e.Metadata[protocol.PartTableKey] == "" {
+		return false
+	}
+	cause, lost := b.lostPartTables.get(e.key())
+	if lost && e.PartTable == nil {
+		b.problemf(b.name, "%s is exported without its table of parts: %s", e.describe(), cause)
+		return true
+	} else if lost {
+		b.warnf(b.name, "the cluster has lost the table of parts of %s; `ashlar heal --from-export` restores it", e.describe())
+	}
+	return false
 }
 
 func hasSameAttributes(a, b Entry) bool {

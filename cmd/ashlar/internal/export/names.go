@@ -5,17 +5,13 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
-
-	"golang.org/x/text/cases"
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/internal/filename"
 )
 
 const (
@@ -29,14 +25,6 @@ const (
 	// longFolder holds the files whose whole path is too long.
 	longFolder = "~long"
 )
-
-var (
-	deviceName = regexp.MustCompile(`(?i)^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)`)
-	// shortName matches the 8.3 aliases under which FAT and NTFS also find files with long names.
-	shortName = regexp.MustCompile(`^[^.]{1,6}~[0-9]{1,6}(\.[^.]{0,3})?$`)
-)
-
-func isDeviceName(segment string) bool { return deviceName.MatchString(segment) }
 
 // namer chooses the paths of one bucket's plain files, so that no two collide on the target.
 type namer struct {
@@ -58,13 +46,10 @@ type claim struct {
 
 // fold returns the same text for all paths that the target may treat as one.
 func (n *namer) fold(file string) string {
-	switch {
-	case !n.portable:
+	if !n.portable {
 		return file
-	case utf8.RuneCountInString(file) == len(file):
-		return strings.ToLower(file)
 	}
-	return norm.NFD.String(strings.ToLower(strings.ToUpper(cases.Fold().String(norm.NFD.String(file)))))
+	return filename.Fold(file)
 }
 
 func parentOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
@@ -137,7 +122,7 @@ func (n *namer) canHold(segment string) bool {
 	}
 	// macOS keeps the extended attributes of a file x in "._x".
 	return !strings.ContainsFunc(segment, isUnportable) && strings.TrimRight(segment, ". ") == segment &&
-		!strings.HasPrefix(segment, "._") && !isDeviceName(segment) && !shortName.MatchString(segment)
+		!strings.HasPrefix(segment, "._") && !filename.IsDevice(segment) && !filename.IsShortAlias(segment)
 }
 
 // isUnsafe reports characters that separate paths on some systems, or that the XML of an S3 listing cannot hold.

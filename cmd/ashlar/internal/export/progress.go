@@ -18,6 +18,8 @@ type Progress struct {
 	SentBytes int64 `json:"sent_bytes"`
 	// Mapped counts the new plain files whose path is not their object's name.
 	Mapped int64 `json:"mapped"`
+	// AttributesUnchecked means that no change feed shows whether tags, ACLs or locks are newer than the snapshot.
+	AttributesUnchecked bool `json:"attributes_unchecked,omitempty"`
 	// Pending and PendingBytes are still to be transferred.
 	Pending      int64 `json:"-"`
 	PendingBytes int64 `json:"-"`

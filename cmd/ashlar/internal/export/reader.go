@@ -35,6 +35,8 @@ type Reader struct {
 	files     target.Target
 	encrypted bool
 	manifest  manifest
+	// manifestDamage is set if manifest comes from the second copy.
+	manifestDamage error
 
 	refreshing sync.Mutex
 	refreshed  atomic.Pointer[Reader]
@@ -54,25 +56,6 @@ func Open(ctx context.Context, t target.Target, keys *target.Keys) (*Reader, err
 		return nil, err
 	}
 	return r, nil
-}
-
-func (r *Reader) loadManifest(ctx context.Context) error {
-	file := r.withSuffix(manifestPath)
-	data, err := r.readFile(ctx, file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return r.explainNoManifest(ctx)
-	case errors.Is(err, target.ErrWrongIdentity):
-		return err
-	case err != nil:
-		return r.fileError(file, err)
-	}
-	if r.manifest, err = parseManifest(data); errors.Is(err, errNewerFormat) {
-		return protocol.Errorf(protocol.Unsupported, "cannot read %s in %s: %w", file, r.files.Name(), err)
-	} else if err != nil {
-		return r.damaged(file, err)
-	}
-	return nil
 }
 
 func (r *Reader) explainNoManifest(ctx context.Context) error {

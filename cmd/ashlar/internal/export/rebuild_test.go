@@ -51,6 +51,7 @@ func TestRebuildCatalog(t *testing.T) {
 	}
 
 	check(os.Remove(w.path(w.open().manifest.Runs.last().Buckets.File)))
+	check(os.Remove(w.path(copyOf(w.open().manifest.Runs.last().Buckets.File))))
 	w.cfg.Buckets = []string{"versioned"}
 	w.expectRefusal("must copy bucket plain")
 	w.cfg.Buckets = nil

@@ -45,7 +45,7 @@ func (r *Reader) expiredError() error {
 }
 
 func (r *Reader) readRunFile(ctx context.Context, run Run, ref Ref) ([]byte, error) {
-	data, err := r.readRef(ctx, ref)
+	data, err := r.readEitherCopy(ctx, ref)
 	if isDamage(err) && !r.refresh(ctx).hasRun(run) {
 		return nil, r.expiredError()
 	}

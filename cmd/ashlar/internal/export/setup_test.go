@@ -45,6 +45,7 @@ type faulty struct {
 	// takesEffect lets the failing operation happen, a move only halfway, as in S3. once lets later operations work.
 	takesEffect, once bool
 	refuse            func(name string) error
+	afterSnapshot     func()
 
 	mu       sync.Mutex
 	count    int
@@ -62,6 +63,14 @@ func (f *faulty) do(op func(failing bool) error) error {
 		_ = op(true)
 	}
 	return errInjected
+}
+
+// Limits is the only call between the snapshot of a bucket and its listing.
+func (f *faulty) Limits() target.Limits {
+	if f.afterSnapshot != nil {
+		f.afterSnapshot()
+	}
+	return f.Target.Limits()
 }
 
 func (f *faulty) step() error { return f.do(func(bool) error { return nil }) }
@@ -321,7 +330,7 @@ func (w *world) checkNoLeaks() {
 	w.Helper()
 	r := w.open()
 	want := r.manifest.files()
-	want[r.withSuffix(manifestPath)] = true
+	want[r.withSuffix(manifestPath)], want[copyOf(r.withSuffix(manifestPath))] = true, true
 	for _, bucket := range r.Catalogs() {
 		for e, err := range r.Contents(w.Context(), bucket) {
 			check(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -28,6 +29,12 @@ type source struct {
 	bucket    string
 	snapshot  client.Snapshot
 	versioned bool
+	// mayRetry lets checkConsistency ask for another snapshot.
+	mayRetry bool
+	// before was read just before the snapshot. listedBefore counts the listed versions that had been written by then.
+	before          client.Usage
+	listedBefore    int64
+	settingsChanged bool
 	// replacedMarkers counts the delete markers for which list has substituted another.
 	replacedMarkers int64
 }
@@ -45,6 +52,7 @@ func (s *source) readSettings(ctx context.Context) (settings json.RawMessage, en
 		return nil, false, err
 	}
 	s.versioned = ans.GetBucket().GetVersioning() != pb.Versioning_VERSIONING_OFF
+	s.settingsChanged = s.snapshot.At.Less(pbversion.From(ans.GetBucket().GetVersion()))
 	settings, err = protojson.MarshalOptions{UseProtoNames: true}.Marshal(ans.GetBucket())
 	return settings, ans.GetEncryptionRequired(), err
 }

@@ -89,7 +89,7 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 	if err := w.checkClearText(status.GetEncryptionRequired()); err != nil {
 		return Result{}, err
 	}
-	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Every); err != nil {
+	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Config.Buckets, w.Every); err != nil {
 		return Result{}, err
 	}
 	live, err := w.listBuckets(ctx)
@@ -103,7 +103,7 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, err
 	}
 	defer w.removeTempDir()
-	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC()}
+	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
 	if err := w.exportBuckets(ctx, live); err != nil {
 		return Result{}, err
 	}
@@ -116,10 +116,13 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 	if w.result.Problems > 0 {
 		return w.result, nil
 	}
-	return w.result, lastrun.Save(ctx, w.Client, w.Target, lastrun.Run{
-		Started: w.run.Time, Buckets: uint64(w.result.Buckets), Versions: uint64(w.result.Versions), Bytes: uint64(w.result.Bytes),
-		Encrypted: w.encrypted, Every: w.Every,
-	})
+	done := lastrun.Run{Started: w.run.Time, Chosen: w.run.Chosen, Encrypted: w.encrypted, Every: w.Every}
+	for _, b := range w.buckets {
+		if b.Run == w.run.Number {
+			done.Buckets, done.Versions, done.Bytes = done.Buckets+1, done.Versions+uint64(b.Versions), done.Bytes+uint64(b.Bytes)
+		}
+	}
+	return w.result, lastrun.Save(ctx, w.Client, w.Target, done)
 }
 
 // Prune deletes expired runs and copies nothing. It makes space in a target that is too full for another run.
@@ -145,6 +148,7 @@ func Prune(ctx context.Context, cfg Config) (Result, error) {
 
 func newWriter(ctx context.Context, cfg Config) (*writer, *pb.ClusterStatus, error) {
 	cfg.Parallel = cmp.Or(cfg.Parallel, DefaultParallel)
+	cfg.Buckets = slices.Compact(slices.Sorted(slices.Values(cfg.Buckets)))
 	status, err := cfg.Client.Status(ctx)
 	return &writer{Config: cfg, buckets: map[string]Bucket{}, catalogs: map[string]catalog{}, updated: map[string]bool{}}, status, err
 }
@@ -161,7 +165,8 @@ func (w *writer) checkClearText(clusterEncrypts bool) error {
 	return nil
 }
 
-// lock opens the export for writing. It checks the target before it takes the lock, which writes there, and again after.
+// lock opens the export for writing, and cleans up after killed runs. It checks the target before it takes the lock,
+// which writes there, and again after.
 func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate bool) error {
 	err := w.openChecked(ctx, status)
 	if mayCreate = mayCreate && errors.Is(err, ErrNoExport); mayCreate {
@@ -174,11 +179,18 @@ func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate b
 		return err
 	}
 	if err = w.openChecked(ctx, status); mayCreate && errors.Is(err, ErrNoExport) {
-		return w.create(ctx, status)
-	} else if err != nil {
-		return err
+		err = w.create(ctx, status)
 	}
-	return w.files.Sync(ctx) // A killed run may have left a manifest that is not durable yet.
+	if err == nil {
+		err = w.removeStaleSnapshots(ctx)
+	}
+	if err == nil {
+		err = w.files.Sync(ctx) // A killed run may have left a manifest that is not durable yet.
+	}
+	if err == nil {
+		err = w.repairCopies(ctx)
+	}
+	return err
 }
 
 func (w *writer) openChecked(ctx context.Context, status *pb.ClusterStatus) (err error) {
@@ -210,7 +222,11 @@ func (w *writer) openChecked(ctx context.Context, status *pb.ClusterStatus) (err
 	if m.PortableNames || w.encrypted {
 		return nil
 	}
-	if _, err = w.files.Stat(ctx, strings.ToUpper(manifestPath)); err == nil {
+	existing := manifestPath
+	if w.manifestDamage != nil {
+		existing = copyOf(manifestPath)
+	}
+	if _, err = w.files.Stat(ctx, strings.ToUpper(existing)); err == nil {
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"%s ignores letter case, but its export was begun on a target that does not, so files could overwrite each other; use another target", name)
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -295,7 +311,7 @@ func (w *writer) exportIdentities(ctx context.Context) error {
 
 func (w *writer) putRunFile(ctx context.Context, data []byte) (Ref, error) {
 	ref := w.refTo(runsFolder, data)
-	return ref, w.putMetadata(ctx, ref.File, data, true) // durable, because an earlier run may have the same file
+	return ref, w.putWithCopy(ctx, ref.File, data)
 }
 
 func (w *writer) commit(ctx context.Context, next manifest) error {
@@ -304,7 +320,7 @@ func (w *writer) commit(ctx context.Context, next manifest) error {
 		err = w.files.Sync(ctx)
 	}
 	if err == nil {
-		err = w.putMetadata(ctx, w.withSuffix(manifestPath), wrapManifest(body), true)
+		err = w.putWithCopy(ctx, w.withSuffix(manifestPath), wrapManifest(body))
 	}
 	if err == nil {
 		w.manifest, w.result.Run, w.result.KeptRuns = next, next.Runs.last().Number, len(next.Runs)

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,8 +17,10 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/exportrecord"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -177,6 +181,7 @@ func TestChangesInTheTarget(t *testing.T) {
 	w.equal("kept runs", 2, w.expectProblems(&faulty{}, 1).KeptRuns)
 	w.expectNotice(page)
 	check(os.Remove(w.path(manifestPath)))
+	check(os.Remove(w.path(copyOf(manifestPath))))
 	w.expectRefusal("manifest.json is missing")
 }
 
@@ -203,23 +208,72 @@ func TestFilesThatTheTargetRefuses(t *testing.T) {
 	w.equal("portable names", true, w.open().manifest.PortableNames)
 }
 
+// loseBlock deletes all copies of an object that has one block.
+func (w *world) loseBlock(o client.Object) {
+	var copies []string
+	hash := o.Digest.String()
+	for i := range w.cluster.BlockEndpoints() {
+		file := filepath.Join(w.cluster.BlockDir(i), "data", hash[:2], hash[2:4], hash)
+		wait.Until(w.T, "a copy", func() bool { _, err := os.Stat(file); return err == nil })
+		copies = append(copies, file)
+	}
+	for _, file := range copies {
+		check(os.Remove(file))
+	}
+}
+
+func TestLostPartTable(t *testing.T) {
+	tier.Need(t, tier.Full)
+	w := newWorld(t)
+	w.cfg.Keep = 0
+	putWithTable := func(name string) client.Object {
+		w.put("plain/"+name, "1", client.WithUserMetadata(map[string]string{protocol.PartTableKey: "@1"}))
+		return w.put(protocol.GatewayBucket+"/"+protocol.PartTableName("plain", name, "@1"), strings.Repeat(name, 10_000))
+	}
+	exported := putWithTable("a")
+	w.export()
+	w.loseBlock(exported)
+	w.loseBlock(putWithTable("b"))
+	w.cfg.Client = w.cluster.Open(client.Config{}) // without cached blocks
+	w.equal("kept runs", 2, w.expectProblems(&faulty{}, 1).KeptRuns)
+	w.expectNotice(`"plain/b" is exported without its table`)
+	w.expectNotice(`lost the table of parts of "plain/a"`)
+	w.equal("the problems in the manifest", int64(1), w.open().manifest.Runs.last().Problems)
+}
+
+func TestRecordsOfPartialExports(t *testing.T) {
+	w := newWorld(t)
+	run := func(every time.Duration, buckets ...string) map[string]string {
+		w.cfg.Every, w.cfg.Buckets = every, buckets
+		w.export()
+		records := map[string]string{}
+		for o, err := range w.c.List(w.Context(), protocol.GatewayBucket, client.WithPrefix(exportrecord.Prefix)) {
+			check(err)
+			e := exportrecord.Decode(o.Name, o.UserMetadata[exportrecord.Key])
+			records[strings.TrimPrefix(e.GetTarget(), lastrun.Label(w.dir))] = fmt.Sprint(e.GetBuckets(), " at ", o.Version)
+		}
+		return records
+	}
+	const hourly, once = " (only bucket plain)", " (only buckets plain, versioned)"
+	whole := run(24 * time.Hour)[""]
+	run(0, "versioned", "plain", "plain")
+	records := run(time.Hour, "plain")
+	w.equal("records", []string{"", hourly, once}, slices.Sorted(maps.Keys(records)))
+	w.equal("the record of the whole export", whole, records[""])
+	w.equal("buckets of the partial export", "1", records[hourly][:1])
+	w.equal("records after a whole export", []string{"", hourly}, slices.Sorted(maps.Keys(run(0))))
+	must(lastrun.Forget(w.Context(), w.c, lastrun.Label(w.dir)+hourly))
+	w.equal("records after forgetting one", []string{"", once}, slices.Sorted(maps.Keys(run(0, "plain", "versioned"))))
+}
+
 func TestObjectWithLostBlocks(t *testing.T) {
 	tier.Need(t, tier.Full)
 	w := newWorld(t)
 	w.cfg.Keep = 0
 	w.put("plain/a", "1")
 	w.export()
-	var copies []string
-	hash := w.put("plain/a", strings.Repeat("large", 2000)).Digest.String()
+	w.loseBlock(w.put("plain/a", strings.Repeat("large", 2000)))
 	w.put("plain/b", "2")
-	for i := range w.cluster.BlockEndpoints() {
-		file := filepath.Join(w.cluster.BlockDir(i), "data", hash[:2], hash[2:4], hash)
-		wait.Until(t, "a copy", func() bool { _, err := os.Stat(file); return err == nil })
-		copies = append(copies, file)
-	}
-	for _, file := range copies {
-		check(os.Remove(file))
-	}
 	w.expectProblems(&faulty{}, 1)
 	w.expectFile("plain/b", "2")
 	_, err := w.open().Open(w.Context(), w.latestEntry("plain", "a"))

@@ -38,7 +38,8 @@ func ExportCommand(a *app.App) *cobra.Command {
 			"https://HOST/BUCKET[/PREFIX] of an S3 store. Each bucket is copied from a snapshot, while writers go on.\n" +
 			"Current objects become the files TARGET/BUCKET/NAME. TARGET/.ashlar has the older versions, and a catalog\n" +
 			"with ids, checksums, metadata, tags, locks and settings. `ashlar import TARGET` restores them.\n" +
-			"Snapshots hold only current objects, so tags, locks and noncurrent versions are read during the run.\n\n" +
+			"Snapshots hold only current objects, so tags, locks and noncurrent versions are read during the run.\n" +
+			"If they change meanwhile, export takes a new snapshot, or says that they may be newer.\n\n" +
 			"A later run sends only what has changed. What was deleted or replaced stays restorable for --keep. You can\n" +
 			"stop export at any time: the previous run stays restorable, and the same command resumes. If a bucket or an\n" +
 			"object cannot be read, export copies the rest and exits with 10.\n\n" +
@@ -115,7 +116,7 @@ func runExport(ctx context.Context, a *app.App, cfg export.Config, pruneOnly boo
 	} else if err != nil {
 		return err
 	}
-	if printExportResult(a, result, pruneOnly); result.Problems > 0 {
+	if printExportResult(a, result, cfg.Buckets, pruneOnly); result.Problems > 0 {
 		return &app.Partial{Failed: int(result.Problems), All: int(max(result.Problems, result.Buckets+result.Versions))}
 	}
 	return nil
@@ -146,10 +147,13 @@ func printExportedBucket(a *app.App, p export.Progress) {
 	if p.Mapped > 0 {
 		line += fmt.Sprintf(", %d under a mapped name", p.Mapped)
 	}
+	if p.AttributesUnchecked {
+		line += "; tags, ACLs and locks may be newer than the snapshot (no change feed to check them)"
+	}
 	a.Screen.Printf("%s\n", line)
 }
 
-func printExportResult(a *app.App, r export.Result, pruneOnly bool) {
+func printExportResult(a *app.App, r export.Result, chosen []string, pruneOnly bool) {
 	kept := fmt.Sprintf("%s kept, %s pruned (%s)", text.Count(r.KeptRuns, "run"), text.Count(r.PrunedFiles, "file"), text.Size(uint64(r.PrunedBytes)))
 	switch {
 	case a.Screen.JSON:
@@ -158,6 +162,8 @@ func printExportResult(a *app.App, r export.Result, pruneOnly bool) {
 		a.Screen.Printf("%s\n", kept)
 	case r.Problems > 0:
 		a.Screen.Printf("run %d has %s; %s\n", r.Run, text.Count(r.Problems, "problem"), kept)
+	case len(chosen) > 0:
+		a.Screen.Printf("run %d is complete for %s only; %s\n", r.Run, nameBuckets(chosen), kept)
 	default:
 		a.Screen.Printf("run %d is complete: %s, %s (%s); %s\n",
 			r.Run, text.Count(r.Buckets, "bucket"), text.Count(r.Versions, "version"), text.Size(uint64(r.Bytes)), kept)

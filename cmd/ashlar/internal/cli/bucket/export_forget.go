@@ -16,7 +16,8 @@ func exportForgetCommand(a *app.App) *cobra.Command {
 		Short: "Stop reporting a retired export target",
 		Long: "forget removes the cluster's record of the last export to TARGET, so status, doctor and the metrics no longer\n" +
 			"show it. A new export can then begin there, as on a replaced disk. forget does not touch the target.\n\n" +
-			"Name a folder of another machine as `ashlar status` does: HOST:FOLDER.",
+			"Name a folder of another machine as `ashlar status` does: HOST:FOLDER. To remove only the record of\n" +
+			"runs with --bucket, include the parentheses that status shows.",
 		Example: "  ashlar export forget /mnt/usb/ashlar\n  ashlar export forget host1:/mnt/usb/ashlar",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,6 +25,9 @@ type keptRun struct {
 	Bytes    int64     `json:"bytes"`
 	Keys     bool      `json:"keys"`
 	Problems int64     `json:"problems"`
+	// Chosen has the buckets of --bucket, and Inexact those whose copy is not of a single point in time.
+	Chosen  []string `json:"chosen,omitempty"`
+	Inexact []string `json:"inexact,omitempty"`
 	// Error says why the run's list of buckets is unreadable.
 	Error string `json:"error,omitempty"`
 }
@@ -57,6 +61,7 @@ func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed
 	for _, run := range r.Runs() {
 		kept := keptRun{
 			Number: run.Number, Started: run.Time, Finished: run.Finished, Buckets: []string{}, Keys: run.Identities != nil, Problems: run.Problems,
+			Chosen: run.Chosen,
 		}
 		buckets, err := r.Buckets(ctx, run)
 		if err != nil {
@@ -64,6 +69,9 @@ func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed
 		}
 		for _, b := range buckets {
 			kept.Buckets, kept.Versions, kept.Bytes = append(kept.Buckets, b.Name), kept.Versions+b.Versions, kept.Bytes+b.Bytes
+			if b.Inexact {
+				kept.Inexact = append(kept.Inexact, b.Name)
+			}
 		}
 		runs = append(runs, kept)
 	}
@@ -85,10 +93,20 @@ func printRuns(a *app.App, cluster string, runs []keptRun) error {
 		} else if run.Problems > 0 {
 			state = text.Count(run.Problems, "problem")
 		}
+		if len(run.Chosen) > 0 {
+			state += " for " + nameBuckets(run.Chosen) + " only"
+		}
+		if len(run.Inexact) > 0 {
+			state += "; " + nameBuckets(run.Inexact) + " changed during the copy"
+		}
 		rows = append(rows, []string{
 			fmt.Sprint(run.Number), run.Finished.Local().Format(time.DateTime), fmt.Sprint(len(run.Buckets)), fmt.Sprint(run.Versions),
 			text.Size(uint64(run.Bytes)), keys, state,
 		})
 	}
 	return a.Screen.PrintTable(rows)
+}
+
+func nameBuckets(names []string) string {
+	return text.Plural(len(names), "bucket") + " " + text.SafeName(strings.Join(names, ", "))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // OpenExport opens the export in a folder or at a URL for reading. The caller must close files.
@@ -17,6 +18,9 @@ func (f *TargetFlags) OpenExport(ctx context.Context, a *app.App, arg string) (r
 	if r, err = export.Open(ctx, t, keys); err != nil {
 		_ = t.Close()
 		return nil, nil, err
+	}
+	if damage := r.ManifestDamage(); damage != nil {
+		a.Screen.Notef("warning: %s", text.SafeName(damage.Error()))
 	}
 	return r, t, nil
 }

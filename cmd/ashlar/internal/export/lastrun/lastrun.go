@@ -1,5 +1,7 @@
 // Package lastrun keeps the cluster's record of the last complete export to each target. Status, doctor and the metrics
 // show it, and it tells a new target from the empty mount point of a known one. No restore depends on it.
+//
+// Each choice of buckets has a record of its own, so a partial export never counts as one of the whole cluster.
 package lastrun
 
 import (
@@ -9,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,52 +23,81 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// maxLabel keeps a record within the limit of user metadata.
-const maxLabel = 512
+const (
+	// maxLabel and maxChoice keep a record within the limit of user metadata.
+	maxLabel, maxChoice = 512, 256
+	// choicePrefix follows the target in the label of a partial export.
+	choicePrefix = " (only bucket"
+)
 
-// Run describes a complete run. The counts are those of the whole export.
+// Run describes a complete run. The counts are those of the buckets that it has brought up to date.
 type Run struct {
-	Started                  time.Time
+	Started time.Time
+	// Chosen is sorted, and empty for all buckets.
+	Chosen                   []string
 	Buckets, Versions, Bytes uint64
 	Encrypted                bool
 	// Every is the expected time between two runs. With 0, an earlier value stays, or it is derived from the last runs.
 	Every time.Duration
 }
 
-// labelOf returns the name under which the cluster knows a target.
-func labelOf(name string) string {
+// Label returns the name under which the cluster knows a target.
+func Label(name string) string {
 	if !target.IsURL(name) {
 		host, _ := os.Hostname()
 		name = host + ":" + name
 	}
-	if len(name) > maxLabel {
-		name = fmt.Sprintf("%s...%.8x", name[:maxLabel], sha256.Sum256([]byte(name)))
+	return shorten(name, maxLabel)
+}
+
+func shorten(name string, limit int) string {
+	if len(name) > limit {
+		name = fmt.Sprintf("%s...%.8x", name[:limit], sha256.Sum256([]byte(name)))
 	}
 	return strings.ToValidUTF8(name, "?")
 }
 
-// load returns an empty record if there is none.
-func load(ctx context.Context, c *client.Client, t target.Target) (e *pb.LastExport, err error) {
-	label := labelOf(t.Name())
-	name := exportrecord.Name(label)
-	o, err := c.Stat(ctx, protocol.GatewayBucket, name)
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return nil, fmt.Errorf("reading the cluster's record of exports, which needs an operator: %w", err)
-	}
-	if e = exportrecord.Decode(name, o.UserMetadata[exportrecord.Key]); e != nil {
-		return e, nil
-	}
-	count := 0
-	for _, err := range c.List(ctx, protocol.GatewayBucket, client.WithPrefix(exportrecord.Prefix)) {
+// list returns the record with this label and those of its partial exports. total counts the records of all targets.
+func list(ctx context.Context, c *client.Client, label string) (records []*pb.LastExport, total int, err error) {
+	for o, err := range c.List(ctx, protocol.GatewayBucket, client.WithPrefix(exportrecord.Prefix)) {
 		if err != nil {
-			return nil, err
+			return nil, 0, fmt.Errorf("reading the cluster's record of exports, which needs an operator: %w", err)
 		}
-		if count++; count == exportrecord.MaxTargets {
-			return nil, protocol.Errorf(protocol.LimitExceeded,
-				"a cluster records at most %d export targets; `ashlar status` lists them, and `ashlar export forget TARGET` removes one", count)
+		e := exportrecord.Decode(o.Name, o.UserMetadata[exportrecord.Key])
+		if total++; e != nil && (e.GetTarget() == label || strings.HasPrefix(e.GetTarget(), label+choicePrefix)) {
+			records = append(records, e)
 		}
 	}
-	return &pb.LastExport{Target: label}, nil
+	return records, total, nil
+}
+
+// load returns an empty record if there is none. For a whole export, partial has the target's other records.
+func load(ctx context.Context, c *client.Client, t target.Target, chosen []string) (e *pb.LastExport, partial []*pb.LastExport, err error) {
+	label := Label(t.Name())
+	if len(chosen) > 0 {
+		label += text.Plural(len(chosen), choicePrefix) + " " + shorten(strings.Join(chosen, ", "), maxChoice) + ")"
+	}
+	records, total, err := list(ctx, c, label)
+	for i, e := range records {
+		if e.GetTarget() == label {
+			return e, slices.Delete(records, i, i+1), nil
+		}
+	}
+	if total >= exportrecord.MaxTargets {
+		err = protocol.Errorf(protocol.LimitExceeded,
+			"a cluster records at most %d export targets; `ashlar status` lists them, and `ashlar export forget TARGET` removes one",
+			exportrecord.MaxTargets)
+	}
+	return &pb.LastExport{Target: label}, records, err
+}
+
+func remove(ctx context.Context, c *client.Client, records []*pb.LastExport) error {
+	for _, e := range records {
+		if err := c.Delete(ctx, protocol.GatewayBucket, exportrecord.Name(e.GetTarget())); err != nil && !errors.Is(err, client.ErrNotFound) {
+			return fmt.Errorf("removing a record of exports from the cluster: %w", err)
+		}
+	}
+	return nil
 }
 
 func store(ctx context.Context, c *client.Client, e *pb.LastExport) error {
@@ -82,8 +114,12 @@ func store(ctx context.Context, c *client.Client, e *pb.LastExport) error {
 
 // CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster has completed one there.
 func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
-	e, err := load(ctx, c, t)
-	if err != nil || e.GetStartedUnixMs() == 0 {
+	e, partial, err := load(ctx, c, t, nil)
+	started := e.GetStartedUnixMs()
+	for _, p := range partial {
+		started = max(started, p.GetStartedUnixMs())
+	}
+	if err != nil || started == 0 {
 		return err
 	}
 	cause := "if its disk is not mounted, mount it"
@@ -92,15 +128,15 @@ func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 	}
 	return &protocol.Error{Kind: protocol.Disk, Err: target.ErrUnmounted, Detail: fmt.Sprintf(
 		"%s has no export, although this cluster completed one there on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
-		t.Name(), time.UnixMilli(e.GetStartedUnixMs()).Format(time.DateOnly), cause, text.QuoteIfNeeded(t.Name()))}
+		t.Name(), time.UnixMilli(started).Format(time.DateOnly), cause, text.QuoteIfNeeded(t.Name()))}
 }
 
 // Expect records a schedule before a run, so that doctor also reports a schedule whose runs never complete.
-func Expect(ctx context.Context, c *client.Client, t target.Target, every time.Duration) error {
+func Expect(ctx context.Context, c *client.Client, t target.Target, chosen []string, every time.Duration) error {
 	if every <= 0 {
 		return nil
 	}
-	e, err := load(ctx, c, t)
+	e, _, err := load(ctx, c, t, chosen)
 	// Another write would postpone the warning.
 	if err != nil || e.GetEveryMs() > 0 {
 		return err
@@ -111,16 +147,23 @@ func Expect(ctx context.Context, c *client.Client, t target.Target, every time.D
 
 // Save records a complete run.
 func Save(ctx context.Context, c *client.Client, t target.Target, r Run) error {
-	e, err := load(ctx, c, t)
+	e, partial, err := load(ctx, c, t, r.Chosen)
 	if err != nil {
 		return err
 	}
 	e.StartedUnixMs, e.Buckets, e.Versions, e.Bytes, e.Encrypted = r.Started.UnixMilli(), r.Buckets, r.Versions, r.Bytes, r.Encrypted
 	updateSchedule(e, r.Every)
-	return store(ctx, c, e)
+	if err := store(ctx, c, e); err != nil {
+		return err
+	}
+	// A whole export supersedes the partial ones, except those that are expected more often.
+	return remove(ctx, c, slices.DeleteFunc(partial, func(p *pb.LastExport) bool {
+		return p.GetEveryMs() > 0 && (e.GetEveryMs() == 0 || p.GetEveryMs() < e.GetEveryMs())
+	}))
 }
 
-// Forget removes a record. name is the target as status shows it, or as it was given to export on this machine.
+// Forget removes the records of a target, or that of one partial export. name is as status shows it, or the target as it
+// was given to export on this machine.
 func Forget(ctx context.Context, c *client.Client, name string) (label string, err error) {
 	full := strings.TrimRight(name, "/")
 	if !target.IsURL(name) {
@@ -128,9 +171,11 @@ func Forget(ctx context.Context, c *client.Client, name string) (label string, e
 			return "", err
 		}
 	}
-	for _, label := range []string{name, labelOf(full)} {
-		if err := c.Delete(ctx, protocol.GatewayBucket, exportrecord.Name(label)); !errors.Is(err, client.ErrNotFound) {
-			return label, err
+	for _, label := range []string{name, Label(full)} {
+		if records, _, err := list(ctx, c, label); err != nil {
+			return "", err
+		} else if len(records) > 0 {
+			return label, remove(ctx, c, records)
 		}
 	}
 	// The name is not quoted, because a URL may contain credentials.

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -91,7 +90,10 @@ func (b *bed) runAt(at string) export.Run {
 // try imports one name at a time, and returns the problems.
 func (b *bed) try(ctx context.Context, cfg Config) (last s3.ImportProgress, problems []string, err error) {
 	watch := cfg.Progress
-	cfg.Client, cfg.Export, cfg.Run, cfg.Parallel = b.to, b.open(), cmp.Or(cfg.Run, b.runAt("")), 1
+	cfg.Client, cfg.Export, cfg.Parallel = b.to, b.open(), 1
+	if cfg.Run.Number == 0 {
+		cfg.Run = b.runAt("")
+	}
 	cfg.Progress = func(p s3.ImportProgress) {
 		if last = p; watch != nil {
 			watch(p)

@@ -41,6 +41,9 @@ func Verify(ctx context.Context, r *export.Reader, parallel int, report func(Ver
 	if v.done.Runs == 0 {
 		return v.done, errNoRun
 	}
+	if err := r.CheckCopies(ctx, func(damage error) error { return v.note(export.Entry{}, damage) }); err != nil {
+		return v.done, err
+	}
 	if err := v.checkRuns(ctx); err != nil {
 		return v.done, err
 	}

@@ -1,0 +1,139 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// The manifest and the files of runs are stored twice, because all buckets depend on them. The manifest's copy is written
+// second, so a killed run can leave it one commit behind. It is still valid then, because pruning waits for both.
+
+func copyOf(file string) string {
+	folder, name := path.Split(file)
+	return folder + "copy/" + name
+}
+
+func (w *writer) putWithCopy(ctx context.Context, file string, data []byte) error {
+	if err := w.putMetadata(ctx, file, data, true); err != nil {
+		return err
+	}
+	return w.putMetadata(ctx, copyOf(file), data, true)
+}
+
+// readManifest returns an error for which isDamage holds if the other copy should be tried.
+func (r *Reader) readManifest(ctx context.Context, file string) (m manifest, data []byte, err error) {
+	if data, err = r.readFile(ctx, file); err != nil {
+		return m, nil, r.fileError(file, err)
+	}
+	if m, err = parseManifest(data); err != nil {
+		err = r.damaged(file, err)
+	}
+	return m, data, err
+}
+
+func (r *Reader) loadManifest(ctx context.Context) error {
+	file := r.withSuffix(manifestPath)
+	m, data, err := r.readManifest(ctx, file)
+	if !isDamage(err) {
+		r.manifest = m
+		return err
+	}
+	m, copied, copyErr := r.readManifest(ctx, copyOf(file))
+	_, afterFormat, _ := bytes.Cut(copied, []byte(","))
+	switch {
+	case copyErr != nil && !isDamage(copyErr):
+		return copyErr
+	case errors.Is(err, errNewerFormat) && (copyErr != nil || !bytes.HasSuffix(data, afterFormat)): // Otherwise the number is damaged.
+		_, cause := parseManifest(data)
+		return protocol.Errorf(protocol.Unsupported, "cannot read %s in %s: %w", file, r.files.Name(), cause)
+	case copyErr == nil:
+		r.manifest, r.manifestDamage = m, repairable(err)
+		return nil
+	case errors.Is(err, fs.ErrNotExist) && errors.Is(copyErr, fs.ErrNotExist):
+		return r.explainNoManifest(ctx)
+	case errors.Is(err, target.ErrWrongIdentity) || errors.Is(copyErr, target.ErrWrongIdentity):
+		return protocol.Errorf(protocol.Unauthorized, "cannot read %s in %s: %w; check --age-identity",
+			file, r.files.Name(), target.ErrWrongIdentity)
+	}
+	return protocol.Errorf(protocol.Corrupt, "%v, and %v; put an intact copy back, or use another target", err, copyErr)
+}
+
+func repairable(damage error) error {
+	return fmt.Errorf("%w; its other copy is intact, and the next `ashlar export` repairs it", damage)
+}
+
+// ManifestDamage says why Open has used the second copy of the manifest, or is nil.
+func (r *Reader) ManifestDamage() error { return r.manifestDamage }
+
+func (r *Reader) readEitherCopy(ctx context.Context, ref Ref) ([]byte, error) {
+	data, err := r.readRef(ctx, ref)
+	if isDamage(err) {
+		if data, err := r.readRef(ctx, Ref{copyOf(ref.File), ref.SHA256}); !isDamage(err) {
+			return data, err
+		}
+	}
+	return data, err
+}
+
+// badCopy is a file that differs from its intact copy.
+type badCopy struct {
+	file   string
+	intact []byte
+	// damage is nil for a manifest that is only outdated.
+	damage error
+}
+
+// findBadCopies skips files whose copies are both damaged, because reading them fails.
+func (r *Reader) findBadCopies(ctx context.Context, found func(badCopy) error) error {
+	compare := func(file string, read func(file string) ([]byte, error)) error {
+		data, err := read(file)
+		if err != nil && !isDamage(err) {
+			return err
+		}
+		switch copied, copyErr := read(copyOf(file)); {
+		case copyErr != nil && !isDamage(copyErr):
+			return copyErr
+		case err != nil && copyErr == nil:
+			return found(badCopy{file, copied, err})
+		case err == nil && (copyErr != nil || !bytes.Equal(data, copied)):
+			return found(badCopy{copyOf(file), data, copyErr})
+		}
+		return nil
+	}
+	err := compare(r.withSuffix(manifestPath), func(file string) ([]byte, error) {
+		_, data, err := r.readManifest(ctx, file)
+		return data, err
+	})
+	for _, ref := range r.manifest.Runs.refs() {
+		if err == nil {
+			err = compare(ref.File, func(file string) ([]byte, error) { return r.readRef(ctx, Ref{file, ref.SHA256}) })
+		}
+	}
+	return err
+}
+
+// CheckCopies reports each damaged or missing file whose other copy is intact. No other method fails for those.
+func (r *Reader) CheckCopies(ctx context.Context, report func(damage error) error) error {
+	return r.findBadCopies(ctx, func(bad badCopy) error {
+		if bad.damage == nil || hasHashName(bad.file) && !r.refresh(ctx).manifest.files()[bad.file] { // A concurrent run prunes it.
+			return nil
+		}
+		return report(repairable(bad.damage))
+	})
+}
+
+func (w *writer) repairCopies(ctx context.Context) error {
+	return w.findBadCopies(ctx, func(bad badCopy) error {
+		if bad.damage != nil && len(w.manifest.Runs) > 0 { // A killed first run may not have written the copy.
+			w.warnf("", "%v; it is restored from its other copy. Check the target with `ashlar export verify`", bad.damage)
+		}
+		return w.putMetadata(ctx, bad.file, bad.intact, true)
+	})
+}
