@@ -8,8 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"golang.org/x/text/cases"
-	"golang.org/x/text/unicode/norm"
+	"github.com/ashlar/ashlar/internal/filename"
 )
 
 const (
@@ -19,13 +18,8 @@ const (
 	maxExtension = 16
 )
 
-var (
-	// unsafeInName matches control characters, and the characters that Windows forbids or drops. Its last part covers "." and "..".
-	unsafeInName = regexp.MustCompile(`[\p{Cc}\x{202A}-\x{202E}\x{2066}-\x{2069}<>:"\\|?*]|[. ]$`)
-	// deviceName matches the names of Windows devices, and shortName the 8.3 aliases that Windows gives to other files.
-	deviceName = regexp.MustCompile(`(?i)^(con|conin\$|conout\$|prn|aux|nul|(com|lpt)[0-9¹²³]) *(\.|$)`)
-	shortName  = regexp.MustCompile(`^[^.]{1,6}~[0-9]{1,6}(\.[^.]{1,3})?$`)
-)
+// unsafeInName matches control characters, and the characters that Windows forbids or drops. Its last part covers "." and "..".
+var unsafeInName = regexp.MustCompile(`[\p{Cc}\x{202A}-\x{202E}\x{2066}-\x{2069}<>:"\\|?*]|[. ]$`)
 
 // zipPaths gives each object a path that stays inside the folder where the zip file is unpacked, and that collides with
 // no other path on Linux, macOS or Windows.
@@ -95,9 +89,9 @@ func escapeName(name string) string {
 	switch {
 	case strings.Trim(foldName(name), ".") == "": // macOS ignores some invisible characters
 		return cmp.Or(percentEncode(name), "_")
-	case deviceName.MatchString(name):
+	case filename.IsDevice(name):
 		return "_" + name
-	case shortName.MatchString(name):
+	case filename.IsShortAlias(name):
 		return strings.ReplaceAll(name, "~", percentEncode("~"))
 	}
 	return name
@@ -123,10 +117,10 @@ func addNumber(name string, n int) string {
 
 // foldName returns the same text for names that differ only in case, Unicode normalization or invisible characters.
 func foldName(name string) string {
-	return norm.NFC.String(cases.Fold().String(strings.Map(func(r rune) rune {
+	return filename.Fold(strings.Map(func(r rune) rune {
 		if unicode.Is(unicode.Cf, r) {
 			return -1
 		}
-		return unicode.ToUpper(r)
-	}, norm.NFD.String(name))))
+		return r
+	}, name))
 }
