@@ -30,6 +30,7 @@ type Bucket struct {
 	// Quota limits Usage.Total. Zero bytes or objects mean no limit.
 	Quota Amount
 	// OwnerHasQuota reports that the owner has a quota on bytes or objects. Listings and the results of changes omit it.
+	// It is false for a caller that may not write to the bucket.
 	OwnerHasQuota bool
 	// State says whether the bucket exists, and where its S3 settings are.
 	State BucketState

@@ -214,7 +214,8 @@ func (q *request) abortUpload() error {
 		}
 		return err
 	}
-	if err := q.gateway.deleteParts(q.ctx(), id); err != nil {
+	// The parts no longer count for a quota, so a client must not be able to keep them by disconnecting.
+	if err := q.gateway.deleteParts(context.WithoutCancel(q.ctx()), id); err != nil {
 		return err
 	}
 	q.response.WriteHeader(http.StatusNoContent)

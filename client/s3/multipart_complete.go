@@ -186,7 +186,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if o, err = q.gateway.client.Compose(q.ctx(), q.bucket, q.name, sources, opts...); err != nil {
 		return o, q.explain(q.ctx(), condition, err)
 	}
-	if err := q.gateway.deleteListedParts(q.ctx(), stored); err != nil {
+	if err := q.gateway.deleteListedParts(context.WithoutCancel(q.ctx()), stored); err != nil {
 		q.gateway.cfg.Logger.Debug("could not delete the parts of a completed upload; the hourly cleanup will", "upload", id, "err", err)
 	}
 	return o, nil

@@ -84,6 +84,10 @@ func (q *request) putPart() error {
 	})
 	opts = append(opts, q.partOptions(src.body.Size)...)
 	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
+	if errors.Is(err, client.ErrNotFound) { // The upload may have ended meanwhile.
+		_, _, missing := q.findUpload(asGateway(q.ctx()))
+		err = cmp.Or(missing, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // plantLimits gives all tenants quotas and rate limits that no probe reaches, so that every request passes their checks.
@@ -61,6 +63,7 @@ func (v *visit) walkLimits() {
 			v.w.t.Errorf("%s gets %v at %s", v.key, err, p.path)
 		}
 	}
+	v.checkQuotaHidden()
 	_ = v.ask(protocol.PathOwnerUsage, &pb.OwnerUsageRequest{})
 	_ = v.ask(protocol.PathIdentityList, &pb.IdentityListRequest{})
 	_ = v.ask(protocol.PathIdentityList, &pb.IdentityListRequest{Kind: identities.Limit})
@@ -69,6 +72,30 @@ func (v *visit) walkLimits() {
 	for _, line := range []string{"top --once", "trace", "du --unique " + v.key.ownBucket(), "limit set --requests 99999 --owner " + v.key.owner} {
 		if out, err := v.runCommand(line); err == nil || !strings.Contains(string(out), protocol.Unauthorized.String()) {
 			v.w.t.Errorf("%s is not refused `ashlar %s`: %s", v.key, line, out)
+		}
+	}
+}
+
+// checkQuotaHidden fails if the key learns of the owner's quota, or may stage an upload, in a bucket that it may not write.
+// The key's own bucket shows that the probes work.
+func (v *visit) checkQuotaHidden() {
+	k, ctx := v.key, v.w.t.Context()
+	buckets := []string{k.ownBucket()}
+	if k.isKeptOut() || !k.writes && !k.isInvited && !(k.owner == victim && k.hasWildcard) {
+		buckets = append(buckets, liveBuckets...)
+	}
+	for _, bucket := range buckets {
+		prepared, settings := &pb.PrepareAnswer{}, &pb.BucketGetAnswer{}
+		_ = v.sdk.Ask(ctx, protocol.PathPrepare, &pb.PrepareRequest{Bucket: bucket}, prepared)
+		_ = v.sdk.Ask(ctx, protocol.PathBucketGet, &pb.BucketGetRequest{Bucket: bucket}, settings)
+		passes := func(path string, q rpc.Message) bool { return protocol.KindOf(v.ask(path, q)) != protocol.Unauthorized }
+		got := []bool{
+			prepared.GetHasQuota(), settings.GetBucket().GetOwnerHasQuota(),
+			passes(protocol.PathUploadCreate, &pb.UploadCreateRequest{Bucket: bucket}),
+			passes(protocol.PathQuotaCheck, &pb.QuotaCheckRequest{Bucket: bucket, Name: secret, Size: 1 << 50}),
+		}
+		if want := bucket == k.ownBucket(); slices.Contains(got, !want) {
+			v.w.t.Errorf("%s reaches the quota of %s by prepare, bucket/get, upload/create, quota/check: %v, want %t", k, bucket, got, want)
 		}
 	}
 }

@@ -105,12 +105,18 @@ func (a *API) proposeForName(ctx context.Context, bucket string, cmd *record.Com
 	return res, err
 }
 
-// endLeftUploads deletes the multipart uploads of a bucket that does not exist. They are in protocol.GatewayBucket, where
-// the caller may have no rights.
+// endLeftUploads deletes the multipart uploads of a bucket that does not exist.
 func (a *API) endLeftUploads(ctx context.Context, bucket string) error {
+	return a.endUploads(ctx, func(r state.Reader) (*pb.DeleteRequest, error) { return state.LeftUploads(r, bucket) })
+}
+
+// endUploads proposes the deletes that next returns, until it returns nil. They are not authorized, because multipart
+// uploads are in protocol.GatewayBucket, where the caller may have no rights.
+func (a *API) endUploads(ctx context.Context, next func(state.Reader) (*pb.DeleteRequest, error)) error {
 	ctx = context.WithValue(ctx, deciderKey{}, (*decider)(nil))
 	for {
-		q, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, bucket, state.LeftUploads)
+		q, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{},
+			func(r state.Reader, _ struct{}) (*pb.DeleteRequest, error) { return next(r) })
 		if q == nil || err != nil {
 			return err
 		}

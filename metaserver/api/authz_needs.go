@@ -327,16 +327,6 @@ func needsOfDeleteItem(d *decider, q *pb.DeleteRequest, item *pb.DeleteItem) err
 	return err
 }
 
-// needsOfUploadCopy authorizes only the source objects. The destination is named by the commit that follows.
-func needsOfUploadCopy(d *decider, action access.Action, q *pb.UploadCopyRequest) error {
-	for _, s := range q.GetSources() {
-		if err := d.requireSource(action, s, s.GetAt()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // needsOfHold authorizes a request to protect blocks from garbage collection. A reader names an object version, and
 // needs permission to read it. A put protects only blocks that it has sent, and is fully authorized when it commits.
 func needsOfHold(d *decider, action access.Action, q *pb.HoldRequest) error {

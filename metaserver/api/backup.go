@@ -26,7 +26,9 @@ func checkOwnBucket(ctx context.Context, req any) error {
 		named = q.GetBucket() == protocol.BackupBucket || q.GetToBucket() == protocol.BackupBucket
 	case *pb.CopyPastRequest:
 		named = q.GetBucket() == protocol.BackupBucket || q.GetToBucket() == protocol.BackupBucket
-	case *pb.UploadCreateRequest, *pb.PrepareRequest, *pb.BucketGetRequest:
+	case *pb.UploadCreateRequest:
+		named = q.GetBucket() == protocol.BackupBucket && !isOperator(ctx)
+	case *pb.PrepareRequest, *pb.BucketGetRequest:
 		// These requests are needed to store a backup.
 	case interface{ GetBucket() string }:
 		named = q.GetBucket() == protocol.BackupBucket

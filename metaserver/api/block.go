@@ -15,7 +15,13 @@ func (a *API) prepare(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAns
 	if err := checkPrepare(q); err != nil {
 		return nil, err
 	}
-	ans, err := readUnlessRolledBack(ctx, a, pb.Level_LEVEL_STALE, nil, q, state.Prepare)
+	ans, err := readUnlessRolledBack(ctx, a, pb.Level_LEVEL_STALE, nil, q, func(r state.Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
+		ans, err := state.Prepare(r, q)
+		if ans.GetHasQuota() {
+			ans.HasQuota, err = deciderOf(ctx).seesQuota(r, q.GetBucket())
+		}
+		return ans, err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,13 @@ func (a *API) bucketUpdate(ctx context.Context, q *pb.BucketUpdateRequest) (*pb.
 
 func (a *API) bucketDelete(ctx context.Context, q *pb.BucketDeleteRequest) (*pb.BucketChangeAnswer, error) {
 	defer a.cfg.Ended() // old settings may have had blocks
-	ans, err := a.changeBucket(ctx, &record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: q}})
+	cmd := &record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: q}}
+	ans, err := a.changeBucket(ctx, cmd)
+	if state.WaitsForUploads(err) {
+		if err = a.endUploads(ctx, func(r state.Reader) (*pb.DeleteRequest, error) { return state.BlockingUploads(r, cmd) }); err == nil {
+			ans, err = a.changeBucket(ctx, &record.Command{Body: cmd.Body})
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -92,5 +92,11 @@ func (a *API) bucketGet(ctx context.Context, q *pb.BucketGetRequest) (*pb.Bucket
 	if err := checkLevel(q.GetLevel()); err != nil {
 		return nil, err
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.BucketSettings)
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, error) {
+		ans, err := state.BucketSettings(r, q)
+		if ans.GetBucket().GetOwnerHasQuota() {
+			ans.Bucket.OwnerHasQuota, err = deciderOf(ctx).seesQuota(r, q.GetBucket())
+		}
+		return ans, err
+	})
 }

@@ -109,8 +109,8 @@ var endpoints = []endpoint{
 	forClients(protocol.PathPrefixCancel, (*API).prefixCancel, access.Connect, effects{MayChange: access.Content | access.Snapshots}, nil),
 
 	// Endpoints for staged uploads and blocks. Most of these requests name no object; the commit that follows does.
-	forClients(protocol.PathUploadCreate, (*API).uploadCreate, access.PutObject, effects{Changes: access.Sessions}, nil),
-	forClients(protocol.PathUploadAppend, (*API).uploadAppend, access.PutObject, effects{Changes: access.Sessions}, nil),
+	forClients(protocol.PathUploadCreate, (*API).uploadCreate, access.PutObject, effects{Changes: access.Sessions}, needsOfUploadCreate),
+	forClients(protocol.PathUploadAppend, (*API).uploadAppend, access.PutObject, effects{Changes: access.Sessions}, needsOfUploadAppend),
 	forClients(protocol.PathUploadCopy, (*API).uploadCopy, access.GetObject, effects{Reveals: access.Content, Changes: access.Sessions}, needsOfUploadCopy),
 	forClients(protocol.PathUploadAbort, (*API).uploadAbort, access.PutObject, effects{Changes: access.Sessions}, nil),
 	forClients(protocol.PathPrepare, (*API).prepare, access.PutObject, effects{Reveals: access.Servers | access.Sessions}, nil),

@@ -28,7 +28,7 @@ func TestScopes(t *testing.T) {
 func TestEveryRouteHasAnAction(t *testing.T) {
 	// These name no object or bucket to which they do anything.
 	unplaced := []string{
-		protocol.PathBatch, protocol.PathPrefixList, protocol.PathPrefixCancel, protocol.PathUploadCreate, protocol.PathUploadAppend,
+		protocol.PathBatch, protocol.PathPrefixList, protocol.PathPrefixCancel,
 		protocol.PathRateLimits, protocol.PathUploadAbort, protocol.PathPrepare, protocol.PathClaims, protocol.PathReport, protocol.PathHoldRelease,
 		protocol.PathSessionOpen, protocol.PathSessionClose, protocol.PathClusterStatus, protocol.PathLayout, protocol.PathCertificateUpdate,
 		protocol.PathKeyTicket, protocol.PathQuery, protocol.PathKeyOwners, protocol.PathKeyExport, protocol.PathFailure,

@@ -116,33 +116,12 @@ func (a *applier) storeChange(bucket string, row *record.Bucket, c *pb.BucketCha
 // client cannot turn the trash off by deleting the bucket and making it again.
 func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	row := a.bucketRow(q.Bucket)
-	if err := a.checkBucketExists(q.Bucket, row, q.Created); err != nil {
+	if err := a.guardDeleteBucket(q, row); err != nil {
 		return a.refuseWith(err)
 	}
-	some, err := holdsObjects(a, q.Bucket)
-	if a.noteError(err); some && HasVersioning(row) {
-		return a.refuse(protocol.BucketNotEmpty,
-			"bucket %s still has objects, noncurrent versions or delete markers; delete them first, by their version ids", q.Bucket)
-	} else if some {
-		return a.refuse(protocol.BucketNotEmpty, "bucket %s still has objects; delete them first", q.Bucket)
-	}
-	if n := a.countSnapshots(q.Bucket); n > 0 {
-		return a.refuse(protocol.BucketNotEmpty,
-			"bucket %s still has snapshots (%d); `ashlar snapshot list %s` shows them, and `ashlar snapshot rm` deletes one", q.Bucket, n, q.Bucket)
-	}
-	// A job that copies into the bucket would recreate it, without the owner and the policy that authorized the job.
-	jobs, err := PrefixJobs(a, false)
-	if a.noteError(err); slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool { return job.Copy.GetToBucket() == q.Bucket }) {
-		return a.refuse(protocol.BucketNotEmpty,
-			"a job still copies or moves objects into bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
-	}
-	// Unlike a move, a copy job includes objects written after it began, so it would read from a new bucket that reuses
-	// this name.
-	if a.level() >= 4 && slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool {
-		return job.Bucket == q.Bucket && job.Copy != nil && !job.Copy.Moves && job.Copy.At == nil
-	}) {
-		return a.refuse(protocol.BucketNotEmpty,
-			"a job still copies objects out of bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
+	// Multipart uploads that outlived their bucket would no longer count for its owner, so the proposer aborts them first.
+	if a.cluster.OwnersCounted && a.usageOf(q.Bucket)[usageUploads].objects > 0 {
+		return a.refuse(protocol.Busy, uploadsRemain)
 	}
 	if a.hasRows(keyTrashName(q.Bucket, "")) {
 		row.FormerOwner = cmp.Or(a.describeBucket(q.Bucket, row).Owner, row.FormerOwner)
@@ -165,6 +144,39 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	a.storeBucket(q.Bucket, row)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_DELETED, Bucket: q.Bucket, Changed: dropped})
 	return a.resultWithBucket(q.Bucket, false)
+}
+
+// guardDeleteBucket refuses to delete a bucket that is absent, not empty, or used by a job.
+func (a *applier) guardDeleteBucket(q *pb.BucketDeleteRequest, row *record.Bucket) error {
+	if err := a.checkBucketExists(q.Bucket, row, q.Created); err != nil {
+		return err
+	}
+	some, err := holdsObjects(a, q.Bucket)
+	if a.noteError(err); some && HasVersioning(row) {
+		return protocol.Errorf(protocol.BucketNotEmpty,
+			"bucket %s still has objects, noncurrent versions or delete markers; delete them first, by their version ids", q.Bucket)
+	} else if some {
+		return protocol.Errorf(protocol.BucketNotEmpty, "bucket %s still has objects; delete them first", q.Bucket)
+	}
+	if n := a.countSnapshots(q.Bucket); n > 0 {
+		return protocol.Errorf(protocol.BucketNotEmpty,
+			"bucket %s still has snapshots (%d); `ashlar snapshot list %s` shows them, and `ashlar snapshot rm` deletes one", q.Bucket, n, q.Bucket)
+	}
+	// A job that copies into the bucket would recreate it, without the owner and the policy that authorized the job.
+	jobs, err := PrefixJobs(a, false)
+	if a.noteError(err); slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool { return job.Copy.GetToBucket() == q.Bucket }) {
+		return protocol.Errorf(protocol.BucketNotEmpty,
+			"a job still copies or moves objects into bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
+	}
+	// Unlike a move, a copy job includes objects written after it began, so it would read from a new bucket that reuses
+	// this name.
+	if a.level() >= 4 && slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool {
+		return job.Bucket == q.Bucket && job.Copy != nil && !job.Copy.Moves && job.Copy.At == nil
+	}) {
+		return protocol.Errorf(protocol.BucketNotEmpty,
+			"a job still copies objects out of bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
+	}
+	return nil
 }
 
 // recreateForOwner brings back a bucket that was deleted below feature level 4, before the object t returns from its

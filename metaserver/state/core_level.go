@@ -72,6 +72,7 @@ import (
 //	   the audit row of an exported secret says if it was read for an export (replication_standby.go)
 //	   a write-time stripe whose parity the leader has verified is sealed by its commit (stripe_writetime.go)
 //	   owners, users and keys have limits (limit_apply.go), and owners a usage and a quota (quota_ownerusage.go, quota_ownerenforce.go)
+//	   with quotas, a bucket is deleted after its multipart uploads (bucket_apply.go), and a part needs its upload (quota_enforce.go)
 const FeatureLevel = 5
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -194,7 +194,7 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	}
 	a.attachOwner(object)
 	w := write{bucket: q.Bucket, name: q.Name, size: q.Size, imported: object.Imported, removes: removes, markerOwner: oldOwner(object)}
-	if err := a.guardQuota(w); err != nil {
+	if err := cmp.Or(a.guardLatePart(q), a.guardQuota(w)); err != nil {
 		return a.refuseWith(err)
 	}
 	table := a.findPartTable(object, cmp.Or(q.PartsFrom, q.AttributesFrom), q.Bucket, q.Name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -136,6 +137,29 @@ func (a *applier) guardBucketQuota(w write, bucket string) error {
 	return nil
 }
 
+// guardLatePart refuses a part whose multipart upload has ended, if a quota applies. Such a part is charged to no bucket.
+// A part's name lacks the bucket, so the bucket comes from the commit's condition or its authorization.
+func (a *applier) guardLatePart(q *pb.CommitRequest) error {
+	if a.level() < 5 || q.Bucket != protocol.GatewayBucket || !a.cluster.QuotasUsed && !a.cluster.OwnersCounted {
+		return nil
+	}
+	id, named := SplitMultipart(q.Name)
+	if id == "" || named != "" || a.bucketOfParts(id) != "" {
+		return nil
+	}
+	isLimited := func(bucket string) bool {
+		return hasQuota(a.bucketRow(bucket)) || a.quotaOfOwner(a.chargeOf(bucket).owner) != nil
+	}
+	buckets := a.asked.access.GetBuckets()
+	if q.InBucket != nil {
+		buckets = []string{q.InBucket.Bucket}
+	}
+	if slices.ContainsFunc(buckets, isLimited) {
+		return protocol.Errorf(protocol.NotFound, "the multipart upload %s was completed or aborted; start a new one", protocol.Quote(id))
+	}
+	return nil
+}
+
 // tryWrite simulates a write on a scratch overlay of the state, and returns that overlay for its usageChanges.
 // This avoids duplicating the trash and versioning rules that decide what a write keeps or frees.
 func (a *applier) tryWrite(w write) *applier {
@@ -168,7 +192,7 @@ func (a *applier) guardPage(upload *record.Upload, blocks *pb.Blocks) error {
 	size += upload.Size
 	quota := a.bucketRow(upload.Bucket).QuotaBytes
 	if quota > 0 && size > max(quota, a.usageOf(upload.Bucket).total().bytes) || a.outgrowsOwnerQuota(upload.Bucket, size) {
-		// Only the commit is authorized for the bucket, so this error must name neither its usage, its quota nor its owner.
+		// Only the commit is fully authorized, so this error must not name the bucket's usage, quota or owner.
 		return protocol.Errorf(protocol.QuotaExceeded,
 			"the upload has reached %s, which exceeds the quota of bucket %s or of its owner; "+
 				"ask an operator to raise it with `ashlar bucket set %[2]s --quota` or `ashlar limit set`", text.Size(size), upload.Bucket)

@@ -100,7 +100,11 @@ func (a *applier) outgrowsOwnerQuota(bucket string, size uint64) bool {
 		return false
 	}
 	a.storeOwnerUsage()
-	owner := a.chargeOf(bucket).owner
+	charge := a.chargeOf(bucket)
+	owner := charge.owner
+	if owner != "" && charge.buckets == 0 && a.quotaOfOwner(a.callerOwner()) != nil {
+		owner = a.callerOwner() // It must create the bucket before the commit.
+	}
 	quota := a.quotaOfOwner(owner).GetQuotaBytes()
 	return quota > 0 && size > max(quota, a.loadOwnerUsage(owner).bytes)
 }

@@ -212,4 +212,47 @@ func TestOwnerQuotaStopsStagedUploads(t *testing.T) {
 	if got := b.sumOfOwner("eve"); got != [3]uint64{100, 1, 1} {
 		t.Error(got)
 	}
+
+	create = &record.CreateUpload{Call: b.sessionCall("s", 2, 2), Upload: idOf("v"), Bucket: "absent"}
+	b.mustApply(&record.Command{Body: &record.Command_CreateUpload{CreateUpload: create}})
+	first, second := b.sentBy("eve", page(0)), b.sentBy("eve", page(1))
+	first.GetAppendUpload().Upload, second.GetAppendUpload().Upload = create.Upload, create.Upload
+	b.mustApply(first)
+	b.refuses(protocol.QuotaExceeded, second)
+}
+
+func TestInterruptedBucketDeletionKeepsPartsInQuota(t *testing.T) {
+	b, deletion := newOwnerQuotaTest(t, &pb.Limit{QuotaBytes: 10}), deleteBucketCommand("other")
+	b.mustApply(ownedBucketCommand("other", "eve"))
+	b.mustApply(sizedCommit(protocol.GatewayBucket, multipartRecord("other", "a", 1), 0))
+	b.mustApply(sizedCommit(protocol.GatewayBucket, multipartPart(1, 1), 3))
+	b.refuses(protocol.Busy, deletion)
+	b.refuses(protocol.QuotaExceeded, sizedCommit("docs", "b", 1))
+
+	b.mustApply(sizedCommit("other", "new", 0))
+	if q, err := state.BlockingUploads(b.table, deletion); q != nil || err != nil {
+		t.Fatalf("a bucket that cannot be deleted would lose %v: %v", q, err)
+	}
+	b.mustApply(removeObjectCommand("other", "new"))
+	q, err := state.BlockingUploads(b.table, deletion)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.mustApply(&record.Command{Body: &record.Command_Delete{Delete: q}})
+	b.mustApply(deletion)
+	b.wantUsage(protocol.GatewayBucket, "")
+	b.mustApply(sizedCommit("docs", "b", 3))
+}
+
+func TestLatePartEscapesNoQuota(t *testing.T) {
+	b := newOwnerQuotaTest(t, &pb.Limit{QuotaBytes: 10})
+	b.apply(ownedBucketCommand("other", "bob"), quotaCommand("other", 10, 0), ownedBucketCommand("third", "bob"))
+	partFor := func(bucket string) *record.Command {
+		c := b.sentBy("bob", sizedCommit(protocol.GatewayBucket, multipartPart(1, 1), 20))
+		c.Access.Buckets = []string{bucket}
+		return c
+	}
+	b.refuses(protocol.NotFound, partFor("docs"))
+	b.refuses(protocol.NotFound, partFor("other"))
+	b.mustApply(partFor("third"))
 }

@@ -155,6 +155,15 @@ func (a *applier) findOpenUpload(id []byte) (*record.Upload, *record.Result) {
 	return upload, nil
 }
 
+// FindUploadBucket returns the bucket of an open staged upload, or "" if there is none.
+func FindUploadBucket(r Reader, id []byte) (string, error) {
+	upload := &record.Upload{}
+	if _, err := load(r, keyUpload(id), upload); err != nil || upload.Closed {
+		return "", err
+	}
+	return upload.Bucket, nil
+}
+
 // attachUpload transfers the block list of an open staged upload to the object, or returns a refusal.
 func (a *applier) attachUpload(object *record.Object, q *pb.CommitRequest) *record.Result {
 	upload, refusal := a.findOpenUpload(q.Upload)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"strings"
 
@@ -94,8 +95,7 @@ func (a *applier) guardLeftUploads(bucket string) error {
 }
 
 // LeftUploads returns the next delete that aborts the multipart uploads of a bucket that does not exist, or nil if
-// there is nothing to delete. An upload's record is deleted after its parts, so the remaining parts can always be
-// found.
+// there is nothing to delete.
 func LeftUploads(r Reader, bucket string) (*pb.DeleteRequest, error) {
 	cluster, err := ClusterRow(r)
 	if err != nil {
@@ -104,6 +104,33 @@ func LeftUploads(r Reader, bucket string) (*pb.DeleteRequest, error) {
 	if found, err := FindBucketState(r, cluster, bucket); err != nil || found != pb.BucketState_BUCKET_STATE_ABSENT {
 		return nil, err
 	}
+	return planUploadDelete(r, bucket)
+}
+
+const uploadsRemain = "the bucket's multipart uploads must be aborted before it is deleted; send the request again"
+
+// WaitsForUploads reports whether the deletion of a bucket was refused only because of its multipart uploads.
+func WaitsForUploads(err error) bool {
+	return err != nil && protocol.AsError(err).Detail == uploadsRemain
+}
+
+// BlockingUploads is LeftUploads for a command to delete a bucket that WaitsForUploads. It returns nil if the command would now
+// be refused for another reason.
+func BlockingUploads(r Reader, c *record.Command) (*pb.DeleteRequest, error) {
+	cluster, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	a, q := readingApplier(r, cluster), c.GetDeleteBucket()
+	refusal := cmp.Or(a.guardAccessCheck(c), a.guardDeleteBucket(q, a.bucketRow(q.Bucket)))
+	if refusal != nil || a.err != nil {
+		return nil, a.err
+	}
+	return planUploadDelete(r, q.Bucket)
+}
+
+// planUploadDelete puts an upload's record after its parts, so the remaining parts can always be found.
+func planUploadDelete(r Reader, bucket string) (*pb.DeleteRequest, error) {
 	records, err := readDeleteItems(r, uploadRecordsOf(bucket))
 	if len(records) == 0 || err != nil {
 		return nil, err

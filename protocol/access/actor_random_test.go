@@ -172,6 +172,10 @@ func (w *world) checkLimit(s scene, limit Rights, q Request) {
 	if !q.IsPrefix && q.Action.IsOnObject() && !NeedsObject(narrow, q, s.b) && Decide(narrow, q, s.b, nil).Allowed && !with.Allowed {
 		w.Errorf("%+v depends on the object, which nobody reads", q)
 	}
+	anyName := Request{Action: PutObject, Bucket: q.Bucket, IsAnyName: true}
+	if q.Action == PutObject && with.Allowed && !Decide(narrow, anyName, s.b, nil).Allowed {
+		w.Errorf("%+v is allowed, but its staged upload is not", q)
+	}
 	if with.By == ByLimit {
 		w.seen["a limit has refused"]++
 	}

@@ -44,6 +44,9 @@ type Request struct {
 	VersionID string
 	// IsPrefix makes the request one about every object whose name begins with Name.
 	IsPrefix bool
+	// IsAnyName asks whether the action may be allowed on some object of the bucket. Name must be empty. Each rule is
+	// evaluated separately, so only a refusal is certain.
+	IsAnyName bool
 	// UnlessDenied allows the request unless a Deny matches. It is for an action that accompanies another, such as
 	// tagging in a put.
 	UnlessDenied bool
@@ -191,7 +194,7 @@ func (d Decision) String() string {
 // NeedsObject reports whether the decision about q may depend on the object. If not, Decide takes nil for it.
 func NeedsObject(p *Principal, q Request, b *Bucket) bool {
 	a := b.ActionOf(q)
-	if !a.IsOnObject() || q.IsPrefix {
+	if !a.IsOnObject() || q.IsPrefix || q.IsAnyName {
 		return false
 	}
 	return p.Owner != b.Owner && actions[a].objectACL != "" && !p.IsOperator() || b.Policy.asksForTags(a) ||
@@ -409,7 +412,7 @@ func (gs Grants) allowBy(g Grant, q Request, byWildcard bool) bool {
 	var has Verbs
 	for _, other := range gs {
 		if (other.Bucket == q.Bucket || byWildcard && other.Bucket == "") &&
-			(other.Prefix == "" || a.on == onObject && strings.HasPrefix(q.Name, other.Prefix)) {
+			(other.Prefix == "" || a.on == onObject && (q.IsAnyName || strings.HasPrefix(q.Name, other.Prefix))) {
 			has |= other.Verbs
 		}
 	}
@@ -433,7 +436,7 @@ func (g Grant) allowsRequest(q Request) bool {
 	case a.on == onBucket:
 		return g.Prefix == "" || a.verbs == anyVerb
 	}
-	return strings.HasPrefix(q.Name, g.Prefix)
+	return q.IsAnyName || strings.HasPrefix(q.Name, g.Prefix)
 }
 
 // Allows reports whether one of the grants allows q, whoever owns the bucket b.
@@ -498,8 +501,9 @@ func (s *Statement) isFor(p *Principal, byOwner bool) bool {
 }
 
 // matches reports whether the statement is about the request. For a prefix, an Allow must hold for all objects,
-// and it is enough that a Deny may hold for one.
+// and it is enough that a Deny may hold for one. With IsAnyName, it is the reverse.
 func (e *evaluation) matches(s *Statement) bool {
+	partly := s.Denies != e.q.IsAnyName
 	switch {
 	case e.role != nil:
 		if !e.matchesRole(s) {
@@ -507,12 +511,13 @@ func (e *evaluation) matches(s *Statement) bool {
 		}
 	case !s.actions.has(e.q.Action):
 		return false
-	case slices.ContainsFunc(s.resources, func(p pattern) bool { return e.matchesResource(p, s.Denies != s.notResources) }) == s.notResources:
+	case slices.ContainsFunc(s.resources, func(p pattern) bool { return e.matchesResource(p, partly != s.notResources) }) == s.notResources:
 		return false
 	}
 	for i := range s.conditions {
 		c := &s.conditions[i]
-		if isUnknown := e.q.IsPrefix && variesByObject(c.key); isUnknown && !s.Denies || !isUnknown && !e.holds(c, s.Denies) {
+		isUnknown := (e.q.IsPrefix || e.q.IsAnyName) && variesByObject(c.key)
+		if isUnknown && !partly || !isUnknown && !e.holds(c, s.Denies) {
 			return false
 		}
 	}
@@ -530,7 +535,7 @@ func (e *evaluation) matchesResource(p pattern, partly bool) bool {
 		return p.matches("")
 	case !e.q.Action.IsOnObject():
 		return p.matches(e.q.Bucket)
-	case !e.q.IsPrefix:
+	case !e.q.IsPrefix && !e.q.IsAnyName:
 		return p.matches(e.q.Bucket + "/" + e.q.Name)
 	case partly:
 		return p.overlaps(e.q.Bucket + "/" + e.q.Name)
@@ -542,7 +547,7 @@ func (e *evaluation) matchesResource(p pattern, partly bool) bool {
 func (e *evaluation) namesBucket(s *Statement) bool {
 	return !s.notResources && slices.ContainsFunc(s.resources, func(p pattern) bool {
 		resolved, ok := e.resolve(p)
-		return ok && resolved.namesBucket() && e.matchesResource(resolved, false)
+		return ok && resolved.namesBucket() && e.matchesResource(resolved, e.q.IsAnyName)
 	})
 }
 

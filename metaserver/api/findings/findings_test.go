@@ -207,9 +207,13 @@ func TestList(t *testing.T) {
 			f.Quotas = map[string]float64{"logs": 0.9, "docs": 0.899, "mail": 1.25}
 		}, note, "2 buckets have nearly or fully used the quota, and writes that do not fit are refused: mail (125%), logs (90%)", "`ashlar du mail`"},
 		{"owner-nearly-full", func(f *Facts) {
-			limit := &pb.Limit{QuotaBytes: 100, QuotaBuckets: 1}
+			limit := &pb.Limit{QuotaBytes: 100, QuotaBuckets: 2}
 			f.OwnerQuotas = []*pb.OwnerUsage{{Owner: "web", Bytes: 95, Limit: limit}, {Owner: "mail", Bytes: 5, Buckets: 1, Limit: limit}}
 		}, note, `1 owner has nearly or fully used the quota, and writes that do not fit are refused: "web" (95%)`, "`ashlar limit list`"},
+		{"owner-buckets-nearly-full", func(f *Facts) {
+			limit := &pb.Limit{QuotaBuckets: 10}
+			f.OwnerQuotas = []*pb.OwnerUsage{{Owner: "web", Buckets: 9, Limit: limit}, {Owner: "mail", Buckets: 8, Limit: limit}}
+		}, note, `1 owner has nearly or fully used the quota on buckets, and new buckets beyond it are refused: "web" (90%)`, "--quota-buckets"},
 		{"feed-reader-behind", func(f *Facts) {
 			lag := func(age time.Duration) *pb.FeedLag {
 				return &pb.FeedLag{Events: 1, SinceUnixMs: f.Now.Add(-age).UnixMilli()}
