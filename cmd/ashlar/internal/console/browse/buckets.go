@@ -23,13 +23,16 @@ type bucketsView struct {
 	Rows       []bucketRow
 	Pager      web.Pager
 	IsOperator bool
+	Quota      web.OwnerQuota
+	// UsageError says why the usage of some rows is missing.
+	UsageError string
 }
 
 type bucketRow struct {
 	client.Bucket
-	// Usage is nil if the key may not list the whole bucket.
-	Usage    *client.Usage
-	IsPublic bool
+	// Usage is nil if the key may not list the whole bucket, and after an error.
+	Usage  *client.Usage
+	Access web.PublicAccess
 }
 
 func listBuckets(r *web.Request) error {
@@ -42,7 +45,10 @@ func listBuckets(r *web.Request) error {
 		v.Pager = r.Pager(buckets[web.PageRows-1].Name)
 	}
 	if v.Rows, err = describeBuckets(r, buckets); err != nil {
-		return err
+		v.UsageError = web.DescribeError(err)
+	}
+	if !r.Who.Operator && !r.IsRefresh() {
+		v.Quota = r.ReadOwnerQuota()
 	}
 	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
 }
@@ -59,18 +65,15 @@ func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, 
 const bucketReaders = 8
 
 // describeBuckets requests each bucket's usage separately. ListUsage would also evaluate permissions for all the buckets
-// between those that the key can see.
+// between those that the key can see. It returns all rows even with an error.
 func describeBuckets(r *web.Request, buckets []client.Bucket) ([]bucketRow, error) {
 	rows := make([]bucketRow, len(buckets))
 	var group errgroup.Group
 	group.SetLimit(bucketReaders)
 	for i, b := range buckets {
 		rows[i].Bucket = b
-		group.Go(func() (err error) {
-			rows[i].IsPublic, err = r.IsPublic(b.Name)
-			return err
-		})
 		group.Go(func() error {
+			rows[i].Access = r.FindPublicAccess(b)
 			u, err := r.Client.Usage(r.Context(), b.Name, client.WithLevel(client.Session))
 			if err == nil {
 				rows[i].Usage = &u

@@ -1,10 +1,14 @@
 package browse_test
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -42,4 +46,41 @@ func TestPublicBucketsAreMarked(t *testing.T) {
 			}
 		}
 	}
+	s.Get("/buckets").ExpectNo("unknown")
+	narrow := s.as("read,list:docs/a/")
+	for _, address := range []string{"/buckets", s.url("", "prefix", "a/")} {
+		narrow.Get(address).Expect(200, "docs visibility unknown")
+	}
+}
+
+// TestPublicAccessIsCachedByVersion cancels some requests after the listing, so that any further call fails.
+func TestPublicAccessIsCachedByVersion(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	section := browse.Section()
+	section.Routes = []web.Route{{Pattern: "GET /access", Handle: func(r *web.Request) error {
+		listed, err := r.Client.Bucket(r.Context(), "docs")
+		if err != nil {
+			return err
+		}
+		if r.Form.Has("canceled") {
+			ctx, cancel := context.WithCancel(r.Context())
+			cancel()
+			r.Request = r.WithContext(ctx)
+		}
+		found := r.FindPublicAccess(listed)
+		return r.JSON(fmt.Sprint("public ", found.IsPublic, ", unknown ", found.Unknown != ""))
+	}}}
+	b, key := s.Serve(s.Config, section), s.CreateKey("all:docs")
+	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/signin").Expect(200)
+	expect := func(want string) {
+		t.Helper()
+		b.Get("/access?canceled").Expect(200, "unknown true")
+		b.Get("/access").Expect(200, want)
+		b.Get("/access?canceled").Expect(200, want)
+	}
+	expect("public false, unknown false")
+	must(t, s.Client.SetBucketPolicy(t.Context(), "docs", `{"Version": "2012-10-17", "Statement": [`+
+		`{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/*"}]}`))
+	expect("public true, unknown false")
 }

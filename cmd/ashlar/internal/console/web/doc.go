@@ -5,7 +5,7 @@
 // authorize every request. Requests about buckets and objects use delegated authentication, like those of an S3
 // gateway, so that policies see the browser ([Request.Client]). A sign-in with a one-time link uses the client of the
 // command that has printed the link. A sign-in at an OIDC provider gets temporary credentials from the leader, and uses
-// them as a key.
+// them as a key. [Request.ReadOwnerQuota] reads the quota of a key's owner with the console's own rights.
 //
 // Invariants:
 //

@@ -44,6 +44,12 @@ func explainError(err error) (status int, title string, p problem) {
 	return status, title, p
 }
 
+// DescribeError returns a sentence about an error that leaves only a part of a page unknown.
+func DescribeError(err error) string {
+	_, _, p := explainError(err)
+	return p.Error
+}
+
 func (r *Request) showError(err error) {
 	status, title, p := explainError(err)
 	if status == http.StatusInternalServerError && r.Context().Err() == nil {

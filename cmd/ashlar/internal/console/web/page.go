@@ -22,8 +22,8 @@ type Page struct {
 	// Nav is the part of the navigation that the page belongs to, such as "buckets".
 	Nav          string
 	Crumbs, Tabs []Link
-	// IsPublic marks the title as that of a public bucket.
-	IsPublic bool
+	// Access marks the title of a bucket that is or may be public.
+	Access PublicAccess
 	// Data is the value passed to the page's template.
 	Data any
 }
@@ -42,10 +42,8 @@ func (r *Request) BucketPage(bucket, tab string) Page {
 		p.Tabs = append(p.Tabs, Link{Text: text, URL: BucketURL(bucket, strings.TrimSuffix("/"+name, "/objects")), Current: name == tab})
 	}
 	if !r.IsRefresh() {
-		var err error
-		if p.IsPublic, err = r.IsPublic(bucket); err != nil {
-			p.Lead = "Whether the bucket is public is unknown: " + protocol.AsError(err).Detail + "."
-		}
+		read, _ := r.readPublicAccess(bucket) // An error shows as unknown.
+		p.Access = read.PublicAccess
 	}
 	return p
 }

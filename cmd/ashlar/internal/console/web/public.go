@@ -3,6 +3,8 @@ package web
 import (
 	"errors"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -10,44 +12,109 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// IsPublic reports whether a bucket's policy or ACL is public by S3's rule, and no other setting overrides it. It ignores
-// the settings that the user may not read, and the ACLs of objects.
-func (r *Request) IsPublic(bucket string) (bool, error) {
-	const (
-		kindPolicy, kindACL      = pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_ACL
-		kindBlock, kindOwnership = pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, pb.SettingKind_SETTING_KIND_OWNERSHIP
-	)
-	values := map[pb.SettingKind][]byte{}
-	err := r.readSettings(bucket, values, kindPolicy, kindACL)
-	if err != nil || len(values) == 0 {
-		return false, err
+const (
+	kindPolicy, kindACL      = pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_ACL
+	kindBlock, kindOwnership = pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, pb.SettingKind_SETTING_KIND_OWNERSHIP
+
+	// maxCachedAccess bounds the buckets in the accessCache of one sign-in.
+	maxCachedAccess = 5 * PageRows
+	// refusalLifetime is how long a refusal is cached. The user's rights can change while the bucket's version stays.
+	refusalLifetime = time.Minute
+)
+
+// PublicAccess says whether a bucket's policy or ACL is public by S3's rule, and no other setting overrides it. It ignores
+// the ACLs of objects. The zero value means private.
+type PublicAccess struct {
+	IsPublic bool
+	// Unknown is the reason why the console cannot tell, or "".
+	Unknown string
+}
+
+// FindPublicAccess describes a bucket from a listing. It calls the cluster at most once, and not at all if this sign-in
+// has read the same version of the bucket before.
+func (r *Request) FindPublicAccess(listed client.Bucket) PublicAccess {
+	if listed.State != client.BucketCreated {
+		return evaluateAccess(listed)
+	}
+	cache, now := &r.signIn.publicAccess, r.server.cfg.Now()
+	if known, found := cache.find(listed, now); found {
+		return known
+	}
+	read, err := r.readPublicAccess(listed.Name)
+	if err == nil {
+		cache.add(listed.Name, read)
+	} else if errors.Is(err, client.ErrUnauthorized) {
+		cache.add(listed.Name, cachedAccess{read.PublicAccess, listed.Version, now.Add(refusalLifetime)})
+	}
+	return read.PublicAccess
+}
+
+// readPublicAccess reports an error both as such and in Unknown. The level Session saves a quorum round trip.
+func (r *Request) readPublicAccess(bucket string) (read cachedAccess, err error) {
+	b, err := r.Client.Bucket(r.Context(), bucket,
+		client.WithSettings(kindPolicy, kindACL, kindBlock, kindOwnership), client.WithLevel(client.Session))
+	switch {
+	case errors.Is(err, client.ErrUnauthorized):
+		read.Unknown = "You may not read all of the bucket's access settings."
+	case err != nil:
+		read.Unknown = DescribeError(err)
+	default:
+		read.PublicAccess, read.version = evaluateAccess(b), b.Version
+	}
+	return read, err
+}
+
+func evaluateAccess(b client.Bucket) PublicAccess {
+	if !slices.Contains([]client.BucketState{client.BucketCreated, client.BucketImplicit, client.BucketAbsent}, b.State) {
+		return PublicAccess{Unknown: "The bucket's settings have the format of an earlier release; run ashlar s3 adopt."}
+	}
+	value := func(kind pb.SettingKind) []byte {
+		setting, _ := b.Setting(kind)
+		return setting.Value
 	}
 	var acl pb.ACL
 	var block pb.PublicAccessBlock
-	err = r.readSettings(bucket, values, kindBlock, kindOwnership)
-	if err := errors.Join(err, acl.UnmarshalVT(values[kindACL]), block.UnmarshalVT(values[kindBlock])); err != nil {
-		return false, err
+	err := errors.Join(acl.UnmarshalVT(value(kindACL)), block.UnmarshalVT(value(kindBlock)))
+	byPolicy := false
+	if text := value(kindPolicy); len(text) > 0 && err == nil {
+		var policy *access.Policy
+		policy, err = access.ParseBucketPolicy(text, b.Name)
+		byPolicy = err == nil && policy.IsPublic() && !block.GetRestrictPublicBuckets()
 	}
-	policy, invalid := access.ParseBucketPolicy(values[kindPolicy], bucket)
-	byPolicy := invalid == nil && policy.IsPublic() && !block.GetRestrictPublicBuckets()
+	if err != nil {
+		return PublicAccess{Unknown: DescribeError(err)}
+	}
 	byACL := slices.ContainsFunc(acl.GetEntries(), func(e *pb.ACLEntry) bool { return access.ACLEntry{Grantee: e.GetGrantee()}.IsPublic() })
-	return byPolicy || byACL && !block.GetIgnorePublicAcls() && string(values[kindOwnership]) != protocol.BucketOwnerEnforced, nil
+	byACL = byACL && !block.GetIgnorePublicAcls() && string(value(kindOwnership)) != protocol.BucketOwnerEnforced
+	return PublicAccess{IsPublic: byPolicy || byACL}
 }
 
-// readSettings adds the settings that the bucket has and the user may read to values. The level Session saves the list of
-// buckets a quorum round trip for each row.
-func (r *Request) readSettings(bucket string, values map[pb.SettingKind][]byte, kinds ...pb.SettingKind) error {
-	b, err := r.Client.Bucket(r.Context(), bucket, client.WithSettings(kinds...), client.WithLevel(client.Session))
-	switch failure := protocol.KindOf(err); {
-	case failure == protocol.Unauthorized && len(kinds) > 1:
-		return errors.Join(r.readSettings(bucket, values, kinds[0]), r.readSettings(bucket, values, kinds[1:]...))
-	case slices.Contains([]protocol.Kind{protocol.Unauthorized, protocol.Unsupported, protocol.NotAdopted, protocol.NoSuchBucket}, failure):
-		return nil
+// accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting
+// gives the bucket a new version, so a public bucket is never shown as private.
+type accessCache struct {
+	mu      sync.Mutex
+	buckets map[string]cachedAccess
+}
+
+type cachedAccess struct {
+	PublicAccess
+	version client.Version
+	// expires is set only for a refusal.
+	expires time.Time
+}
+
+func (c *accessCache) find(b client.Bucket, now time.Time) (PublicAccess, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known, found := c.buckets[b.Name]
+	return known.PublicAccess, found && known.version == b.Version && (known.expires.IsZero() || now.Before(known.expires))
+}
+
+func (c *accessCache) add(bucket string, read cachedAccess) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.buckets == nil || len(c.buckets) >= maxCachedAccess {
+		c.buckets = map[string]cachedAccess{}
 	}
-	for _, kind := range kinds {
-		if setting, found := b.Setting(kind); found {
-			values[kind] = setting.Value
-		}
-	}
-	return err
+	c.buckets[bucket] = read
 }

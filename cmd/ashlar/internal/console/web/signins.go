@@ -53,6 +53,7 @@ type signIn struct {
 	holder atomic.Pointer[pb.KeyTicketAnswer]
 	// toast is shown on the next page, and alert also at the next update of a page.
 	toast, alert atomic.Pointer[string]
+	publicAccess accessCache
 }
 
 func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }
