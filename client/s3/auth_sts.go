@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// STS and IAM share the port of S3. The gateway decides nothing about their requests: it has no signing key for these
+// STS and IAM share the port of S3. The gateway cannot authorize their requests: it has no signing key for these
 // services. It forwards the canonical request and the body, and a metaserver checks the signature.
 
 // findService returns awsquery.STS or awsquery.IAM, or "" for a request of S3.
@@ -50,12 +50,20 @@ func (q *request) serveQuery() error {
 	return nil
 }
 
-// forwardQuery sends the request to a metaserver, and notes its action and signer for the access log.
+// forwardQuery sends the request to a metaserver, within the rate limits of its signer.
 func (q *request) forwardQuery(service string) (*pb.QueryAnswer, error) {
 	forward, err := q.readQuery(service)
 	if err != nil {
 		return nil, err
 	}
+	if err := q.limitQuery(forward); err != nil {
+		return nil, err
+	}
+	return q.sendQuery(forward)
+}
+
+// sendQuery calls a metaserver, and notes the action and the signer for the access log.
+func (q *request) sendQuery(forward *pb.QueryRequest) (*pb.QueryAnswer, error) {
 	ans, err := q.gateway.tickets.admin.Query(asGateway(q.ctx()), forward)
 	if err != nil {
 		return nil, err

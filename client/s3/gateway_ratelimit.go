@@ -1,10 +1,14 @@
 package s3
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/awsquery"
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/ratelimit"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // newLimiter gives all clients with a rate limit together half of the gateway's memory, requests and connections.
@@ -35,6 +39,34 @@ func (q *request) limitSigned() error {
 		}
 		return []string{identities.LimitSubject(identities.KeyLimit(q.keyID)), identities.LimitSubject(identities.OwnerLimit(q.key.Owner))}
 	})
+}
+
+// maxUnchargedBody is the largest body that a request may keep without a memory reservation while it waits for a rate limit.
+const maxUnchargedBody = 4 << 10
+
+// limitQuery applies the signer's rate limits to an STS, IAM or MinIO admin request. Only a metaserver can verify the
+// signature, so this costs one more call in a cluster that has rate limits.
+func (q *request) limitQuery(forward *pb.QueryRequest) error {
+	if forward.GetKeyId() == "" || !q.gateway.limiter.HasLimits(q.ctx()) {
+		return nil
+	}
+	identify := proto.CloneOf(forward)
+	identify.Service = awsquery.IdentifyPrefix + forward.GetService()
+	ans, err := q.sendQuery(identify)
+	if err != nil || !q.verified { // The forwarded request gets the reason for the refusal.
+		return err
+	}
+	var signer pb.KeyTicketAnswer
+	if err := signer.UnmarshalVT(ans.GetBody()); err != nil {
+		return err
+	}
+	if len(forward.GetBody()) <= maxUnchargedBody {
+		return q.applyLimits(signer.GetLimitSubjects)
+	}
+	if q.limit.Begin(q.ctx(), q.gateway.limiter, signer.GetLimitSubjects, q.gateway.admission.weigh(q.charges[memoryCharge])) {
+		return q.limit.Admit()
+	}
+	return nil
 }
 
 // limitAnonymous applies the rate limit of b's owner to an unsigned request.

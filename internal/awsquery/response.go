@@ -20,6 +20,10 @@ const (
 	IAM = "iam"
 )
 
+// IdentifyPrefix, before the service of a pb.QueryRequest, asks a metaserver only who has signed the request. It is no
+// field of its own, because a metaserver that did not know the field would run the request.
+const IdentifyPrefix = "identify:"
+
 func namespaceOf(service string) string {
 	if service == IAM {
 		return "https://iam.amazonaws.com/doc/2010-05-08/"

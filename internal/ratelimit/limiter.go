@@ -22,6 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -102,6 +103,18 @@ func (l *Limiter) current() *table {
 	}
 	return l.table.Load()
 }
+
+// awaitTable is like current, but waits for up to maxWait until the first refresh has ended.
+func (l *Limiter) awaitTable(ctx context.Context) *table {
+	if t := l.current(); t.bySubject != nil {
+		return t
+	}
+	sleep.OrWake(ctx, maxWait, l.loaded)
+	return l.table.Load()
+}
+
+// HasLimits reports whether the cluster has any rate limit.
+func (l *Limiter) HasLimits(ctx context.Context) bool { return len(l.awaitTable(ctx).bySubject) > 0 }
 
 func (l *Limiter) refresh(isFirst bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)

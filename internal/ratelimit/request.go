@@ -50,11 +50,7 @@ type Request struct {
 // not called in a cluster without limits. If Begin returns true, Admit must follow. End must follow in any case.
 func (r *Request) Begin(ctx context.Context, l *Limiter, subjects func() []string, memory int64) (isLimited bool) {
 	r.ctx, r.limiter, r.subjects, r.memory = ctx, l, subjects, l.clamp(memory)
-	t := l.current()
-	if t.bySubject == nil {
-		sleep.OrWake(ctx, maxWait, l.loaded)
-		t = l.table.Load()
-	}
+	t := l.awaitTable(ctx)
 	if isLimited = len(r.findLimits(t)) > 0; !isLimited {
 		r.table = t
 	}

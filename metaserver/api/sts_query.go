@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/awsquery"
 	"github.com/ashlar/ashlar/internal/miniocall"
@@ -20,6 +21,9 @@ import (
 func (a *API) query(ctx context.Context, q *pb.QueryRequest) (*pb.QueryAnswer, error) {
 	if sender := senderOf(ctx); !sender.IsGateway() {
 		return nil, protocol.RefusedGrant.Errorf("only a key with the grant gateway, or an operator, may forward requests of STS and IAM")
+	}
+	if service, found := strings.CutPrefix(q.GetService(), awsquery.IdentifyPrefix); found {
+		return a.identifySigner(ctx, service, q)
 	}
 	if q.GetService() == miniocall.Service {
 		return a.queryMinIO(ctx, q)

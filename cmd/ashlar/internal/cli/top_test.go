@@ -45,8 +45,11 @@ func TestTopAndTrace(t *testing.T) {
 		t.Errorf("trace printed %+v: %v", line, err)
 	}
 	wait.Until(t, "top names the key", func() bool { return strings.Contains(run(0, "top --once"), "busy") })
-	run(0, "top --once --by gateway")
-	run(0, "top --once -o json")
+	for _, line := range []string{"top --once --by gateway", "top --once -o json"} {
+		if out := run(0, line); !strings.Contains(out, "the Go SDK") {
+			t.Errorf("%s does not say which requests are not counted: %s", line, out)
+		}
+	}
 	for _, wrong := range []string{"top --by name", "top --sort size", "top --limit 0", "trace --address host", "trace --slower-than -1s"} {
 		run(app.ExitUsage, wrong)
 	}

@@ -73,6 +73,7 @@ func (f *LimitField) Text(n uint64) string {
 // RateLimitNote tells the operator who sets a rate limit where it applies.
 func RateLimitNote(limit *pb.IdentityRef) string {
 	note := "Each S3 gateway and console applies this rate limit by itself. It does not apply to the ashlar command and the SDK, which bypass gateways." +
+		" Also exempt are console pages other than transfers, AssumeRoleWithWebIdentity, and the STS, IAM and mc admin calls of operators." +
 		" A server-side copy counts as one request, and its bytes count only if the gateway must read them."
 	if limit.GetName() == identities.ScopeOwner {
 		note += " Anonymous requests to the owner's buckets get a separate allowance of the same size."

@@ -27,7 +27,12 @@ type Load struct {
 	Gateways []GatewayLoad `json:"gateways"`
 	// Warnings say which requests are missing from the counts.
 	Warnings []string `json:"warnings"`
+	// NotCounted names the requests that the counts never include.
+	NotCounted string `json:"not_counted"`
 }
+
+// uncountedLoad names the requests that no gateway reports.
+const uncountedLoad = "the ashlar command, the Go SDK, console pages, and transfers through `ashlar console`"
 
 // LoadRow has the rates of one key, user, bucket, address or operation.
 type LoadRow struct {
@@ -95,7 +100,7 @@ func ExplainLoadError(err error) error {
 func loadOf(resp *pb.LoadAnswer) Load {
 	l := Load{
 		WindowSeconds: float64(max(resp.GetWindowMs(), 1)) / 1000,
-		Disks:         []DiskLoad{}, Gateways: []GatewayLoad{}, Warnings: LoadWarnings(resp.GetSources()),
+		Disks:         []DiskLoad{}, Gateways: []GatewayLoad{}, Warnings: LoadWarnings(resp.GetSources()), NotCounted: uncountedLoad,
 	}
 	rate := func(n uint64) float64 { return float64(n) / l.WindowSeconds }
 	table := func(t pb.LoadRow_Table) []LoadRow {

@@ -35,7 +35,7 @@ func TestTopAndErrors(t *testing.T) {
 		return strings.Contains(top.Body, "/load/limit?name="+key.ID) && strings.Contains(refusals.Body, "AccessDenied") &&
 			strings.Contains(top.Body, "Slowest disks")
 	})
-	top.Expect(200, key.ID+" (test, user/ann)", "ConsoleDownload", "docs", "127.0.0.1", "Mean latency Node ")
+	top.Expect(200, key.ID+" (test, user/ann)", "ConsoleDownload", "docs", "127.0.0.1", "Mean latency Node ", "the Go SDK")
 	if refusals.Expect(200, "403", "docs/<b>").ExpectNo(key.ID); strings.Contains(refusals.Body, "<b>") {
 		t.Error("the name of an object has become markup")
 	}
@@ -71,7 +71,7 @@ func TestLimits(t *testing.T) {
 	upload("b").Expect(200)
 
 	const user = "/load/limit?scope=user&name=ann&owner=acme"
-	operator.Get(user).Expect(200, "There is no such user yet").ExpectNo("Size quota")
+	operator.Get(user).Expect(200, "There is no such user yet", "exempt are console pages").ExpectNo("Size quota")
 	operator.Post(user, "bandwidth", "2MiB/s").Expect(200, "user ann of acme off 2.0 MiB/s")
 	operator.Post("/load/limit?scope=key&name="+key.ID, "requests", "50").Expect(200, "key "+key.ID+" 50/s off", "acme")
 	operator.Post(user, "bandwidth", "off").Expect(200, key.ID).ExpectNo("acme")
