@@ -147,11 +147,11 @@ func TestExitCodeReferenceIsFresh(t *testing.T) {
 }
 
 func TestLimitsReferenceIsFresh(t *testing.T) {
-	checkPage(t, "limits.md", "# Limits\n\nThis page lists the limits of the protocol, as defined in protocol/limits.go, and of the admin port of a metaserver. A request that exceeds a limit is refused early, with an error of\n"+
+	checkPage(t, "limits.md", "# Limits\n\nThe first table has the limits of the protocol, as defined in protocol/limits.go, and the others those of single features. Unless its row says otherwise, a request that exceeds a limit is refused early, with an error of\n"+
 		"the kind `too-large`, `limit-exceeded`, `busy` or `invalid-argument`.\n\n"+tableOfLimits(t, "protocol/limits.go")+
 		"\n## Erasure codes\n\n[Erasure coding](../use/erasure-coding.md#limits) has the limits that are not numbers.\n\n"+tableOfLimits(t, "protocol/code.go", "protocol/limits.go")+
 		"\n## Change feeds\n\n"+tableOfLimits(t, "protocol/feed.go")+"\n## Webhooks\n\n"+tableOfLimits(t, "protocol/webhook.go")+
-		"\n## Admin port\n\n"+tableOfLimits(t, "metaserver/api/admin/limits.go"))
+		"\n## Admin port\n\n"+tableOfLimits(t, "metaserver/api/admin/limits.go")+describeFeatureLimits(t))
 }
 
 // tableOfLimits lists the constants in a file. They may use those in the files of uses, but no import.
@@ -207,6 +207,12 @@ func formatLimit(name string, value int64) string {
 		return (time.Duration(value) * time.Millisecond).String()
 	case !countsBytes.MatchString(name):
 		return humanize.Comma(value)
+	}
+	return formatBytes(value)
+}
+
+func formatBytes(value int64) string {
+	switch {
 	case value%(1<<20) == 0:
 		return humanize.Comma(value>>20) + " MiB"
 	case value%(1<<10) == 0:
