@@ -274,7 +274,7 @@ func TestKeyForOnePrefix(t *testing.T) {
 	must(t, err)
 
 	key := s.as("all,history:docs/inbox/")
-	root := key.Get(key.link(key.Get("/buckets").Expect(200, "docs versioning trash – –"), "/buckets/docs")).Expect(200, "Choose a folder")
+	root := key.Get(key.link(key.Get("/buckets").Expect(200, "docs visibility unknown versioning trash – –"), "/buckets/docs")).Expect(200, "Choose a folder")
 	key.Get(key.link(root, "prefix=inbox")).Expect(200, "own").ExpectNo("in the bucket")
 	key.Get(s.url("/object", "name", "inbox/own")).Expect(200, "Versions")
 	key.Get(key.link(key.Get(s.url("/trash")), "q=inbox")).Expect(200)
