@@ -84,18 +84,23 @@ func (q *request) putPart() error {
 	})
 	opts = append(opts, q.partOptions(src.body.Size)...)
 	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
-	if errors.Is(err, client.ErrNotFound) { // The upload may have ended meanwhile.
-		_, _, missing := q.findUpload(asGateway(q.ctx()))
-		err = cmp.Or(missing, err)
-	}
 	if err != nil {
-		return err
+		return q.explainPartError(err)
 	}
 	q.response.Header().Set("Etag", etagOf(o))
 	src.sum.write(q.response.Header())
 	partChecksum(q.reveal(o), needed).write(q.response.Header())
 	q.response.WriteHeader(http.StatusOK)
 	return nil
+}
+
+// explainPartError returns NoSuchUpload if a part was refused because its multipart upload has ended meanwhile.
+func (q *request) explainPartError(err error) error {
+	if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	_, _, missing := q.findUpload(asGateway(q.ctx()))
+	return cmp.Or(missing, err)
 }
 
 // copyPart implements UploadPartCopy by sharing the source's blocks instead of moving bytes. So the ETag of a part
@@ -157,12 +162,12 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 	opts = append(opts, q.partOptions(length)...)
 	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
 	stop := q.keepAlive(length)
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, client.WithSlowSource(), final)...)
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
 	stop()
 	if err == nil {
 		q.writeCopy("CopyPartResult", o, partChecksum(q.reveal(o), needed))
 	}
-	return err
+	return q.explainPartError(err)
 }
 
 func (q *request) copyPartOnce(name string, needed *algorithm) error {
@@ -190,7 +195,7 @@ func (q *request) copyPartOnce(name string, needed *algorithm) error {
 	o, err := q.storeCopiedPart(name, source, metadata, needed)
 	stop()
 	if err != nil {
-		return err
+		return q.explainPartError(err)
 	}
 	q.writeCopy("CopyPartResult", o, partChecksum(o, needed))
 	return nil
@@ -205,7 +210,7 @@ func (q *request) storeCopiedPart(name string, source client.Source, metadata ma
 		metadata[needed.key] = base64.StdEncoding.EncodeToString(sum)
 	}
 	compression := client.WithCompression(q.row.Compression)
-	return q.gateway.client.Compose(q.ctx(), StateBucket, name, []client.Source{source}, withContentKeys(metadata), compression)
+	return q.gateway.client.Compose(q.ctx(), StateBucket, name, []client.Source{source}, withContentKeys(metadata), compression, q.inBucket())
 }
 
 // computeChecksum reads stored content and returns its checksum.

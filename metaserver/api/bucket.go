@@ -24,7 +24,8 @@ func (a *API) bucketDelete(ctx context.Context, q *pb.BucketDeleteRequest) (*pb.
 	ans, err := a.changeBucket(ctx, cmd)
 	if state.WaitsForUploads(err) {
 		if err = a.endUploads(ctx, func(r state.Reader) (*pb.DeleteRequest, error) { return state.BlockingUploads(r, cmd) }); err == nil {
-			ans, err = a.changeBucket(ctx, &record.Command{Body: cmd.Body})
+			// The first proposal has moved ForKey from the request to its command.
+			ans, err = a.changeBucket(ctx, &record.Command{Body: cmd.Body, ForKey: cmd.ForKey})
 		}
 	}
 	if err != nil {
