@@ -39,7 +39,8 @@ type identityLine struct {
 // CollectIdentities returns the identities, limits and access keys of a cluster, with the keys' secrets, as JSON Lines.
 // notes name what never leaves a cluster.
 func CollectIdentities(ctx context.Context, c *client.Client) (data []byte, notes []string, err error) {
-	if err := requireKeyTransfer(ctx, c); err != nil {
+	// Below level 5, the audit log cannot tell an export from a replication, and a failback would undo changes of keys.
+	if err := requireLevelForKeys(ctx, c, 5); err != nil {
 		return nil, nil, err
 	}
 	ask, fetched := admin.New(c).ExportKeys, map[string]*pb.KeyExportAnswer{}
@@ -71,10 +72,11 @@ func CollectIdentities(ctx context.Context, c *client.Client) (data []byte, note
 		maxCollectRounds)
 }
 
-func requireKeyTransfer(ctx context.Context, c *client.Client) error {
-	ok, err := hasLevel4(ctx, c)
-	if !ok && err == nil {
-		return protocol.Errorf(protocol.Unsupported, "--keys needs feature level 4; upgrade all metaservers")
+func requireLevelForKeys(ctx context.Context, c *client.Client, level uint32) error {
+	status, err := c.Status(ctx)
+	if err == nil && status.GetFeatureLevel() < level {
+		return protocol.Errorf(protocol.Unsupported, "--keys needs feature level %d, and the cluster is at %d; upgrade all metaservers",
+			level, status.GetFeatureLevel())
 	}
 	return err
 }
@@ -182,7 +184,7 @@ func CompareIdentities(earlier, later []byte) (changes []string, err error) {
 // has changed, revoked or deleted stay so, unless overwrite is set. It is idempotent.
 func RestoreIdentities(ctx context.Context, c *client.Client, data []byte, overwrite bool) (done []KeyPromotion, err error) {
 	all, err := decodeIdentities(data)
-	if err = cmp.Or(err, requireKeyTransfer(ctx, c)); err != nil {
+	if err = cmp.Or(err, requireLevelForKeys(ctx, c, 4)); err != nil {
 		return nil, err
 	}
 	replicated, err := forgetKeysOfExports(ctx, c) // of an interrupted import
