@@ -93,6 +93,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}); err != nil {
 		return nil, err
 	}
+	if facts.ClosedBuckets, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, listClosedBuckets); err != nil {
+		return nil, err
+	}
 	if facts.Replicas, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
 		func(r state.Reader, _ struct{}) ([]*pb.Replica, error) { return state.Replicas(r) }); err != nil {
 		return nil, err

@@ -131,6 +131,17 @@ func FrozenBuckets(r Reader) (names []string, err error) {
 	return names, err
 }
 
+// FindBuckets returns the sorted names of the buckets whose rows match.
+func FindBuckets(r Reader, matches func(*record.Bucket) bool) (names []string, err error) {
+	err = scanRows(r, []byte{tableBuckets}, func(key []byte, row *record.Bucket) bool {
+		if matches(row) {
+			names = append(names, string(key[1:]))
+		}
+		return true
+	})
+	return names, err
+}
+
 // bucketSource is a key range in which a bucket name follows the common prefix.
 type bucketSource struct {
 	base []byte

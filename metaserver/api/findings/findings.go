@@ -92,6 +92,8 @@ type Facts struct {
 	Importing []string
 	// ImportCursors are the cursors of those imports, which record what a finished run has skipped.
 	ImportCursors []*pb.ImportCursor
+	// ClosedBuckets are the buckets that the import of an export has closed to all but operators.
+	ClosedBuckets []string
 	// Exports has the last complete export to each target.
 	Exports []*pb.LastExport
 	// Replicas are the buckets that are replicated from another cluster.

@@ -272,6 +272,7 @@ func TestList(t *testing.T) {
 		}, note, "in maintenance", "--end"},
 		{"adoption-unfinished", func(f *Facts) { f.Adopting = []string{"docs", "site"} }, note, "2 buckets", "ashlar s3 adopt docs site"},
 		{"import-unfinished", func(f *Facts) { f.Importing = []string{"docs"} }, note, "1 bucket is not finished: docs", "ashlar import"},
+		{"import-closed", func(f *Facts) { f.ClosedBuckets = []string{"docs"} }, note, "all but operators: docs", "ashlar import"},
 		{"import-incomplete", func(f *Facts) {
 			f.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Value: []byte(`{"ended":true,"problems":2,"example":"no policy"}`)}}
 		}, warning, `has left something out: docs; for example "no policy"`, "--forget"},

@@ -41,6 +41,11 @@ func (j *judge) noteImports() {
 		j.add(note, "import-unfinished", "if it is not running, the same `ashlar import` resumes it; `ashlar import --forget BUCKET` gives it up",
 			"the import into %s is not finished: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
+	if buckets := j.ClosedBuckets; len(buckets) > 0 {
+		j.add(note, "import-closed",
+			"if it is not running, repeat the same `ashlar import`, which finishes each bucket or says why it stays closed; or delete the bucket",
+			"the import of an export has closed %s to all but operators: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
+	}
 }
 
 func nameBuckets(buckets []string) string {

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -21,15 +22,12 @@ import (
 // Three settings close a bucket, and one log entry replaces all three:
 //
 //   - A policy denies everything to anonymous clients and to all keys but those of operators.
-//   - The owner closedOwner locks out clients that have only a certificate, which a policy cannot tell from operators.
+//   - A special owner locks out clients that have only a certificate, which a policy cannot tell from operators.
 //   - The standby setting turns off the objects' ACLs and owners.
 //
 // The policy's Id names the import, so the state survives a crash at any point.
-const (
-	closedOwner  = "ashlar-import"
-	closedPolicy = "closed by ashlar import: "
-	kindStandby  = pb.SettingKind_SETTING_KIND_STANDBY
-)
+
+const kindStandby = pb.SettingKind_SETTING_KIND_STANDBY
 
 var accessSettings = []*carry.BucketProperty{carry.BucketOwner, carry.PublicAccessBlock, carry.Ownership, carry.Policy, carry.BucketACL}
 
@@ -50,7 +48,7 @@ func (b *bucket) prepare(ctx context.Context) error {
 		return err
 	}
 	b.wasEmpty = !usage.Counting && usage.Current.Objects+usage.Noncurrent.Objects+usage.DeleteMarkers == 0
-	if other, found := strings.CutPrefix(policyID(b.here), closedPolicy); found {
+	if other, found := closedBy(b.here); found {
 		if other != b.describeImport() && !b.wasEmpty && !b.AcceptWiderAccess {
 			return protocol.Errorf(protocol.Conflict, "the bucket is closed for another import (%s), whose outdated versions may still be current; "+
 				"finish that one with --at, delete the bucket, or import with --accept-wider-access", other)
@@ -135,13 +133,14 @@ func isStandby(b client.Bucket) bool {
 	return found && (standby.UnmarshalVT(s.Value) != nil || !standby.GetPromoted())
 }
 
-func isClosed(b client.Bucket) bool { return strings.HasPrefix(policyID(b), closedPolicy) }
+func isClosed(b client.Bucket) bool {
+	_, found := closedBy(b)
+	return found
+}
 
-func policyID(b client.Bucket) string {
-	var policy struct{ ID string }
+func closedBy(b client.Bucket) (description string, found bool) {
 	s, _ := b.Setting(carry.KindOf(carry.Policy))
-	_ = json.Unmarshal(s.Value, &policy) // A bucket without a policy has no id.
-	return policy.ID
+	return importrecord.ClosedBy(s.Value)
 }
 
 // describeImport identifies the versions that the import restores.
@@ -170,13 +169,9 @@ func (b *bucket) close(ctx context.Context) error {
 		return err
 	}
 	if b.here.State == client.BucketAbsent {
-		// The trash of a deleted bucket reserves the name for its owner.
-		change := client.BucketChange{Owner: &b.source.Owner, Settings: &client.Settings{policy}}
-		created, err := b.Client.CreateBucket(ctx, b.name, change)
-		if err != nil {
+		if err := b.create(ctx, policy); err != nil {
 			return err
 		}
-		b.here.Created, b.here.Version = created.Created, created.Version
 	}
 	// The cluster accepts a policy that fails the checks for new policies only if the standby setting has it.
 	standby := &pb.Standby{Source: &pb.BucketInfo{}}
@@ -189,13 +184,20 @@ func (b *bucket) close(ctx context.Context) error {
 	}
 	change := carry.Change(client.Bucket{}, append(b.suspendedSettings(), carry.BucketACL)...)
 	*change.Settings = append(*change.Settings, policy, client.Setting{Kind: kindStandby, Value: value})
-	if change.Owner = new(closedOwner); !b.here.ObjectLock {
+	if change.Owner = new(importrecord.ClosedOwner); !b.here.ObjectLock {
 		change.Versioning, change.ObjectLock = b.source.Versioning, b.source.ObjectLock
 	}
 	if _, err := b.Client.SetBucket(ctx, b.name, change, client.IfVersion(b.here.Version)); err != nil {
 		return err
 	}
 	return b.applyStorageSettings(ctx)
+}
+
+// create gives the bucket its exported owner, for whom the trash of a deleted bucket reserves the name.
+func (b *bucket) create(ctx context.Context, policy client.Setting) error {
+	created, err := b.Client.CreateBucket(ctx, b.name, client.BucketChange{Owner: &b.source.Owner, Settings: &client.Settings{policy}})
+	b.here.Created, b.here.Version = created.Created, created.Version
+	return err
 }
 
 func (b *bucket) denyAllButOperators(ctx context.Context) (client.Setting, error) {
@@ -213,7 +215,7 @@ func (b *bucket) denyAllButOperators(ctx context.Context) (client.Setting, error
 	if len(operators) > 0 {
 		condition["StringNotEquals"] = object{"aws:userid": operators}
 	}
-	document, err := json.Marshal(object{"Version": "2012-10-17", "Id": closedPolicy + b.describeImport(), "Statement": []object{{
+	document, err := json.Marshal(object{"Version": "2012-10-17", "Id": importrecord.ClosedPolicy + b.describeImport(), "Statement": []object{{
 		"Sid": "ClosedUntilTheImportEnds", "Effect": "Deny", "Principal": "*", "Action": "s3:*",
 		"Resource": []string{arnOf(b.name), arnOf(b.name) + "/*"}, "Condition": condition,
 	}}})
