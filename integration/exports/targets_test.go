@@ -11,8 +11,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/twins"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -42,6 +44,7 @@ func (s *shell) checkTarget(target, remote string) {
 	s.run("for name in old sea.jpg/below 2024; do echo $name | ashlar put - photos/$name; done")
 	s.run("ashlar export " + target + "; ashlar export verify " + target)
 	s.run("ashlar export "+target, "sent 0 files")
+	s.checkRestore(target)
 
 	path := filepath.Join(s.dir, "copy", "film")
 	content, err := os.ReadFile(path)
@@ -51,6 +54,14 @@ func (s *shell) checkTarget(target, remote string) {
 	s.check(os.WriteFile(path, content, 0o600))
 	s.run("rclone copyto -I copy/film " + remote + "/photos/film; rclone deletefile " + remote + "/photos/hill.jpg")
 	s.expect(7, "ashlar export verify "+target, "photos/film", "photos/hill.jpg", " 2 missing or damaged")
+	s.expect(10, "ashlar import "+target+" photos --into damaged", `photos/film" .* is damaged`, `photos/hill.jpg" is missing`)
+}
+
+// checkRestore imports the latest run into an empty cluster.
+func (s *shell) checkRestore(target string) {
+	c := ashlartest.Start(s.T, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	s.run("ASHLAR_ENDPOINTS=" + strings.Join(c.Endpoints(), ",") + " ashlar import " + target)
+	twins.RequireEqual(s, s.client, c.Client(), "photos")
 }
 
 func TestFolder(t *testing.T) {
@@ -83,6 +94,7 @@ func (s *shell) startGateway() string {
 // checkStore first kills a run in the middle of a multipart upload.
 func checkStore(t *testing.T, endpoint string) {
 	s := newShell(t)
+	tier.NeedProgram(t, "age")
 	s.fill()
 	s.addRemote("other", endpoint)
 	var stalled atomic.Bool
@@ -108,6 +120,9 @@ func checkStore(t *testing.T, endpoint string) {
 	s.run(countUploads)
 	s.checkTarget(target, "other:backup/site")
 	s.expect(1, countUploads, "^0")
+	encrypted := endpoint + "/backup/encrypted --from-env --age-identity export.key"
+	s.run("age-keygen -o export.key; ashlar export " + encrypted)
+	s.checkRestore(encrypted)
 	s.expect(2, "ashlar export --from-env "+endpoint+"/missing", `no bucket "missing"`)
 	s.expect(9, "AWS_SECRET_ACCESS_KEY=mistyped ashlar export "+target, "check the key")
 }
@@ -125,6 +140,7 @@ func TestFullAndUnmountedDisk(t *testing.T) {
 	s.run("ashlar export verify ./usb; ashlar import ./usb photos --into back; ashlar get back/film - | cmp - first")
 	s.run("mount -o remount,size=32m usb; ashlar export ./usb; diff -r originals usb/photos")
 	s.run("mount -o remount,ro usb; ashlar export verify ./usb")
+	s.checkRestore("./usb")
 	s.expect(4, "ashlar export ./usb", "read-only file system")
 	s.expect(1, "umount usb; ashlar export ./usb", "not mounted", "export forget")
 	s.run("ls -A usb", "^$")

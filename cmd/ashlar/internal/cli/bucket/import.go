@@ -30,7 +30,8 @@ type importFlags struct {
 	identities, rootUser string
 	acceptWiderAccess    bool
 	acceptOldKeys        bool
-	keys, forget         bool
+	keys, allKeys        bool
+	forget               bool
 }
 
 // ImportCommand returns `ashlar import`.
@@ -101,7 +102,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 	f.source.Bind(cmd, "source")
 	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
 	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
-	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys and --at, restore keys and rights that were revoked after that run")
+	flags.BoolVar(&f.allKeys, "all-keys", false, "like --keys, if only some buckets are named; it restores the keys of the whole cluster")
+	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys, restore keys and rights that may have been revoked after their export")
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped")
@@ -125,7 +127,7 @@ func parsePlaces(args []string, into string) (places []s3.ImportPlace, err error
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--into renames one bucket; name exactly one source bucket after the URL or the export")
 	}
 	for _, arg := range args {
-		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(arg, "s3://"), "/")
+		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(arg, "ashlar://"), "s3://"), "/")
 		if bucket == "" {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "%s does not begin with a bucket; write BUCKET or BUCKET/PREFIX", protocol.Quote(arg))
 		}

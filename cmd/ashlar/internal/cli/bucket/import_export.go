@@ -61,8 +61,9 @@ func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m
 	}
 	defer files.Close()
 	cfg := restore.Config{
-		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, s3.DefaultImportParallel), Keys: f.keys, DryRun: m.DryRun, Overwrite: m.Overwrite,
-		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AcceptOldKeys: f.acceptOldKeys, AllowUnencrypted: m.AllowUnencrypted,
+		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, s3.DefaultImportParallel), DryRun: m.DryRun, Overwrite: m.Overwrite,
+		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AllowUnencrypted: m.AllowUnencrypted,
+		Keys: f.keys || f.allKeys, AllKeys: f.allKeys, AcceptOldKeys: f.acceptOldKeys,
 	}
 	if cfg.Run, err = restore.ChooseRun(r, f.at, time.Now()); err != nil {
 		return err

@@ -34,7 +34,7 @@ func countImportArguments(cmd *cobra.Command, args []string) error {
 func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	if !cmd.Flags().Changed("identities") {
 		ofExport := !cmd.Flags().Changed("forget") && isExport(args[0])
-		for _, flag := range []string{"root-user", "accept-wider-access", "at", "keys", "accept-old-keys", "age-identity"} {
+		for _, flag := range []string{"root-user", "accept-wider-access", "at", "keys", "all-keys", "accept-old-keys", "age-identity"} {
 			switch {
 			case !cmd.Flags().Changed(flag):
 			case flag == "root-user":
@@ -60,7 +60,7 @@ func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-var flagsOfBucketImport = strings.Fields("at keys accept-old-keys age-identity " +
+var flagsOfBucketImport = strings.Fields("at keys all-keys accept-old-keys age-identity " +
 	"source-key from-env source-ca source-region into parallel verify quick delete ignore-failed allow-unencrypted forget")
 
 func importIdentities(ctx context.Context, a *app.App, file string, m minio.Import) (err error) {

@@ -46,7 +46,12 @@ func HealCommand(a *app.App) *cobra.Command {
 			"  ashlar heal --from-export /mnt/usb/ashlar\n" +
 			"  ashlar heal --from-disk /mnt/old1 --from-disk /mnt/old2 --quick\n" +
 			"  ashlar heal photos --from-files ~/Pictures --dry-run",
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), a, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("from-export") && f.export == "" {
+				return protocol.Errorf(protocol.InvalidArgument, "--from-export must name a folder or a URL, but is empty")
+			}
+			return f.run(cmd.Context(), a, args)
+		},
 	}
 	flags := cmd.Flags()
 	f.from.BindFlags(flags)

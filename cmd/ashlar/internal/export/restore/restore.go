@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
@@ -28,6 +29,8 @@ type Config struct {
 	Parallel int
 	// Keys also imports access keys, identities, owners' quotas and rate limits.
 	Keys bool
+	// AllKeys accepts that Keys imports all of them, whatever Places has.
+	AllKeys bool
 	// DryRun changes nothing, and reads only the catalog.
 	DryRun bool
 	// Overwrite lets the export's versions, attributes and identities replace or hide those of the cluster.
@@ -36,7 +39,8 @@ type Config struct {
 	SkipFailed bool
 	// AcceptWiderAccess imports even if clients may then read what they could not read at the source.
 	AcceptWiderAccess bool
-	// AcceptOldKeys imports keys and identities that a later run shows as revoked or changed.
+	// AcceptOldKeys imports keys and identities that a later run or, with Overwrite, the cluster shows as revoked or changed,
+	// and those of an earlier run if Run has none.
 	AcceptOldKeys bool
 	// AllowUnencrypted accepts that the source required encryption at rest, and this cluster does not.
 	AllowUnencrypted bool
@@ -48,7 +52,7 @@ type Config struct {
 // Import restores the chosen buckets, and then the identities, whose outcomes it returns. A failure of one version or
 // bucket goes to Config.Problem, and is no error of Import.
 func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
-	if err := cmp.Or(checkParallel(cfg.Parallel), cfg.checkCluster(ctx)); err != nil {
+	if err := cmp.Or(checkParallel(cfg.Parallel), cfg.checkKeyFlags(), cfg.checkCluster(ctx)); err != nil {
 		return nil, err
 	}
 	buckets, err := cfg.chooseBuckets(ctx)
@@ -78,7 +82,9 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 	case !cfg.Keys || cfg.DryRun:
 		return nil, nil
 	case unfinished != "": // The keys could take its name or reach a foreign bucket, and its owner's quota could refuse it.
-		cfg.Problem(s3.ImportProblem{Bucket: unfinished, What: "no key or identity was imported; finish this bucket first, or name only the others"})
+		cfg.Problem(s3.ImportProblem{
+			Bucket: unfinished, What: "no key or identity was imported; finish this bucket first, or name only the others and give --all-keys",
+		})
 		return nil, nil
 	}
 	return replicate.RestoreIdentities(ctx, cfg.Client, keys, cfg.Overwrite)
@@ -87,6 +93,20 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 func checkParallel(n int) error {
 	if n < 1 || n > s3.MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "--parallel must be 1 to %d, not %d", s3.MaxImportParallel, n)
+	}
+	return nil
+}
+
+// checkKeyFlags keeps a command that is meant for some objects from bringing back revoked access. Keys cannot be
+// chosen by bucket, because their rights come from groups, policies and ACLs that span buckets.
+func (cfg Config) checkKeyFlags() error {
+	switch {
+	case cfg.Keys && len(cfg.Places) > 0 && !cfg.AllKeys:
+		return protocol.Errorf(protocol.InvalidArgument, "--keys cannot be limited to a bucket or a prefix; "+
+			"leave it out, or give --all-keys to restore the keys and identities of the whole cluster")
+	case cfg.Keys && cfg.Overwrite && !cfg.AcceptOldKeys:
+		return protocol.Errorf(protocol.InvalidArgument, "--overwrite would also bring back the keys and rights that this cluster has revoked; "+
+			"restore objects and keys with separate commands, or add --accept-old-keys")
 	}
 	return nil
 }
@@ -114,8 +134,9 @@ func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err erro
 	}
 	for _, p := range cfg.Places {
 		if !slices.ContainsFunc(exported, func(b export.Bucket) bool { return b.Name == p.Bucket }) {
-			return nil, protocol.Errorf(protocol.NoSuchBucket, "run %d of the export has no bucket %s; `ashlar export runs` lists the runs for --at",
-				cfg.Run.Number, protocol.Quote(p.Bucket))
+			// The advice for NoSuchBucket would be about the cluster's buckets.
+			return nil, protocol.Errorf(protocol.NotFound, "run %d of the export has no bucket %s; it has %s, and --at chooses another run",
+				cfg.Run.Number, protocol.Quote(p.Bucket), nameBuckets(exported))
 		}
 	}
 	for _, from := range exported {
@@ -141,6 +162,18 @@ func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err erro
 	return chosen, nil
 }
 
+func nameBuckets(buckets []export.Bucket) string {
+	const maxNamed = 20
+	var names []string
+	for _, b := range buckets[:min(len(buckets), maxNamed)] {
+		names = append(names, b.Name)
+	}
+	if len(buckets) > maxNamed {
+		names = append(names, fmt.Sprintf("%d more", len(buckets)-maxNamed))
+	}
+	return cmp.Or(strings.Join(names, ", "), "none")
+}
+
 func withoutNested(prefixes []string) (outer []string) {
 	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		if len(outer) == 0 || !strings.HasPrefix(p, outer[len(outer)-1]) {
@@ -150,13 +183,25 @@ func withoutNested(prefixes []string) (outer []string) {
 	return outer
 }
 
+// readIdentities returns the identities of the chosen run, or else of the last earlier run that has some.
 func (cfg Config) readIdentities(ctx context.Context) ([]byte, error) {
-	switch {
-	case !cfg.Keys:
+	if !cfg.Keys {
 		return nil, nil
+	}
+	chosen := cfg.Run.Number
+	for _, run := range cfg.Export.Runs() {
+		if run.Number <= chosen && run.Identities != nil {
+			cfg.Run = run
+		}
+	}
+	switch earlier := fmt.Sprintf("run %d of %s", cfg.Run.Number, cfg.Run.Finished.Local().Format(time.DateTime)); {
 	case cfg.Run.Identities == nil:
-		return nil, protocol.Errorf(protocol.NotFound, "run %d of the export has no keys; leave out --keys, or choose a run from `ashlar export runs` with --at",
-			cfg.Run.Number)
+		return nil, protocol.Errorf(protocol.NotFound, "run %d was exported without --keys; leave out --keys", chosen)
+	case cfg.Run.Number < chosen && !cfg.AcceptOldKeys:
+		return nil, protocol.Errorf(protocol.PreconditionFailed,
+			"run %d has no keys; leave out --keys, or add --accept-old-keys to take those of %s", chosen, earlier)
+	case cfg.Run.Number < chosen:
+		cfg.Problem(s3.ImportProblem{What: "the keys are those of " + earlier + "; revoke again those that were revoked since", Warning: true})
 	}
 	keys, err := cfg.Export.Identities(ctx, cfg.Run)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -35,6 +36,7 @@ func TestImport(t *testing.T) {
 	run := func(name string, test func(*bed)) {
 		t.Run(name, func(t *testing.T) { test(&bed{t, from, to, name, t.TempDir()}) })
 	}
+	run("created", testKilledAfterCreation) // first, because others leave closed buckets
 	run("resumed", testClosedUntilComplete)
 	run("settings", testSettingsComeLast)
 	run("damaged", testDamagedFiles)
@@ -45,6 +47,7 @@ func TestImport(t *testing.T) {
 	run("catalog", testDamagedCatalog)
 	run("edited", testEditedManifest)
 	run("old-keys", testOldKeys)
+	run("revoked", testRevokedKeyNeedsConsent)
 	run("prefixes", testRecordOfSeveralPrefixes)
 	run("locks", testWeakerLockMode)
 }
@@ -331,5 +334,60 @@ func testWeakerLockMode(b *bed) {
 	b.expectImport(Config{Overwrite: true}, 0, "governance retention") // An import never bypasses a retention.
 	if o, err = b.to.Stat(ctx, b.bucket, "a"); err != nil || !o.Lock.Until.Equal(until) || !o.Lock.LegalHold {
 		b.Errorf("the lock is %+v: %v", o.Lock, err)
+	}
+}
+
+func testRevokedKeyNeedsConsent(b *bed) {
+	b.put(b.from, "a", "1")
+	key, places := b.newKey(b.from, access.Read, b.bucket), []s3.ImportPlace{{Bucket: b.bucket}}
+	b.export()
+	expect := func(cfg Config, kind protocol.Kind, wantValid bool) {
+		b.Helper()
+		_, _, err := b.try(b.Context(), cfg)
+		isValid := false
+		for k, err := range admin.New(b.to).Keys(b.Context()) {
+			b.must(nil, err)
+			isValid = isValid || k.GetId() == key
+		}
+		if protocol.KindOf(err) != kind || isValid != wantValid {
+			b.Fatalf("the key is valid: %v, want %v; the error is %v", isValid, wantValid, err)
+		}
+	}
+	expect(Config{Keys: true, Places: places}, protocol.InvalidArgument, false)
+	b.expectContent("a", "")
+	expect(Config{Keys: true, AllKeys: true, Places: places}, 0, true)
+	b.must(nil, admin.New(b.to).RevokeKey(b.Context(), key))
+	expect(Config{Keys: true, AcceptOldKeys: true}, 0, false)
+	expect(Config{Keys: true, Overwrite: true}, protocol.InvalidArgument, false)
+	expect(Config{Keys: true, Overwrite: true, AcceptOldKeys: true}, 0, true)
+}
+
+// testKilledAfterCreation runs only the steps that precede the import's cursors.
+func testKilledAfterCreation(b *bed) {
+	ctx := b.Context()
+	expectFinding := func(want bool) {
+		b.Helper()
+		resp, err := admin.New(b.to).Findings(ctx, false)
+		namesBucket := func(f *pb.Finding) bool { return strings.HasSuffix(f.GetWhat(), "operators: "+b.bucket) }
+		if b.must(nil, err); slices.ContainsFunc(resp.GetFindings(), namesBucket) != want {
+			b.Fatalf("doctor should name the closed bucket: %v; it reports %v", want, resp.GetFindings())
+		}
+	}
+	b.create(client.BucketChange{Owner: new("dora"), Versioning: client.VersioningEnabled, ObjectLock: true, Settings: b.publicPolicy()})
+	b.put(b.from, "a", "1")
+	b.export()
+	chosen, err := Config{Client: b.to, Export: b.open(), Run: b.runAt("")}.chooseBuckets(ctx)
+	b.must(nil, err)
+	killed := chosen[0]
+	b.must(nil, killed.readSource(ctx))
+	policy, err := killed.denyAllButOperators(ctx)
+	b.must(nil, errors.Join(err, killed.create(ctx, policy)))
+	expectFinding(true)
+	b.must(nil, killed.prepare(ctx))
+	expectFinding(true)
+	b.expectImport(Config{}, 1)
+	expectFinding(false)
+	if twins.RequireEqual(b, b.from, b.to, b.bucket); !b.may("", "s3:GetObject", "a") {
+		b.Error("the bucket is still closed")
 	}
 }
