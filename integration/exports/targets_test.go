@@ -41,9 +41,11 @@ func (s *shell) checkTarget(target, remote string) {
 	compare()
 
 	// The names a and a/b cannot both be files.
-	s.run("for name in old sea.jpg/below 2024; do echo $name | ashlar put - photos/$name; done")
+	s.run("for name in sea.jpg/below 2024; do echo $name | ashlar put - photos/$name; done")
 	s.run("ashlar export " + target + "; ashlar export verify " + target)
 	s.run("ashlar export "+target, "sent 0 files")
+	// A file takes the place of a folder, which SeaweedFS may not have removed yet.
+	s.run("echo old | ashlar put - photos/old; ashlar export " + target + "; ashlar export verify " + target)
 	s.checkRestore(target)
 
 	path := filepath.Join(s.dir, "copy", "film")

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -32,25 +31,18 @@ func (w Writer) send(ctx context.Context, c call) ([]byte, http.Header, error) {
 		c.header = append(c.header, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
 	if c.method == http.MethodPut || c.method == http.MethodPost {
-		c.onServerError = func() error { return w.removeEmptyFolder(ctx, c.name) }
+		c.onServerError = func() error { return w.checkNotFolder(ctx, c.name) }
 	}
 	return w.Store.fetch(ctx, c)
 }
 
-// removeEmptyFolder is for SeaweedFS, which keeps an empty folder for some minutes, and meanwhile fails to store an object
-// of that name. It returns a Refusal if a folder stays.
-func (w Writer) removeEmptyFolder(ctx context.Context, name string) error {
-	if !w.isFolder(ctx, name) {
-		return nil
+// checkNotFolder is for SeaweedFS, which keeps an empty folder for some minutes, and meanwhile fails to store an object
+// of that name. Deleting the folder would lose data: the store's pending cleanup then deletes the object in its place.
+func (w Writer) checkNotFolder(ctx context.Context, name string) error {
+	if w.isFolder(ctx, name) {
+		return &Refusal{Status: http.StatusConflict, Code: "ExistingObjectIsDirectory", role: w.Store.cfg.Role}
 	}
-	stays := &Refusal{Status: http.StatusConflict, Code: "ExistingObjectIsDirectory", role: w.Store.cfg.Role}
-	for _, err := range w.Store.Names(ctx, Listing{Bucket: w.Bucket, Prefix: name + "/"}) {
-		return cmp.Or(err, error(stays))
-	}
-	if err := w.Delete(ctx, name); err != nil || !w.isFolder(ctx, name) {
-		return err
-	}
-	return stays
+	return nil
 }
 
 func (w Writer) isFolder(ctx context.Context, name string) bool {

@@ -114,7 +114,7 @@ func checkContract(t *testing.T, open func() Target) {
 	expectNames(t, to, "ol")
 	expectNames(t, to, "", moved)
 
-	// A folder becomes a file, and a folder again. SeaweedFS removes nested empty folders only later.
+	// A folder becomes a file, and a folder again. SeaweedFS removes empty folders only later.
 	if err := put(t, to, "b", "file"); to.Limits().Folder || !errors.Is(err, ErrBadName) {
 		expect(t, err, nil)
 		expectContent(t, to, "b", "file")
@@ -123,8 +123,10 @@ func checkContract(t *testing.T, open func() Target) {
 	expect(t, put(t, to, "b/c", ""), nil)
 	expectNames(t, to, "", "b/c", moved)
 	expect(t, to.Remove(ctx, moved), nil)
-	expect(t, put(t, to, "old", randomText(minPartSize+1)), nil)
-	expectContent(t, to, "old", randomText(minPartSize+1))
+	if err := put(t, to, "old", randomText(minPartSize+1)); to.Limits().Folder || !errors.Is(err, ErrBadName) {
+		expect(t, err, nil)
+		expectContent(t, to, "old", randomText(minPartSize+1))
+	}
 	expect(t, to.Sync(ctx), nil)
 	expect(t, to.Close(), nil)
 	next := open()
