@@ -86,7 +86,7 @@ func (r *Reader) readEitherCopy(ctx context.Context, ref Ref) ([]byte, error) {
 type badCopy struct {
 	file   string
 	intact []byte
-	// damage is nil for a manifest that is only outdated.
+	// damage is nil for a manifest that is valid, but from another commit.
 	damage error
 }
 
@@ -131,9 +131,24 @@ func (r *Reader) CheckCopies(ctx context.Context, report func(damage error) erro
 
 func (w *writer) repairCopies(ctx context.Context) error {
 	return w.findBadCopies(ctx, func(bad badCopy) error {
-		if bad.damage != nil && len(w.manifest.Runs) > 0 { // A killed first run may not have written the copy.
+		if bad.damage == nil {
+			if err := w.checkCopyIsNotNewer(ctx, bad.file); err != nil {
+				return err
+			}
+		} else if len(w.manifest.Runs) > 0 { // A killed first run may not have written the copy.
 			w.warnf("", "%v; it is restored from its other copy. Check the target with `ashlar export verify`", bad.damage)
 		}
 		return w.putMetadata(ctx, bad.file, bad.intact, true)
 	})
+}
+
+// checkCopyIsNotNewer refuses an old manifest that was put back by hand, because pruning would delete the later runs.
+func (w *writer) checkCopyIsNotNewer(ctx context.Context, file string) error {
+	copied, _, err := w.readManifest(ctx, file)
+	if own, other := w.manifest.Runs.last().Number, copied.Runs.last().Number; err == nil && other > own {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"%s in %s ends with run %d, but its copy %s has run %d; replace the manifest with that copy, and export again",
+			w.withSuffix(manifestPath), w.files.Name(), own, file, other)
+	}
+	return err
 }

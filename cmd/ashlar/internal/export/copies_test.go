@@ -60,3 +60,16 @@ func TestOutdatedCopyOfTheManifest(t *testing.T) {
 	check(os.WriteFile(w.path(manifestPath), []byte(`{"format":2}`), 0o600))
 	w.expectRefusal("upgrade this program")
 }
+
+func TestManifestOlderThanItsCopy(t *testing.T) {
+	w := newWorld(t)
+	w.export()
+	old := must(os.ReadFile(w.path(manifestPath)))
+	w.put("plain/a", "1")
+	w.export()
+	check(os.WriteFile(w.path(manifestPath), old, 0o600))
+	w.expectRefusal("has run 2")
+	check(os.Rename(w.path(copyOf(manifestPath)), w.path(manifestPath)))
+	w.export()
+	w.equal("runs", 3, len(w.open().Runs()))
+}

@@ -170,7 +170,7 @@ func (w *writer) checkClearText(clusterEncrypts bool) error {
 func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate bool) error {
 	err := w.openChecked(ctx, status)
 	if mayCreate = mayCreate && errors.Is(err, ErrNoExport); mayCreate {
-		err = lastrun.CheckNew(ctx, w.Client, w.Target)
+		err = cmp.Or(w.checkNotNested(ctx), lastrun.CheckNew(ctx, w.Client, w.Target))
 	}
 	if err == nil {
 		err = w.Target.Lock(ctx)

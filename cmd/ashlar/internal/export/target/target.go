@@ -44,6 +44,9 @@ type Target interface {
 	// List returns the files in a folder and below, in no order, and without WorkFolder. The top folder is "". It
 	// includes links and special files. An S3 store gives the time of the upload as the date.
 	List(ctx context.Context, folder string) iter.Seq2[File, error]
+	// FindParent returns the nearest folder or URL above the target that has one of these files, or "". It skips those
+	// that it cannot read.
+	FindParent(ctx context.Context, names []string) string
 	// Sync makes all finished changes durable. It fails if the lock was lost.
 	Sync(ctx context.Context) error
 	// Lock excludes other writers until Close, and removes the temporary data of killed runs. It does not wait.
