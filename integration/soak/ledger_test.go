@@ -55,7 +55,8 @@ func (l *ledger) waitForResponse(q s3test.Request, statuses ...int) (a *s3test.A
 	l.totals.requests.Add(1)
 	for {
 		a, err := l.gateways[l.random.IntN(len(l.gateways))].Do(ctx, q)
-		if err == nil && a.Status >= http.StatusInternalServerError {
+		// As in S3, a slow completion has sent the status 200 before it fails.
+		if err == nil && (a.Status >= http.StatusInternalServerError || q.Method == http.MethodPost && a.Status == http.StatusOK && a.Code() != "") {
 			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
 		if err == nil {
