@@ -81,8 +81,11 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 	if _, err := first.Try("gc", "resume"); err == nil {
 		t.Error("garbage collection resumes although the backup may lack locks")
 	}
-	folders, err := filepath.Glob(filepath.Join(first.Dir, "*", "meta"))
-	must(t, err)
+	var folders []string
+	wait.Until(t, "the first machine has retired its surplus metaservers", func() bool {
+		folders, _ = filepath.Glob(filepath.Join(first.Dir, "*", "meta"))
+		return len(folders) == 1
+	})
 	first.Run("cluster", "last-resort", "--dir", folders[0], "--yes")
 	wait.Until(t, "garbage collection resumes", func() bool { _, err := first.Try("gc", "resume"); return err == nil })
 	for path, content := range contents {
