@@ -72,7 +72,7 @@ func (w *s3Worker) doNext(ctx context.Context) {
 // send sends a request to any gateway, or to the next one if that does not run.
 func (w *s3Worker) send(ctx context.Context, q s3test.Request) (answer *s3test.Answer, err error) {
 	for i, first := 0, w.r.IntN(len(w.gateways)); i < len(w.gateways); i++ {
-		if answer, err = w.gateways[(first+i)%len(w.gateways)].Do(ctx, q); !isUnsent(err) {
+		if answer, err = checkLateError(w.gateways[(first+i)%len(w.gateways)].Do(ctx, q)); !isUnsent(err) {
 			break
 		}
 	}
@@ -280,7 +280,7 @@ func (w *s3Worker) complete(ctx context.Context, o history.Operation, q s3test.R
 		case w.completing <- gateway.member:
 		default:
 		}
-		answer, err := gateway.Do(ctx, q)
+		answer, err := checkLateError(gateway.Do(ctx, q))
 		unclear := err != nil || answer.Status >= http.StatusInternalServerError
 		if unclear && try < completionTries && ctx.Err() == nil {
 			unsure = unsure || !isUnsent(err)
@@ -294,6 +294,14 @@ func (w *s3Worker) complete(ctx context.Context, o history.Operation, q s3test.R
 		w.finishPut(o, answer, err)
 		return
 	}
+}
+
+// checkLateError returns the error of a slow copy or completion, which follows the status 200.
+func checkLateError(answer *s3test.Answer, err error) (*s3test.Answer, error) {
+	if err == nil && answer.Status == http.StatusOK && answer.Header.Get("Content-Type") == "application/xml" && answer.Code() != "" {
+		err = fmt.Errorf("failed after the status 200: %s", answer.Body)
+	}
+	return answer, err
 }
 
 // mustSend sends a request that no concurrent client can make fail. It reports whether the request succeeded, and
