@@ -3,7 +3,6 @@ package s3_test
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -89,40 +88,6 @@ func testQuotaAndParts(t *testing.T, w *world) {
 	w.must(403, "PUT", "/quota-parts/b", "", "X-Amz-Copy-Source", path)
 	w.must(200, "PUT", path, text(60))
 	w.must(204, "DELETE", path, "")
-}
-
-// TestLatePartUnderQuota aborts the multipart upload before the gateway's first write to the cluster, then before its
-// second, and so on, until the part is stored first.
-func TestLatePartUnderQuota(t *testing.T) {
-	const path, maxWrites = "/quota-late/a", 100
-	w := newWorld(t)
-	w.limitedBucket("quota-late", 100)
-	w.must(200, "PUT", "/quota-late/source", "x")
-	var beforeWrite atomic.Value
-	beforeWrite.Store(func() {})
-	hooked := *w
-	hooked.c = w.cluster.Open(client.Config{WrapConn: func(c net.Conn) net.Conn {
-		return hookedConn{c, func() { beforeWrite.Load().(func())() }}
-	}})
-	hooked.server = hooked.serve(s3.Config{})
-	for body, header := range map[string][]string{"x": nil, "": {"X-Amz-Copy-Source", "quota-late/source"}} {
-		var got reply
-		for n := int64(1); got.status != 200; n++ {
-			id := w.beginUpload(path)
-			abort := sync.OnceValue(func() reply { return w.do("DELETE", path+"?uploadId="+id, "") })
-			var writes atomic.Int64
-			beforeWrite.Store(func() {
-				if writes.Add(1) == n {
-					abort()
-				}
-			})
-			got = hooked.do("PUT", path+"?partNumber=1&uploadId="+id, body, header...)
-			if abort().status != 204 || got.status != 200 && got.code() != "NoSuchUpload" || n == maxWrites {
-				t.Fatalf("abort before write %d: status %d; the part with %q gets %d: %s", n, abort().status, header, got.status, got.body)
-			}
-			w.mustLeaveNothing(id)
-		}
-	}
 }
 
 // unwantedBody fails the test if anybody reads it.

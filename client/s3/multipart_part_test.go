@@ -11,6 +11,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/minio/crc64nvme"
@@ -117,5 +118,39 @@ func TestPartOfBusySource(t *testing.T) {
 		sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte(want)))
 		w.has(got, fmt.Sprintf("%x", md5.Sum([]byte(want))), "<ChecksumCRC32>"+base64.StdEncoding.EncodeToString(sum))
 		w.has(w.must(200, "GET", "/busy/name?uploadId="+id, ""), fmt.Sprintf("<Size>%d<", len(want)))
+	}
+}
+
+// TestLatePartUnderQuota aborts the multipart upload before the gateway's first write to the cluster, then before its
+// second, and so on, until the part is stored first.
+func TestLatePartUnderQuota(t *testing.T) {
+	const path, maxWrites = "/quota-late/a", 100
+	w := newWorld(t)
+	w.limitedBucket("quota-late", 100)
+	w.must(200, "PUT", "/quota-late/source", "x")
+	var beforeWrite atomic.Value
+	beforeWrite.Store(func() {})
+	hooked := *w
+	hooked.c = w.cluster.Open(client.Config{WrapConn: func(c net.Conn) net.Conn {
+		return hookedConn{c, func() { beforeWrite.Load().(func())() }}
+	}})
+	hooked.server = hooked.serve(s3.Config{})
+	for body, header := range map[string][]string{"x": nil, "": {"X-Amz-Copy-Source", "quota-late/source"}} {
+		var got reply
+		for n := int64(1); got.status != 200; n++ {
+			id := w.beginUpload(path)
+			abort := sync.OnceValue(func() reply { return w.do("DELETE", path+"?uploadId="+id, "") })
+			var writes atomic.Int64
+			beforeWrite.Store(func() {
+				if writes.Add(1) == n {
+					abort()
+				}
+			})
+			got = hooked.do("PUT", path+"?partNumber=1&uploadId="+id, body, header...)
+			if abort().status != 204 || got.status != 200 && got.code() != "NoSuchUpload" || n == maxWrites {
+				t.Fatalf("abort before write %d: status %d; the part with %q gets %d: %s", n, abort().status, header, got.status, got.body)
+			}
+			w.mustLeaveNothing(id)
+		}
 	}
 }
