@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxMemory is how much may be written before a table moves to disk. It is also the size of its cache there.
+	// maxMemory is how much may be written before a table moves to disk. It is also the least size of its cache there.
 	maxMemory = 8 << 20
 	// rowOverhead is about what a row takes in memory beyond its key and value.
 	rowOverhead = 100
@@ -24,6 +24,9 @@ const (
 // Table is an ordered key-value table that spills from memory to disk. After a failure it may lack any row, so callers
 // check Err before relying on what they read. Reads may run concurrently with each other.
 type Table struct {
+	// CacheBytes may enlarge the cache, if it is set before the first Put.
+	CacheBytes int64
+
 	parent, dir string
 	rows        state.Table
 	disk        *table.Pebble
@@ -53,7 +56,9 @@ func (t *Table) moveToDisk() (err error) {
 	if t.dir, err = os.MkdirTemp(t.parent, "ashlar-spill-"); err != nil {
 		return err
 	}
-	t.disk, err = table.OpenPebble(table.PebbleConfig{Dir: t.dir, Create: true, Key: atrest.NewKey(), CacheBytes: maxMemory, MemTableBytes: maxMemory / 4})
+	t.disk, err = table.OpenPebble(table.PebbleConfig{
+		Dir: t.dir, Create: true, Key: atrest.NewKey(), CacheBytes: max(t.CacheBytes, maxMemory), MemTableBytes: maxMemory / 4,
+	})
 	if err != nil {
 		return err
 	}

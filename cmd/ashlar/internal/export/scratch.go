@@ -40,7 +40,12 @@ type scratch struct {
 	failed error
 }
 
-func newScratch(parent string) *scratch { return &scratch{rows: spill.New(parent)} }
+func newScratch(parent string) *scratch {
+	rows := spill.New(parent)
+	// Planning looks up several rows for each object, so the bloom filters must fit into the cache beside the memtables.
+	rows.CacheBytes = 48 << 20
+	return &scratch{rows: rows}
+}
 
 func (s *scratch) err() error {
 	s.mu.Lock()
