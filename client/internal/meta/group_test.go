@@ -140,6 +140,20 @@ func TestExactlyOnce(t *testing.T) {
 	}
 }
 
+// A burst of writes fills the pool, and a pause lets all its sessions expire.
+func TestAllPooledSessionsHaveExpired(t *testing.T) {
+	_, g := newScript(t, append(slices.Repeat([]string{"a session-expired"}, DefaultMaxSessions), "a ok")...)
+	for range DefaultMaxSessions {
+		g.sessions.opening++
+		if err := g.sessions.openSession(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := g.testDelete(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestRetriesAreBounded: a request is retried until its time is used up, however many
 // attempts that takes.
 func TestRetriesAreBounded(t *testing.T) {

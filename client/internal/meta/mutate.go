@@ -37,7 +37,7 @@ func (g *Group) ReportUploads(ctx context.Context, pinned *Session) error {
 // mutate is Mutate for a change that does not end an upload.
 func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build func(*pb.Call) rpc.Message, ans rpc.Message) error {
 	var last error
-	for range maxFreshSessions {
+	for range g.sessions.size() + maxFreshSessions { // After a pause, every pooled session has expired.
 		s, call, err := g.sessions.takeCall(ctx, pinned)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build 
 	return last
 }
 
-// maxFreshSessions bounds how many client sessions one mutation tries. It switches sessions only if it certainly was
+// maxFreshSessions bounds how many new client sessions one mutation tries. It switches sessions only if it certainly was
 // not executed under the previous one.
 const maxFreshSessions = 3
 

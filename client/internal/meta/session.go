@@ -87,6 +87,12 @@ func (p *pool) takeCall(ctx context.Context, pinned *Session) (*Session, *pb.Cal
 	}
 }
 
+func (p *pool) size() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.sessions)
+}
+
 func errClosed() error { return protocol.Errorf(protocol.Canceled, "the client is closed") }
 
 // openOrWait opens a session, or else waits until the sessions change. The caller holds p.mu, which it unlocks.
