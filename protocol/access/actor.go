@@ -43,6 +43,8 @@ type Actor struct {
 	Limits []Rights
 	// Claims are the values of ${jwt:CLAIM}, by the names of the claims.
 	Claims Facts
+	// IsFromMinIO marks a user who was imported from MinIO.
+	IsFromMinIO bool
 }
 
 // Rights is a set of grants and policies whose permissions are additive.

@@ -50,7 +50,12 @@ type Request struct {
 	// UnlessDenied allows the request unless a Deny matches. It is for an action that accompanies another, such as
 	// tagging in a put.
 	UnlessDenied bool
-	Facts        Facts
+	// AsInMinIO leaves out the rules that allow nothing in MinIO: ACLs, a bucket policy's Allow for everybody if the
+	// caller is a user, actions that an Allow only implies, and the default for ListAllMyBuckets.
+	AsInMinIO bool
+	// OmitsPrefix makes the condition key s3:prefix missing. Otherwise a listing without a prefix has the empty one.
+	OmitsPrefix bool
+	Facts       Facts
 }
 
 // Bucket has the settings of a bucket that affect authorization.
@@ -212,7 +217,7 @@ func Decide(p *Principal, q Request, b *Bucket, o *Object) Decision {
 	if s := e.findDeny(b.Policy); s != nil {
 		return Decision{By: ByBucketPolicy, Statement: s}
 	}
-	if q.UnlessDenied || q.Action == Connect || q.Action == ListAllMyBuckets && !p.IsAnonymous() {
+	if q.UnlessDenied || q.Action == Connect || q.Action == ListAllMyBuckets && !p.IsAnonymous() && !q.AsInMinIO {
 		return Decision{Allowed: true, By: ByDefault}
 	}
 	return e.applyLimits(e.findAllow())
@@ -453,7 +458,8 @@ func (e *evaluation) decideByBucketPolicy(reaches, isShutOut bool) Decision {
 		// Every tenant can have a user named ann. An Allow with Principal "*" that tests this name applies only to the
 		// bucket owner's user.
 		isForOwn := (isShutOut || s.usesLocalNames && e.isGuest()) && s.isForEverybody()
-		if !s.Denies && !isForOwn && s.isFor(e.p, reaches) && e.matches(s) {
+		isForAnonymous := e.q.AsInMinIO && e.p.IsUserOrRole() && s.isForEverybody()
+		if !s.Denies && !isForOwn && !isForAnonymous && s.isFor(e.p, reaches) && e.matches(s) {
 			if e.b.RestrictPublicBuckets && e.p.Owner != e.b.Owner && e.b.Policy.IsPublic() {
 				return Decision{By: ByPublicAccessBlock}
 			}
@@ -475,7 +481,7 @@ func (e *evaluation) decideByACLs(isShutOut bool) (d Decision) {
 		}
 		list, permission, by = e.o.ACL, a.objectACL, ByObjectACL
 	}
-	if permission == "" || permission == aclOwner {
+	if permission == "" || permission == aclOwner || e.q.AsInMinIO {
 		return d
 	}
 	for _, entry := range list {
@@ -509,7 +515,7 @@ func (e *evaluation) matches(s *Statement) bool {
 		if !e.matchesRole(s) {
 			return false
 		}
-	case !s.actions.has(e.q.Action):
+	case !s.actions.has(e.q.Action), e.q.AsInMinIO && !s.Denies && s.implied.has(e.q.Action):
 		return false
 	case slices.ContainsFunc(s.resources, func(p pattern) bool { return e.matchesResource(p, partly != s.notResources) }) == s.notResources:
 		return false

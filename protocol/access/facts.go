@@ -202,7 +202,7 @@ func (e *evaluation) values(key string) []string {
 		}
 		return []string{"User"}
 	case keyPrefix:
-		if !e.q.Action.IsListing() {
+		if !e.q.Action.IsListing() || e.q.OmitsPrefix {
 			return nil
 		}
 		return []string{e.q.Name}

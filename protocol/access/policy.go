@@ -23,6 +23,7 @@ const (
 // statements.
 type Policy struct {
 	statements []Statement
+	id         string
 	notes      []string
 	ofKey      bool
 	// mistake is the first reason not to store the policy (mistakes.go).
@@ -42,6 +43,8 @@ type Statement struct {
 	// principals is nil in a key policy.
 	principals []principalName
 	actions    actionSet
+	// implied are those of the actions that MinIO would want to be named, and that are not.
+	implied actionSet
 	// resources have the form BUCKET or BUCKET/NAME.
 	resources    []pattern
 	notResources bool
@@ -108,6 +111,14 @@ func DenyAll() *Policy {
 		s.actions.add(a)
 	}
 	return &Policy{statements: []Statement{s}}
+}
+
+// ID returns the policy's field Id, or "".
+func (p *Policy) ID() string {
+	if p == nil {
+		return ""
+	}
+	return p.id
 }
 
 // Notes describes the parts of the policy that have no effect, such as MinIO's admin actions.
@@ -227,7 +238,10 @@ func (r *policyParser) readPolicy(root *node) error {
 	if err != nil {
 		return err
 	}
-	version, statements := f[0], f[2]
+	version, id, statements := f[0], f[1], f[2]
+	if id != nil {
+		r.policy.id = id.text
+	}
 	if version != nil && (version.kind != '"' || !slices.Contains([]string{"", languageVersion, oldLanguageVersion}, version.text)) {
 		return errorAt(version.at, "Version is that of the policy language, and must be %q", languageVersion)
 	}
@@ -451,6 +465,9 @@ func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 	for _, a := range Actions() {
 		if (named.has(a) || named.has(actions[a].also)) != negated {
 			s.actions.add(a)
+		}
+		if s.actions.has(a) && !negated && !named.has(a) && a != HeadBucket {
+			s.implied.add(a)
 		}
 	}
 	return err

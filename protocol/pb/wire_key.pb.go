@@ -1292,6 +1292,8 @@ type KeyTicketAnswer struct {
 	Folders []string `protobuf:"bytes,680,rep,name=folders,proto3" json:"folders,omitempty"`
 	// The subjects, as in RateLimit, whose limits apply to the signer, or without an id to the sender.
 	LimitSubjects []string `protobuf:"bytes,800,rep,name=limit_subjects,json=limitSubjects,proto3" json:"limit_subjects,omitempty"`
+	// MinIO's rules of access apply to the signer, so the gateway ignores the ACLs that it sends.
+	MinioAccess   bool `protobuf:"varint,13,opt,name=minio_access,json=minioAccess,proto3" json:"minio_access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1422,6 +1424,13 @@ func (x *KeyTicketAnswer) GetLimitSubjects() []string {
 		return x.LimitSubjects
 	}
 	return nil
+}
+
+func (x *KeyTicketAnswer) GetMinioAccess() bool {
+	if x != nil {
+		return x.MinioAccess
+	}
+	return false
 }
 
 // KeyOwnersRequest asks whether keys have these owners, for an ACL that names them.
@@ -2162,7 +2171,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\ffirst_ticket\x18\xbc\x05 \x01(\fR\vfirstTicket\x12\x1e\n" +
 	"\n" +
 	"running_ms\x18\xbd\x05 \x01(\x04R\trunningMs\x12$\n" +
-	"\rsupports_load\x18\x82\x06 \x01(\bR\fsupportsLoad\"\xf4\x04\n" +
+	"\rsupports_load\x18\x82\x06 \x01(\bR\fsupportsLoad\"\x97\x05\n" +
 	"\x0fKeyTicketAnswer\x12<\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\".ashlar.v1.KeyTicketAnswer.OutcomeR\aoutcome\x12\x1f\n" +
 	"\vis_operator\x18\x02 \x01(\bR\n" +
@@ -2180,7 +2189,8 @@ const file_wire_key_proto_rawDesc = "" +
 	"\asubject\x18\v \x01(\tR\asubject\x12&\n" +
 	"\x0fsession_left_ms\x18\f \x01(\x04R\rsessionLeftMs\x12\x19\n" +
 	"\afolders\x18\xa8\x05 \x03(\tR\afolders\x12&\n" +
-	"\x0elimit_subjects\x18\xa0\x06 \x03(\tR\rlimitSubjects\"\x8b\x01\n" +
+	"\x0elimit_subjects\x18\xa0\x06 \x03(\tR\rlimitSubjects\x12!\n" +
+	"\fminio_access\x18\r \x01(\bR\vminioAccess\"\x8b\x01\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x11\n" +
 	"\rNOT_A_GATEWAY\x10\x01\x12\t\n" +

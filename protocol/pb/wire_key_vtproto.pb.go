@@ -1188,6 +1188,16 @@ func (m *KeyTicketAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0xc2
 		}
 	}
+	if m.MinioAccess {
+		i--
+		if m.MinioAccess {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x68
+	}
 	if m.SessionLeftMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SessionLeftMs))
 		i--
@@ -2357,6 +2367,9 @@ func (m *KeyTicketAnswer) SizeVT() (n int) {
 	}
 	if m.SessionLeftMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.SessionLeftMs))
+	}
+	if m.MinioAccess {
+		n += 2
 	}
 	if len(m.Folders) > 0 {
 		for _, s := range m.Folders {
@@ -6022,6 +6035,26 @@ func (m *KeyTicketAnswer) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinioAccess", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MinioAccess = bool(v != 0)
 		case 680:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Folders", wireType)
