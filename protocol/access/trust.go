@@ -111,6 +111,16 @@ func parseFederated(text string) (principalName, error) {
 	return name, nil
 }
 
+// TrustedIssuers returns the issuers whose tokens a trust policy may accept, in the form of [IssuerName].
+func (p *Policy) TrustedIssuers() (issuers []string) {
+	for i := range p.all() {
+		if s := &p.statements[i]; !s.Denies && s.issuer() != "" && !slices.Contains(issuers, s.issuer()) {
+			issuers = append(issuers, s.issuer())
+		}
+	}
+	return issuers
+}
+
 // issuer returns the issuer of the OIDC provider that the statement trusts, or "".
 func (s *Statement) issuer() string {
 	if len(s.principals) == 0 {

@@ -957,10 +957,12 @@ func (x *IdentityPutRequest) GetDryRun() bool {
 }
 
 type IdentityPutAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Identity      *Identity              `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
-	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
-	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Identity *Identity              `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	Changed  bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	Version  *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// For people: likely mistakes in the change.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1012,6 +1014,13 @@ func (x *IdentityPutAnswer) GetChanged() bool {
 func (x *IdentityPutAnswer) GetVersion() *Version {
 	if x != nil {
 		return x.Version
+	}
+	return nil
+}
+
+func (x *IdentityPutAnswer) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1755,11 +1764,12 @@ const file_wire_identity_proto_rawDesc = "" +
 	"if_version\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12(\n" +
 	"\rclient_secret\x18\x03 \x01(\tH\x00R\fclientSecret\x88\x01\x01\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\x10\n" +
-	"\x0e_client_secret\"\x8c\x01\n" +
+	"\x0e_client_secret\"\xa8\x01\n" +
 	"\x11IdentityPutAnswer\x12/\n" +
 	"\bidentity\x18\x01 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"H\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"H\n" +
 	"\x12IdentityGetRequest\x122\n" +
 	"\bidentity\x18\x01 \x01(\v2\x16.ashlar.v1.IdentityRefR\bidentity\"r\n" +
 	"\x11IdentityGetAnswer\x12/\n" +

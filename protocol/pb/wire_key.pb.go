@@ -747,8 +747,10 @@ type KeyListRequest struct {
 	After string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Only the keys of this user. An empty owner is the caller's.
-	User          string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
-	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	User  string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Owner string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Only the unexpired keys that the user with this id has made or rotated for others. The user may be deleted.
+	MadeBy        string `protobuf:"bytes,6,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,11 +820,21 @@ func (x *KeyListRequest) GetOwner() string {
 	return ""
 }
 
+func (x *KeyListRequest) GetMadeBy() string {
+	if x != nil {
+		return x.MadeBy
+	}
+	return ""
+}
+
 type KeyListAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Keys          []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Keys    []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	More    bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Version *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// For made_by: how many keys were skipped because their maker is not recorded. It is absent if the leader is of a
+	// release that ignores made_by.
+	UnknownMakers *uint32 `protobuf:"varint,4,opt,name=unknown_makers,json=unknownMakers,proto3,oneof" json:"unknown_makers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -876,6 +888,13 @@ func (x *KeyListAnswer) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *KeyListAnswer) GetUnknownMakers() uint32 {
+	if x != nil && x.UnknownMakers != nil {
+		return *x.UnknownMakers
+	}
+	return 0
 }
 
 // KeyRotateRequest gives a key a new secret.
@@ -2129,17 +2148,20 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12*\n" +
 	"\x06before\x18\x02 \x01(\v2\x12.ashlar.v1.KeyInfoR\x06before\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"v\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x8f\x01\n" +
 	"\x0eKeyListRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12\x14\n" +
-	"\x05owner\x18\x05 \x01(\tR\x05owner\"y\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\x12\x17\n" +
+	"\amade_by\x18\x06 \x01(\tR\x06madeBy\"\xb8\x01\n" +
 	"\rKeyListAnswer\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x8d\x01\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12*\n" +
+	"\x0eunknown_makers\x18\x04 \x01(\rH\x00R\runknownMakers\x88\x01\x01B\x11\n" +
+	"\x0f_unknown_makers\"\x8d\x01\n" +
 	"\x10KeyRotateRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\vkeep_old_ms\x18\x02 \x01(\x04R\tkeepOldMs\x12\x16\n" +
@@ -2328,6 +2350,7 @@ func file_wire_key_proto_init() {
 	}
 	file_wire_proto_init()
 	file_wire_key_proto_msgTypes[4].OneofWrappers = []any{}
+	file_wire_key_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -529,13 +529,18 @@ func (x *SignInBeginAnswer) GetUrl() string {
 
 // SignInFinishRequest redeems the code that the browser has brought back.
 type SignInFinishRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	Provider      string                 `protobuf:"bytes,2,opt,name=provider,proto3" json:"provider,omitempty"`
-	RedirectUrl   string                 `protobuf:"bytes,3,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"`
-	Code          string                 `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
-	Nonce         string                 `protobuf:"bytes,5,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Verifier      string                 `protobuf:"bytes,6,opt,name=verifier,proto3" json:"verifier,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Owner       string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Provider    string                 `protobuf:"bytes,2,opt,name=provider,proto3" json:"provider,omitempty"`
+	RedirectUrl string                 `protobuf:"bytes,3,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"`
+	Code        string                 `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	Nonce       string                 `protobuf:"bytes,5,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Verifier    string                 `protobuf:"bytes,6,opt,name=verifier,proto3" json:"verifier,omitempty"`
+	// In place of the four fields above: the renewal of the last response. The leader asks the provider about the person
+	// again, and the response has no credentials.
+	Renewal []byte `protobuf:"bytes,7,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	// If not 0, the person must have authenticated at the provider within this time.
+	MaxAgeMs      uint64 `protobuf:"varint,8,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -612,6 +617,20 @@ func (x *SignInFinishRequest) GetVerifier() string {
 	return ""
 }
 
+func (x *SignInFinishRequest) GetRenewal() []byte {
+	if x != nil {
+		return x.Renewal
+	}
+	return nil
+}
+
+func (x *SignInFinishRequest) GetMaxAgeMs() uint64 {
+	if x != nil {
+		return x.MaxAgeMs
+	}
+	return 0
+}
+
 type SignInFinishAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The credentials of the session.
@@ -623,9 +642,16 @@ type SignInFinishAnswer struct {
 	User       string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
 	// No group mirrors one of the person's, so there are no credentials. Then the name of the groups claim and all
 	// claims, in JSON, show why.
-	NoGroup       bool   `protobuf:"varint,7,opt,name=no_group,json=noGroup,proto3" json:"no_group,omitempty"`
-	GroupsClaim   string `protobuf:"bytes,8,opt,name=groups_claim,json=groupsClaim,proto3" json:"groups_claim,omitempty"`
-	Claims        string `protobuf:"bytes,9,opt,name=claims,proto3" json:"claims,omitempty"`
+	NoGroup     bool   `protobuf:"varint,7,opt,name=no_group,json=noGroup,proto3" json:"no_group,omitempty"`
+	GroupsClaim string `protobuf:"bytes,8,opt,name=groups_claim,json=groupsClaim,proto3" json:"groups_claim,omitempty"`
+	Claims      string `protobuf:"bytes,9,opt,name=claims,proto3" json:"claims,omitempty"`
+	// The provider's tokens, encrypted, and the time after which the provider must be asked again. Only a sign-in with a
+	// refresh token can go on then.
+	Renewal         []byte `protobuf:"bytes,10,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	RenewAfterMs    uint64 `protobuf:"varint,11,opt,name=renew_after_ms,json=renewAfterMs,proto3" json:"renew_after_ms,omitempty"`
+	HasRefreshToken bool   `protobuf:"varint,12,opt,name=has_refresh_token,json=hasRefreshToken,proto3" json:"has_refresh_token,omitempty"`
+	// After a renewal: why the sign-in must end, or empty.
+	Ended         string `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -723,6 +749,34 @@ func (x *SignInFinishAnswer) GetClaims() string {
 	return ""
 }
 
+func (x *SignInFinishAnswer) GetRenewal() []byte {
+	if x != nil {
+		return x.Renewal
+	}
+	return nil
+}
+
+func (x *SignInFinishAnswer) GetRenewAfterMs() uint64 {
+	if x != nil {
+		return x.RenewAfterMs
+	}
+	return 0
+}
+
+func (x *SignInFinishAnswer) GetHasRefreshToken() bool {
+	if x != nil {
+		return x.HasRefreshToken
+	}
+	return false
+}
+
+func (x *SignInFinishAnswer) GetEnded() string {
+	if x != nil {
+		return x.Ended
+	}
+	return ""
+}
+
 var File_wire_signin_proto protoreflect.FileDescriptor
 
 const file_wire_signin_proto_rawDesc = "" +
@@ -766,14 +820,17 @@ const file_wire_signin_proto_rawDesc = "" +
 	"\x05nonce\x18\x05 \x01(\tR\x05nonce\x12\x1a\n" +
 	"\bverifier\x18\x06 \x01(\tR\bverifier\"%\n" +
 	"\x11SignInBeginAnswer\x12\x10\n" +
-	"\x03url\x18\x01 \x01(\tR\x03url\"\xb0\x01\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\"\xe8\x01\n" +
 	"\x13SignInFinishRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x12!\n" +
 	"\fredirect_url\x18\x03 \x01(\tR\vredirectUrl\x12\x12\n" +
 	"\x04code\x18\x04 \x01(\tR\x04code\x12\x14\n" +
 	"\x05nonce\x18\x05 \x01(\tR\x05nonce\x12\x1a\n" +
-	"\bverifier\x18\x06 \x01(\tR\bverifier\"\xfb\x01\n" +
+	"\bverifier\x18\x06 \x01(\tR\bverifier\x12\x18\n" +
+	"\arenewal\x18\a \x01(\fR\arenewal\x12\x1c\n" +
+	"\n" +
+	"max_age_ms\x18\b \x01(\x04R\bmaxAgeMs\"\xfd\x02\n" +
 	"\x12SignInFinishAnswer\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x14\n" +
@@ -784,7 +841,12 @@ const file_wire_signin_proto_rawDesc = "" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x19\n" +
 	"\bno_group\x18\a \x01(\bR\anoGroup\x12!\n" +
 	"\fgroups_claim\x18\b \x01(\tR\vgroupsClaim\x12\x16\n" +
-	"\x06claims\x18\t \x01(\tR\x06claimsB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x06claims\x18\t \x01(\tR\x06claims\x12\x18\n" +
+	"\arenewal\x18\n" +
+	" \x01(\fR\arenewal\x12$\n" +
+	"\x0erenew_after_ms\x18\v \x01(\x04R\frenewAfterMs\x12*\n" +
+	"\x11has_refresh_token\x18\f \x01(\bR\x0fhasRefreshToken\x12\x14\n" +
+	"\x05ended\x18\r \x01(\tR\x05endedB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_signin_proto_rawDescOnce sync.Once

@@ -515,8 +515,10 @@ type Identity struct {
 	SealedSecret []byte       `protobuf:"bytes,2,opt,name=sealed_secret,json=sealedSecret,proto3" json:"sealed_secret,omitempty"`
 	// From feature level 5 on: the grant identity has disabled it, and may undo that.
 	DisabledByOwner bool `protobuf:"varint,680,opt,name=disabled_by_owner,json=disabledByOwner,proto3" json:"disabled_by_owner,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// From feature level 6 on, of a provider: the subjects whose users were deleted (state/identity_person.go).
+	EndedSubjects []byte `protobuf:"bytes,930,opt,name=ended_subjects,json=endedSubjects,proto3" json:"ended_subjects,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Identity) Reset() {
@@ -568,6 +570,13 @@ func (x *Identity) GetDisabledByOwner() bool {
 		return x.DisabledByOwner
 	}
 	return false
+}
+
+func (x *Identity) GetEndedSubjects() []byte {
+	if x != nil {
+		return x.EndedSubjects
+	}
+	return nil
 }
 
 // Owner is the row of an owner that has identities. Its account number is the key of the row.
@@ -672,11 +681,12 @@ const file_record_identity_proto_rawDesc = "" +
 	"\x0eIdentityResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x14\n" +
-	"\x05ended\x18\x03 \x01(\bR\x05ended\"\x85\x01\n" +
+	"\x05ended\x18\x03 \x01(\bR\x05ended\"\xad\x01\n" +
 	"\bIdentity\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.ashlar.v1.IdentityR\x04info\x12#\n" +
 	"\rsealed_secret\x18\x02 \x01(\fR\fsealedSecret\x12+\n" +
-	"\x11disabled_by_owner\x18\xa8\x05 \x01(\bR\x0fdisabledByOwner\"O\n" +
+	"\x11disabled_by_owner\x18\xa8\x05 \x01(\bR\x0fdisabledByOwner\x12&\n" +
+	"\x0eended_subjects\x18\xa2\a \x01(\fR\rendedSubjects\"O\n" +
 	"\x05Owner\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

@@ -552,6 +552,15 @@ func (m *Identity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EndedSubjects) > 0 {
+		i -= len(m.EndedSubjects)
+		copy(dAtA[i:], m.EndedSubjects)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EndedSubjects)))
+		i--
+		dAtA[i] = 0x3a
+		i--
+		dAtA[i] = 0x92
+	}
 	if m.DisabledByOwner {
 		i--
 		if m.DisabledByOwner {
@@ -857,6 +866,10 @@ func (m *Identity) SizeVT() (n int) {
 	}
 	if m.DisabledByOwner {
 		n += 3
+	}
+	l = len(m.EndedSubjects)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2088,6 +2101,40 @@ func (m *Identity) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.DisabledByOwner = bool(v != 0)
+		case 930:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EndedSubjects", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EndedSubjects = append(m.EndedSubjects[:0], dAtA[iNdEx:postIndex]...)
+			if m.EndedSubjects == nil {
+				m.EndedSubjects = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

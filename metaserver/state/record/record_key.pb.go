@@ -859,7 +859,10 @@ type Key struct {
 	// From feature level 5 on: the grant identity has made it inactive, and may undo that.
 	InactiveByOwner bool `protobuf:"varint,681,opt,name=inactive_by_owner,json=inactiveByOwner,proto3" json:"inactive_by_owner,omitempty"`
 	// From feature level 5 on: an import has given it its secret.
-	Imported      bool `protobuf:"varint,630,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,630,opt,name=imported,proto3" json:"imported,omitempty"`
+	// From feature level 6 on: who may know the secret, and the old secret.
+	Makers        *KeyMakers `protobuf:"bytes,930,opt,name=makers,proto3" json:"makers,omitempty"`
+	OldMakers     *KeyMakers `protobuf:"bytes,931,opt,name=old_makers,json=oldMakers,proto3" json:"old_makers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1034,6 +1037,74 @@ func (x *Key) GetImported() bool {
 	return false
 }
 
+func (x *Key) GetMakers() *KeyMakers {
+	if x != nil {
+		return x.Makers
+	}
+	return nil
+}
+
+func (x *Key) GetOldMakers() *KeyMakers {
+	if x != nil {
+		return x.OldMakers
+	}
+	return nil
+}
+
+// KeyMakers names the user who has given a key its secret, and the makers of the key with which that was done.
+type KeyMakers struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	UserIds []string               `protobuf:"bytes,1,rep,name=user_ids,json=userIds,proto3" json:"user_ids,omitempty"`
+	// There is no other.
+	Complete      bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyMakers) Reset() {
+	*x = KeyMakers{}
+	mi := &file_record_key_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyMakers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyMakers) ProtoMessage() {}
+
+func (x *KeyMakers) ProtoReflect() protoreflect.Message {
+	mi := &file_record_key_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyMakers.ProtoReflect.Descriptor instead.
+func (*KeyMakers) Descriptor() ([]byte, []int) {
+	return file_record_key_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *KeyMakers) GetUserIds() []string {
+	if x != nil {
+		return x.UserIds
+	}
+	return nil
+}
+
+func (x *KeyMakers) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 var File_record_key_proto protoreflect.FileDescriptor
 
 const file_record_key_proto_rawDesc = "" +
@@ -1105,7 +1176,7 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xc5\x05\n" +
+	"usedUnixMs\"\xb8\x06\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -1129,7 +1200,13 @@ const file_record_key_proto_rawDesc = "" +
 	"\binactive\x18, \x01(\bR\binactive\x12?\n" +
 	"\x11rights_kept_since\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0frightsKeptSince\x12+\n" +
 	"\x11inactive_by_owner\x18\xa9\x05 \x01(\bR\x0finactiveByOwner\x12\x1b\n" +
-	"\bimported\x18\xf6\x04 \x01(\bR\bimportedB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\bimported\x18\xf6\x04 \x01(\bR\bimported\x124\n" +
+	"\x06makers\x18\xa2\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\x06makers\x12;\n" +
+	"\n" +
+	"old_makers\x18\xa3\a \x01(\v2\x1b.ashlar.record.v1.KeyMakersR\toldMakers\"B\n" +
+	"\tKeyMakers\x12\x19\n" +
+	"\buser_ids\x18\x01 \x03(\tR\auserIds\x12\x1a\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcompleteB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_key_proto_rawDescOnce sync.Once
@@ -1143,7 +1220,7 @@ func file_record_key_proto_rawDescGZIP() []byte {
 	return file_record_key_proto_rawDescData
 }
 
-var file_record_key_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_record_key_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_record_key_proto_goTypes = []any{
 	(*PutKey)(nil),        // 0: ashlar.record.v1.PutKey
 	(*ImportKey)(nil),     // 1: ashlar.record.v1.ImportKey
@@ -1157,29 +1234,32 @@ var file_record_key_proto_goTypes = []any{
 	(*NoteKeyUses)(nil),   // 9: ashlar.record.v1.NoteKeyUses
 	(*KeyUse)(nil),        // 10: ashlar.record.v1.KeyUse
 	(*Key)(nil),           // 11: ashlar.record.v1.Key
-	(*pb.Grant)(nil),      // 12: ashlar.v1.Grant
-	(*pb.Version)(nil),    // 13: ashlar.v1.Version
-	(*pb.StandbyKey)(nil), // 14: ashlar.v1.StandbyKey
+	(*KeyMakers)(nil),     // 12: ashlar.record.v1.KeyMakers
+	(*pb.Grant)(nil),      // 13: ashlar.v1.Grant
+	(*pb.Version)(nil),    // 14: ashlar.v1.Version
+	(*pb.StandbyKey)(nil), // 15: ashlar.v1.StandbyKey
 }
 var file_record_key_proto_depIdxs = []int32{
-	12, // 0: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	12, // 1: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	13, // 2: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	14, // 3: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
+	13, // 0: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	13, // 1: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	14, // 2: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	15, // 3: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
 	2,  // 4: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
-	13, // 5: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	14, // 5: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
 	6,  // 6: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	13, // 7: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	14, // 7: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
 	10, // 8: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	12, // 9: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	13, // 10: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	13, // 11: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	13, // 12: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	13, // 9: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	14, // 10: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	14, // 11: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	14, // 12: ashlar.record.v1.Key.rights_kept_since:type_name -> ashlar.v1.Version
+	12, // 13: ashlar.record.v1.Key.makers:type_name -> ashlar.record.v1.KeyMakers
+	12, // 14: ashlar.record.v1.Key.old_makers:type_name -> ashlar.record.v1.KeyMakers
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_record_key_proto_init() }
@@ -1194,7 +1274,7 @@ func file_record_key_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_key_proto_rawDesc), len(file_record_key_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
