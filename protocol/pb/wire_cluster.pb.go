@@ -655,7 +655,9 @@ type MetaMember struct {
 	WhySilent string `protobuf:"bytes,9,opt,name=why_silent,json=whySilent,proto3" json:"why_silent,omitempty"`
 	// The label of its machine. A member without one counts as a machine of its own, and
 	// has no vote only while it joins.
-	Machine       string            `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
+	Machine string `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
+	// It has been silent for the setting away_after_ms, so a spare machine or disk may replace it.
+	Away          bool              `protobuf:"varint,11,opt,name=away,proto3" json:"away,omitempty"`
 	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -759,6 +761,13 @@ func (x *MetaMember) GetMachine() string {
 		return x.Machine
 	}
 	return ""
+}
+
+func (x *MetaMember) GetAway() bool {
+	if x != nil {
+		return x.Away
+	}
+	return false
 }
 
 func (x *MetaMember) GetEncryption() *FolderEncryption {
@@ -2411,7 +2420,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
 	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\x12\"\n" +
-	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\xf9\x02\n" +
+	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\x8d\x03\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -2425,7 +2434,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\x12<\n" +
+	" \x01(\tR\amachine\x12\x12\n" +
+	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\"\x8b\r\n" +

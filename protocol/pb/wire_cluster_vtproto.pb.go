@@ -518,6 +518,16 @@ func (m *MetaMember) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xb2
 	}
+	if m.Away {
+		i--
+		if m.Away {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
+	}
 	if len(m.Machine) > 0 {
 		i -= len(m.Machine)
 		copy(dAtA[i:], m.Machine)
@@ -2330,6 +2340,9 @@ func (m *MetaMember) SizeVT() (n int) {
 	l = len(m.Machine)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Away {
+		n += 2
 	}
 	if m.Encryption != nil {
 		l = m.Encryption.SizeVT()
@@ -4527,6 +4540,26 @@ func (m *MetaMember) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Machine = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Away", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Away = bool(v != 0)
 		case 310:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Encryption", wireType)

@@ -329,12 +329,14 @@ func (x *UsageAnswer) GetVersion() *Version {
 	return nil
 }
 
-// QuotaCheckRequest fails with quota-exceeded if a commit of this object would. It reserves nothing.
+// QuotaCheckRequest fails with quota-exceeded if a commit of this object would.
 type QuotaCheckRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Size   uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// If it is set, the leader also reserves the size for a running put. A size of 0 then checks nothing.
+	Reservation   *QuotaReservation `protobuf:"bytes,4,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,16 +392,97 @@ func (x *QuotaCheckRequest) GetSize() uint64 {
 	return 0
 }
 
+func (x *QuotaCheckRequest) GetReservation() *QuotaReservation {
+	if x != nil {
+		return x.Reservation
+	}
+	return nil
+}
+
+// QuotaReservation describes a put that has not committed. The leader keeps it in memory.
+type QuotaReservation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 random bytes.
+	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The bytes that were granted earlier. Once the put has ended: the bytes that it has stored in vain.
+	Held  uint64 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`
+	Ended bool   `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	// For a part: the bucket of its multipart upload.
+	PartOf        string `protobuf:"bytes,4,opt,name=part_of,json=partOf,proto3" json:"part_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaReservation) Reset() {
+	*x = QuotaReservation{}
+	mi := &file_wire_quota_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaReservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaReservation) ProtoMessage() {}
+
+func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_quota_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaReservation.ProtoReflect.Descriptor instead.
+func (*QuotaReservation) Descriptor() ([]byte, []int) {
+	return file_wire_quota_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *QuotaReservation) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *QuotaReservation) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *QuotaReservation) GetPartOf() string {
+	if x != nil {
+		return x.PartOf
+	}
+	return ""
+}
+
 type QuotaCheckAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Not empty: the object alone would fit, but nothing was reserved because of other puts. It says why.
+	Conflict      string `protobuf:"bytes,2,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QuotaCheckAnswer) Reset() {
 	*x = QuotaCheckAnswer{}
-	mi := &file_wire_quota_proto_msgTypes[5]
+	mi := &file_wire_quota_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +494,7 @@ func (x *QuotaCheckAnswer) String() string {
 func (*QuotaCheckAnswer) ProtoMessage() {}
 
 func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[5]
+	mi := &file_wire_quota_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +507,7 @@ func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaCheckAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{5}
+	return file_wire_quota_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *QuotaCheckAnswer) GetVersion() *Version {
@@ -432,6 +515,13 @@ func (x *QuotaCheckAnswer) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *QuotaCheckAnswer) GetConflict() string {
+	if x != nil {
+		return x.Conflict
+	}
+	return ""
 }
 
 // Limit restricts an owner, a user or a key. 0 means no limit. It needs feature level 5.
@@ -450,7 +540,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_wire_quota_proto_msgTypes[6]
+	mi := &file_wire_quota_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +552,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[6]
+	mi := &file_wire_quota_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +565,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{6}
+	return file_wire_quota_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Limit) GetQuotaBytes() uint64 {
@@ -528,7 +618,7 @@ type OwnerUsage struct {
 
 func (x *OwnerUsage) Reset() {
 	*x = OwnerUsage{}
-	mi := &file_wire_quota_proto_msgTypes[7]
+	mi := &file_wire_quota_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +630,7 @@ func (x *OwnerUsage) String() string {
 func (*OwnerUsage) ProtoMessage() {}
 
 func (x *OwnerUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[7]
+	mi := &file_wire_quota_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +643,7 @@ func (x *OwnerUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerUsage.ProtoReflect.Descriptor instead.
 func (*OwnerUsage) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{7}
+	return file_wire_quota_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *OwnerUsage) GetOwner() string {
@@ -603,7 +693,7 @@ type OwnerUsageRequest struct {
 
 func (x *OwnerUsageRequest) Reset() {
 	*x = OwnerUsageRequest{}
-	mi := &file_wire_quota_proto_msgTypes[8]
+	mi := &file_wire_quota_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +705,7 @@ func (x *OwnerUsageRequest) String() string {
 func (*OwnerUsageRequest) ProtoMessage() {}
 
 func (x *OwnerUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[8]
+	mi := &file_wire_quota_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +718,7 @@ func (x *OwnerUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerUsageRequest.ProtoReflect.Descriptor instead.
 func (*OwnerUsageRequest) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{8}
+	return file_wire_quota_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OwnerUsageRequest) GetOwner() string {
@@ -658,7 +748,7 @@ type OwnerUsageAnswer struct {
 
 func (x *OwnerUsageAnswer) Reset() {
 	*x = OwnerUsageAnswer{}
-	mi := &file_wire_quota_proto_msgTypes[9]
+	mi := &file_wire_quota_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +760,7 @@ func (x *OwnerUsageAnswer) String() string {
 func (*OwnerUsageAnswer) ProtoMessage() {}
 
 func (x *OwnerUsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[9]
+	mi := &file_wire_quota_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +773,7 @@ func (x *OwnerUsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerUsageAnswer.ProtoReflect.Descriptor instead.
 func (*OwnerUsageAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{9}
+	return file_wire_quota_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OwnerUsageAnswer) GetOwners() []*OwnerUsage {
@@ -718,7 +808,7 @@ type RateLimitsRequest struct {
 
 func (x *RateLimitsRequest) Reset() {
 	*x = RateLimitsRequest{}
-	mi := &file_wire_quota_proto_msgTypes[10]
+	mi := &file_wire_quota_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +820,7 @@ func (x *RateLimitsRequest) String() string {
 func (*RateLimitsRequest) ProtoMessage() {}
 
 func (x *RateLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[10]
+	mi := &file_wire_quota_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +833,7 @@ func (x *RateLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimitsRequest.ProtoReflect.Descriptor instead.
 func (*RateLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{10}
+	return file_wire_quota_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RateLimitsRequest) GetKnown() *Version {
@@ -766,7 +856,7 @@ type RateLimitsAnswer struct {
 
 func (x *RateLimitsAnswer) Reset() {
 	*x = RateLimitsAnswer{}
-	mi := &file_wire_quota_proto_msgTypes[11]
+	mi := &file_wire_quota_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +868,7 @@ func (x *RateLimitsAnswer) String() string {
 func (*RateLimitsAnswer) ProtoMessage() {}
 
 func (x *RateLimitsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[11]
+	mi := &file_wire_quota_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +881,7 @@ func (x *RateLimitsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimitsAnswer.ProtoReflect.Descriptor instead.
 func (*RateLimitsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{11}
+	return file_wire_quota_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RateLimitsAnswer) GetLimits() []*RateLimit {
@@ -827,7 +917,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_wire_quota_proto_msgTypes[12]
+	mi := &file_wire_quota_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +929,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_quota_proto_msgTypes[12]
+	mi := &file_wire_quota_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +942,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_wire_quota_proto_rawDescGZIP(), []int{12}
+	return file_wire_quota_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RateLimit) GetSubject() string {
@@ -907,13 +997,20 @@ const file_wire_quota_proto_rawDesc = "" +
 	"\abuckets\x18\x01 \x03(\v2\x16.ashlar.v1.BucketUsageR\abuckets\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x1a\n" +
 	"\bcounting\x18\x03 \x01(\bR\bcounting\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"S\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x92\x01\n" +
 	"\x11QuotaCheckRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04size\"@\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12=\n" +
+	"\vreservation\x18\x04 \x01(\v2\x1b.ashlar.v1.QuotaReservationR\vreservation\"e\n" +
+	"\x10QuotaReservation\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
+	"\x04held\x18\x02 \x01(\x04R\x04held\x12\x14\n" +
+	"\x05ended\x18\x03 \x01(\bR\x05ended\x12\x17\n" +
+	"\apart_of\x18\x04 \x01(\tR\x06partOf\"\\\n" +
 	"\x10QuotaCheckAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xcc\x01\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
+	"\bconflict\x18\x02 \x01(\tR\bconflict\"\xcc\x01\n" +
 	"\x05Limit\x12\x1f\n" +
 	"\vquota_bytes\x18\x01 \x01(\x04R\n" +
 	"quotaBytes\x12#\n" +
@@ -958,23 +1055,24 @@ func file_wire_quota_proto_rawDescGZIP() []byte {
 	return file_wire_quota_proto_rawDescData
 }
 
-var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_wire_quota_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_wire_quota_proto_goTypes = []any{
 	(*Amount)(nil),            // 0: ashlar.v1.Amount
 	(*BucketUsage)(nil),       // 1: ashlar.v1.BucketUsage
 	(*UsageRequest)(nil),      // 2: ashlar.v1.UsageRequest
 	(*UsageAnswer)(nil),       // 3: ashlar.v1.UsageAnswer
 	(*QuotaCheckRequest)(nil), // 4: ashlar.v1.QuotaCheckRequest
-	(*QuotaCheckAnswer)(nil),  // 5: ashlar.v1.QuotaCheckAnswer
-	(*Limit)(nil),             // 6: ashlar.v1.Limit
-	(*OwnerUsage)(nil),        // 7: ashlar.v1.OwnerUsage
-	(*OwnerUsageRequest)(nil), // 8: ashlar.v1.OwnerUsageRequest
-	(*OwnerUsageAnswer)(nil),  // 9: ashlar.v1.OwnerUsageAnswer
-	(*RateLimitsRequest)(nil), // 10: ashlar.v1.RateLimitsRequest
-	(*RateLimitsAnswer)(nil),  // 11: ashlar.v1.RateLimitsAnswer
-	(*RateLimit)(nil),         // 12: ashlar.v1.RateLimit
-	(Level)(0),                // 13: ashlar.v1.Level
-	(*Version)(nil),           // 14: ashlar.v1.Version
+	(*QuotaReservation)(nil),  // 5: ashlar.v1.QuotaReservation
+	(*QuotaCheckAnswer)(nil),  // 6: ashlar.v1.QuotaCheckAnswer
+	(*Limit)(nil),             // 7: ashlar.v1.Limit
+	(*OwnerUsage)(nil),        // 8: ashlar.v1.OwnerUsage
+	(*OwnerUsageRequest)(nil), // 9: ashlar.v1.OwnerUsageRequest
+	(*OwnerUsageAnswer)(nil),  // 10: ashlar.v1.OwnerUsageAnswer
+	(*RateLimitsRequest)(nil), // 11: ashlar.v1.RateLimitsRequest
+	(*RateLimitsAnswer)(nil),  // 12: ashlar.v1.RateLimitsAnswer
+	(*RateLimit)(nil),         // 13: ashlar.v1.RateLimit
+	(Level)(0),                // 14: ashlar.v1.Level
+	(*Version)(nil),           // 15: ashlar.v1.Version
 }
 var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 0: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
@@ -986,21 +1084,22 @@ var file_wire_quota_proto_depIdxs = []int32{
 	0,  // 6: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
 	0,  // 7: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
 	0,  // 8: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	13, // 9: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	14, // 10: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	14, // 9: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	15, // 10: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
 	1,  // 11: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	14, // 12: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	14, // 13: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	6,  // 14: ashlar.v1.OwnerUsage.limit:type_name -> ashlar.v1.Limit
-	7,  // 15: ashlar.v1.OwnerUsageAnswer.owners:type_name -> ashlar.v1.OwnerUsage
-	14, // 16: ashlar.v1.RateLimitsRequest.known:type_name -> ashlar.v1.Version
-	12, // 17: ashlar.v1.RateLimitsAnswer.limits:type_name -> ashlar.v1.RateLimit
-	14, // 18: ashlar.v1.RateLimitsAnswer.changed:type_name -> ashlar.v1.Version
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	15, // 12: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	5,  // 13: ashlar.v1.QuotaCheckRequest.reservation:type_name -> ashlar.v1.QuotaReservation
+	15, // 14: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 15: ashlar.v1.OwnerUsage.limit:type_name -> ashlar.v1.Limit
+	8,  // 16: ashlar.v1.OwnerUsageAnswer.owners:type_name -> ashlar.v1.OwnerUsage
+	15, // 17: ashlar.v1.RateLimitsRequest.known:type_name -> ashlar.v1.Version
+	13, // 18: ashlar.v1.RateLimitsAnswer.limits:type_name -> ashlar.v1.RateLimit
+	15, // 19: ashlar.v1.RateLimitsAnswer.changed:type_name -> ashlar.v1.Version
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_quota_proto_init() }
@@ -1015,7 +1114,7 @@ func file_wire_quota_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_quota_proto_rawDesc), len(file_wire_quota_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
