@@ -121,6 +121,7 @@ var rooms = []room{
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/exportrecord", []string{"protocol/pb"}},
+	{"internal/featurelevel", []string{"protocol"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},

@@ -5,7 +5,7 @@ package release
 import "sync/atomic"
 
 // Number is the version that this source has, or will have when it is tagged. deploy/package/build reads this line.
-const Number = "0.5.0"
+const Number = "0.6.0"
 
 var commit atomic.Pointer[string]
 

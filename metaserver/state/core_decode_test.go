@@ -209,6 +209,9 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 	t.Run("level 4", func(t *testing.T) {
 		testIgnoresLaterFields(t, 4, samplesAt(4, sampleLevel2(), sampleLevel3(), sampleLevel4()))
 	})
+	t.Run("level 5", func(t *testing.T) {
+		testIgnoresLaterFields(t, 5, samplesAt(5, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5()))
+	})
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -73,15 +74,16 @@ import (
 //	   a write-time stripe whose parity the leader has verified is sealed by its commit (stripe_writetime.go)
 //	   owners, users and keys have limits (limit_apply.go), and owners a usage and a quota (quota_ownerusage.go, quota_ownerenforce.go)
 //	   with quotas, a bucket is deleted after its multipart uploads (bucket_apply.go), and a part needs its upload (quota_enforce.go)
-const FeatureLevel = 5
+//	6  a member that does not support it is refused, as at every level
+const FeatureLevel = 6
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 5 has this
+// level returns the current feature level. A command that changed with level 6 has this
 // form:
 //
-//	if a.level() >= 5 { ... }
+//	if a.level() >= 6 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a
@@ -100,12 +102,7 @@ func guardKnownLevel(c *record.Cluster) error {
 
 // guardLevel refuses a command that needs a higher feature level than the current one.
 func (a *applier) guardLevel(needed uint32) error {
-	if a.level() < needed {
-		return protocol.Errorf(protocol.Unsupported,
-			"this needs feature level %d and the cluster is at %d: the level rises automatically once every metaserver runs a build that knows it; upgrade the others, or remove those that are gone",
-			needed, a.level())
-	}
-	return nil
+	return featurelevel.Check("this", needed, a.level())
 }
 
 // maxUncountedTrash is the most objects that a cluster may have to enter feature level 4 before its initial usage scan

@@ -1197,6 +1197,8 @@ type BlockserverStatus struct {
 	ParityFormat uint32 `protobuf:"varint,720,opt,name=parity_format,json=parityFormat,proto3" json:"parity_format,omitempty"`
 	// The commit or version of its program. cf7ade5e and earlier releases leave it empty.
 	Release string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	// The highest feature level that its program supports. Releases before 0.6 send 0.
+	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// As in its latest RegisterRequest. They tell a node from a second process on a copy of its disks.
 	Identity []byte `protobuf:"bytes,590,opt,name=identity,proto3" json:"identity,omitempty"`
 	Start    []byte `protobuf:"bytes,591,opt,name=start,proto3" json:"start,omitempty"`
@@ -1327,6 +1329,13 @@ func (x *BlockserverStatus) GetRelease() string {
 		return x.Release
 	}
 	return ""
+}
+
+func (x *BlockserverStatus) GetSupportedLevel() uint32 {
+	if x != nil {
+		return x.SupportedLevel
+	}
+	return 0
 }
 
 func (x *BlockserverStatus) GetIdentity() []byte {
@@ -1880,7 +1889,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xd4\x04\n" +
+	"\x10ForgetDiskAnswer\"\xfe\x04\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -1898,7 +1907,8 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12!\n" +
 	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\x12$\n" +
 	"\rparity_format\x18\xd0\x05 \x01(\rR\fparityFormat\x12\x19\n" +
-	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12\x1b\n" +
+	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
+	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x12\x1b\n" +
 	"\bidentity\x18\xce\x04 \x01(\fR\bidentity\x12\x15\n" +
 	"\x05start\x18\xcf\x04 \x01(\fR\x05start\x12\"\n" +
 	"\fhears_leader\x18\xd0\x04 \x01(\bR\vhearsLeader\x12&\n" +

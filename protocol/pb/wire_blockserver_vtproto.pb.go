@@ -911,6 +911,13 @@ func (m *BlockserverStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SupportedLevel != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SupportedLevel))
+		i--
+		dAtA[i] = 0x38
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.ParityFormat != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ParityFormat))
 		i--
@@ -1839,6 +1846,9 @@ func (m *BlockserverStatus) SizeVT() (n int) {
 	}
 	if m.ParityFormat != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ParityFormat))
+	}
+	if m.SupportedLevel != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.SupportedLevel))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4780,6 +4790,25 @@ func (m *BlockserverStatus) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ParityFormat |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 900:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SupportedLevel", wireType)
+			}
+			m.SupportedLevel = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SupportedLevel |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

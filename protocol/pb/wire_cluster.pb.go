@@ -23,6 +23,65 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Upgrade_State int32
+
+const (
+	Upgrade_UNKNOWN Upgrade_State = 0
+	// They can. The upgrade is finalized once all servers have run the new release for a week.
+	Upgrade_PENDING Upgrade_State = 1
+	// They can, and only an operator finalizes the upgrade.
+	Upgrade_HELD Upgrade_State = 2
+	// They cannot. The feature level rises once every metaserver has marked its folder.
+	Upgrade_FINALIZING Upgrade_State = 3
+	// The cluster is at the feature level of the responding metaserver's release.
+	Upgrade_FINALIZED Upgrade_State = 4
+)
+
+// Enum value maps for Upgrade_State.
+var (
+	Upgrade_State_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "PENDING",
+		2: "HELD",
+		3: "FINALIZING",
+		4: "FINALIZED",
+	}
+	Upgrade_State_value = map[string]int32{
+		"UNKNOWN":    0,
+		"PENDING":    1,
+		"HELD":       2,
+		"FINALIZING": 3,
+		"FINALIZED":  4,
+	}
+)
+
+func (x Upgrade_State) Enum() *Upgrade_State {
+	p := new(Upgrade_State)
+	*p = x
+	return p
+}
+
+func (x Upgrade_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Upgrade_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (Upgrade_State) Type() protoreflect.EnumType {
+	return &file_wire_cluster_proto_enumTypes[0]
+}
+
+func (x Upgrade_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Upgrade_State.Descriptor instead.
+func (Upgrade_State) EnumDescriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{4, 0}
+}
+
 type LossOutcome_Data int32
 
 const (
@@ -58,11 +117,11 @@ func (x LossOutcome_Data) String() string {
 }
 
 func (LossOutcome_Data) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_cluster_proto_enumTypes[0].Descriptor()
+	return file_wire_cluster_proto_enumTypes[1].Descriptor()
 }
 
 func (LossOutcome_Data) Type() protoreflect.EnumType {
-	return &file_wire_cluster_proto_enumTypes[0]
+	return &file_wire_cluster_proto_enumTypes[1]
 }
 
 func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
@@ -71,7 +130,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type Finding_Severity int32
@@ -112,11 +171,11 @@ func (x Finding_Severity) String() string {
 }
 
 func (Finding_Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_cluster_proto_enumTypes[1].Descriptor()
+	return file_wire_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (Finding_Severity) Type() protoreflect.EnumType {
-	return &file_wire_cluster_proto_enumTypes[1]
+	return &file_wire_cluster_proto_enumTypes[2]
 }
 
 func (x Finding_Severity) Number() protoreflect.EnumNumber {
@@ -125,7 +184,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -839,8 +898,10 @@ type ClusterStatus struct {
 	// Its public half. Only operators get it.
 	RecoveryPublicKey []byte `protobuf:"bytes,312,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
 	// Absent if new buckets get copies.
-	NewBuckets    *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
-	WrongParity   *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
+	NewBuckets  *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
+	WrongParity *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
+	// Absent if the responding metaserver runs a release before 0.6.
+	Upgrade       *Upgrade `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1209,85 @@ func (x *ClusterStatus) GetWrongParity() *WrongParity {
 	return nil
 }
 
+func (x *ClusterStatus) GetUpgrade() *Upgrade {
+	if x != nil {
+		return x.Upgrade
+	}
+	return nil
+}
+
+// Upgrade says whether the servers can still go back to the previous release.
+type Upgrade struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State Upgrade_State          `protobuf:"varint,1,opt,name=state,proto3,enum=ashlar.v1.Upgrade_State" json:"state,omitempty"`
+	// Such as "0.5".
+	PreviousRelease string `protobuf:"bytes,2,opt,name=previous_release,json=previousRelease,proto3" json:"previous_release,omitempty"`
+	// While PENDING: the counted time that is left of the week. Absent if the week has not begun.
+	LeftMs *uint64 `protobuf:"varint,3,opt,name=left_ms,json=leftMs,proto3,oneof" json:"left_ms,omitempty"`
+	// For people: what prevents the finalization now. Observed by the responding leader.
+	Obstacle      string `protobuf:"bytes,4,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Upgrade) Reset() {
+	*x = Upgrade{}
+	mi := &file_wire_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Upgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Upgrade) ProtoMessage() {}
+
+func (x *Upgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Upgrade.ProtoReflect.Descriptor instead.
+func (*Upgrade) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Upgrade) GetState() Upgrade_State {
+	if x != nil {
+		return x.State
+	}
+	return Upgrade_UNKNOWN
+}
+
+func (x *Upgrade) GetPreviousRelease() string {
+	if x != nil {
+		return x.PreviousRelease
+	}
+	return ""
+}
+
+func (x *Upgrade) GetLeftMs() uint64 {
+	if x != nil && x.LeftMs != nil {
+		return *x.LeftMs
+	}
+	return 0
+}
+
+func (x *Upgrade) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
 // ClusterSetRequest changes the cluster's replication factor, its quorum or both. Give a number or
 // auto for each. Without either, the setting stays.
 type ClusterSetRequest struct {
@@ -1162,13 +1302,15 @@ type ClusterSetRequest struct {
 	NewBuckets *NewBuckets `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	// As in ClusterStatus; 0 leaves it unchanged. It needs feature level 5.
 	DefaultBlockSize uint32 `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// HELD holds the upgrade, PENDING ends the hold, and FINALIZING finalizes it. UNKNOWN leaves it unchanged.
+	Upgrade       Upgrade_State `protobuf:"varint,900,opt,name=upgrade,proto3,enum=ashlar.v1.Upgrade_State" json:"upgrade,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1322,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1335,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -1245,6 +1387,13 @@ func (x *ClusterSetRequest) GetDefaultBlockSize() uint32 {
 	return 0
 }
 
+func (x *ClusterSetRequest) GetUpgrade() Upgrade_State {
+	if x != nil {
+		return x.Upgrade
+	}
+	return Upgrade_UNKNOWN
+}
+
 type ClusterSetAnswer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Before *RedundancySettings    `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"`
@@ -1256,13 +1405,14 @@ type ClusterSetAnswer struct {
 	EncryptionRequired bool        `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
 	NewBuckets         *NewBuckets `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	DefaultBlockSize   uint32      `protobuf:"varint,730,opt,name=default_block_size,json=defaultBlockSize,proto3" json:"default_block_size,omitempty"`
+	Upgrade            *Upgrade    `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1424,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1437,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -1339,6 +1489,13 @@ func (x *ClusterSetAnswer) GetDefaultBlockSize() uint32 {
 	return 0
 }
 
+func (x *ClusterSetAnswer) GetUpgrade() *Upgrade {
+	if x != nil {
+		return x.Upgrade
+	}
+	return nil
+}
+
 // RedundancySettings has the fields of the same names in ClusterStatus.
 type RedundancySettings struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1353,7 +1510,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1522,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1535,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -1425,7 +1582,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1594,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1607,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -1469,15 +1626,16 @@ type MemberListAnswer struct {
 	AnsweredBy string `protobuf:"bytes,2,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
 	// The disk of the responding metaserver, as in DiskStatus.
 	Device uint64 `protobuf:"varint,10,opt,name=device,proto3" json:"device,omitempty"`
-	// That of the responding metaserver, as in BlockserverStatus.
-	Release       string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Those of the responding metaserver, as in BlockserverStatus.
+	Release        string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1647,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1660,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -1533,6 +1691,13 @@ func (x *MemberListAnswer) GetRelease() string {
 	return ""
 }
 
+func (x *MemberListAnswer) GetSupportedLevel() uint32 {
+	if x != nil {
+		return x.SupportedLevel
+	}
+	return 0
+}
+
 // MemberRemoveRequest removes a metaserver from the group for good.
 type MemberRemoveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1546,7 +1711,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +1723,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +1736,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -1601,7 +1766,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1778,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1791,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -1661,7 +1826,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1838,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1851,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -1707,7 +1872,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1884,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1897,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -1759,7 +1924,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +1936,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +1949,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -1816,7 +1981,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1993,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2006,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -1924,7 +2089,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2101,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2114,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2035,7 +2200,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2212,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2225,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2091,7 +2256,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2268,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2281,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2158,7 +2323,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2335,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2348,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Survival) GetText() string {
@@ -2234,7 +2399,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2411,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2424,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2298,7 +2463,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2475,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2488,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2438,7 +2603,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\x8b\r\n" +
+	"encryption\"\xba\r\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -2487,8 +2652,23 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x13recovery_public_key\x18\xb8\x02 \x01(\fR\x11recoveryPublicKey\x127\n" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12:\n" +
-	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParityB\x0e\n" +
-	"\f_lost_blocks\"\xad\x02\n" +
+	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12-\n" +
+	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgradeB\x0e\n" +
+	"\f_lost_blocks\"\xf6\x01\n" +
+	"\aUpgrade\x12.\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\x05state\x12)\n" +
+	"\x10previous_release\x18\x02 \x01(\tR\x0fpreviousRelease\x12\x1c\n" +
+	"\aleft_ms\x18\x03 \x01(\x04H\x00R\x06leftMs\x88\x01\x01\x12\x1a\n" +
+	"\bobstacle\x18\x04 \x01(\tR\bobstacle\"J\n" +
+	"\x05State\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\v\n" +
+	"\aPENDING\x10\x01\x12\b\n" +
+	"\x04HELD\x10\x02\x12\x0e\n" +
+	"\n" +
+	"FINALIZING\x10\x03\x12\r\n" +
+	"\tFINALIZED\x10\x04B\n" +
+	"\n" +
+	"\b_left_ms\"\xe2\x02\n" +
 	"\x11ClusterSetRequest\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2500,7 +2680,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x12require_encryption\x18\xb6\x02 \x01(\bR\x11requireEncryption\x127\n" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12-\n" +
-	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\"\xdc\x02\n" +
+	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x123\n" +
+	"\aupgrade\x18\x84\a \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\aupgrade\"\x8b\x03\n" +
 	"\x10ClusterSetAnswer\x125\n" +
 	"\x06before\x18\x01 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x06before\x123\n" +
 	"\x05after\x18\x02 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x05after\x12\x14\n" +
@@ -2509,7 +2690,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\x127\n" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12-\n" +
-	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\"\xb9\x01\n" +
+	"\x12default_block_size\x18\xda\x05 \x01(\rR\x10defaultBlockSize\x12-\n" +
+	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgrade\"\xb9\x01\n" +
 	"\x12RedundancySettings\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2520,14 +2702,15 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"autoQuorum\x12!\n" +
 	"\fquorum_zones\x18\x05 \x01(\rR\vquorumZones\";\n" +
 	"\x11MemberListRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\x97\x01\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xc1\x01\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
 	"answeredBy\x12\x16\n" +
 	"\x06device\x18\n" +
 	" \x01(\x04R\x06device\x12\x19\n" +
-	"\arelease\x18\xe7\x04 \x01(\tR\arelease\"F\n" +
+	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
+	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\"F\n" +
 	"\x13MemberRemoveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vaccept_risk\x18\x02 \x01(\bR\n" +
@@ -2614,83 +2797,89 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 	return file_wire_cluster_proto_rawDescData
 }
 
-var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_cluster_proto_goTypes = []any{
-	(LossOutcome_Data)(0),         // 0: ashlar.v1.LossOutcome.Data
-	(Finding_Severity)(0),         // 1: ashlar.v1.Finding.Severity
-	(*ClusterStatusRequest)(nil),  // 2: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),              // 3: ashlar.v1.Counters
-	(*MetaMember)(nil),            // 4: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),         // 5: ashlar.v1.ClusterStatus
-	(*ClusterSetRequest)(nil),     // 6: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),      // 7: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),    // 8: ashlar.v1.RedundancySettings
-	(*MemberListRequest)(nil),     // 9: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),      // 10: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),   // 11: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),    // 12: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil), // 13: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),  // 14: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),       // 15: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),        // 16: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 17: ashlar.v1.LastExport
-	(*FreeSpace)(nil),             // 18: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 19: ashlar.v1.Fit
-	(*Survival)(nil),              // 20: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 21: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 22: ashlar.v1.Finding
-	(Level)(0),                    // 23: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 24: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 25: ashlar.v1.Version
-	(*BlockNode)(nil),             // 26: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 27: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 28: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 29: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 30: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 31: ashlar.v1.WrongParity
+	(Upgrade_State)(0),            // 0: ashlar.v1.Upgrade.State
+	(LossOutcome_Data)(0),         // 1: ashlar.v1.LossOutcome.Data
+	(Finding_Severity)(0),         // 2: ashlar.v1.Finding.Severity
+	(*ClusterStatusRequest)(nil),  // 3: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),              // 4: ashlar.v1.Counters
+	(*MetaMember)(nil),            // 5: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),         // 6: ashlar.v1.ClusterStatus
+	(*Upgrade)(nil),               // 7: ashlar.v1.Upgrade
+	(*ClusterSetRequest)(nil),     // 8: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),      // 9: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),    // 10: ashlar.v1.RedundancySettings
+	(*MemberListRequest)(nil),     // 11: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),      // 12: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),   // 13: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),    // 14: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil), // 15: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),  // 16: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),       // 17: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),        // 18: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 19: ashlar.v1.LastExport
+	(*FreeSpace)(nil),             // 20: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 21: ashlar.v1.Fit
+	(*Survival)(nil),              // 22: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 23: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 24: ashlar.v1.Finding
+	(Level)(0),                    // 25: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 26: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 27: ashlar.v1.Version
+	(*BlockNode)(nil),             // 28: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 29: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 30: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 31: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 32: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 33: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	23, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	24, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	25, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	25, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	25, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	3,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	4,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	26, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	25, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	27, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	28, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	29, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	30, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	31, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	30, // 14: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
-	8,  // 15: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	8,  // 16: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	25, // 17: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	30, // 18: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	23, // 19: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	4,  // 20: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	23, // 21: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	22, // 22: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	25, // 23: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	20, // 24: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	20, // 25: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	18, // 26: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	17, // 27: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	19, // 28: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	21, // 29: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	21, // 30: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	21, // 31: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	21, // 32: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	0,  // 33: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	1,  // 34: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	25, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	26, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	27, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	27, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	27, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	4,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	5,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	28, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	27, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	29, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	30, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	31, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	32, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	33, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	7,  // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
+	0,  // 15: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
+	32, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	0,  // 17: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
+	10, // 18: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	10, // 19: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	27, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	32, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	7,  // 22: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
+	25, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	5,  // 24: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	25, // 25: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	24, // 26: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	27, // 27: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	22, // 28: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	22, // 29: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	20, // 30: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	19, // 31: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	21, // 32: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	23, // 33: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	23, // 34: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	23, // 35: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	23, // 36: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	1,  // 37: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	2,  // 38: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -2704,13 +2893,14 @@ func file_wire_cluster_proto_init() {
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()
 	file_wire_cluster_proto_msgTypes[3].OneofWrappers = []any{}
+	file_wire_cluster_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   21,
+			NumEnums:      3,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

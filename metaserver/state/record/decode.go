@@ -24,6 +24,8 @@ func (e *Entry) UnmarshalAtLevel(data []byte, level uint32) error {
 		data, _ = removeFields(data, entry3, 2)
 	case level == 4:
 		data, _ = removeFields(data, entry4, 2)
+	case level == 5:
+		data, _ = removeFields(data, entry5, 2)
 	}
 	return e.UnmarshalVT(data)
 }
@@ -34,8 +36,9 @@ var (
 	// each level also filters the commands of later levels.
 	entry1 = fields{1: overlay(entry2[1], bodies1)}
 	entry2 = fields{1: overlay(entry3[1], bodies2)}
-	entry3 = fields{1: overlay(bodies4, bodies3)}
-	entry4 = fields{1: bodies4}
+	entry3 = fields{1: overlay(entry4[1], bodies3)}
+	entry4 = fields{1: overlay(bodies5, bodies4)}
+	entry5 = fields{1: bodies5}
 )
 
 // overlay merges two field sets. If both have the same field number, top wins.
