@@ -36,6 +36,8 @@ type Machine struct {
 	cuts []string
 	loss int
 	slow bool
+	// drops are further conditions, in the words of nftables, under which an arriving packet is dropped.
+	drops []string
 }
 
 // New creates a network with only the test process on it.
@@ -43,7 +45,7 @@ func New() (*Network, error) {
 	n := &Network{number: networks.Add(1)}
 	n.here = &Machine{Name: "test", Address: n.address(1)}
 	for _, line := range []string{
-		"ip link add " + n.bridgeName() + " type bridge",
+		"ip link add " + n.bridgeName() + " address 02:00:00:00:00:01 type bridge", // otherwise a new port may change it
 		"ip addr add " + n.here.Address + "/24 dev " + n.bridgeName(),
 		"ip link set " + n.bridgeName() + " up",
 	} {
@@ -161,6 +163,14 @@ func (n *Network) otherMachines(m *Machine, but []*Machine) []*Machine {
 	return slices.DeleteFunc(all, func(o *Machine) bool { return o == m || slices.Contains(but, o) })
 }
 
+// Drop drops the packets from other machines that arrive at m and match a condition of nftables, such as "tcp dport 7400".
+func (n *Network) Drop(m *Machine, match string) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m.drops = append(m.drops, match)
+	return m.setFirewall()
+}
+
 // LosePackets drops this percentage of the packets that arrive at m, at random.
 func (n *Network) LosePackets(m *Machine, percent int) error {
 	n.mu.Lock()
@@ -196,8 +206,8 @@ func (n *Network) Heal() error {
 
 func (n *Network) heal() error {
 	for _, m := range append([]*Machine{n.here}, n.machines...) {
-		if len(m.cuts) > 0 || m.loss > 0 {
-			m.cuts, m.loss = nil, 0
+		if len(m.cuts) > 0 || len(m.drops) > 0 || m.loss > 0 {
+			m.cuts, m.drops, m.loss = nil, nil, 0
 			if err := m.setFirewall(); err != nil {
 				return err
 			}
@@ -219,6 +229,9 @@ func (m *Machine) setFirewall() error {
 	b.WriteString("add chain ip faults input { type filter hook input priority 0 ; }\n")
 	for _, from := range m.cuts {
 		fmt.Fprintf(&b, "add rule ip faults input ip saddr %s drop\n", from)
+	}
+	for _, match := range m.drops {
+		fmt.Fprintf(&b, "add rule ip faults input iif != lo %s drop\n", match)
 	}
 	if m.loss > 0 {
 		fmt.Fprintf(&b, "add rule ip faults input iif != lo numgen random mod 100 <= %d drop\n", m.loss-1)

@@ -30,6 +30,8 @@ type Machine struct {
 	Env []string
 	// Address is where other machines reach this one.
 	Address string
+	// Quiet is for a test that prints the logs itself.
+	Quiet bool
 
 	t      *testing.T
 	binary string
@@ -73,7 +75,7 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	}
 	t.Cleanup(func() {
 		m.Kill()
-		for start := 1; start <= m.starts && t.Failed(); start++ {
+		for start := 1; start <= m.starts && t.Failed() && !m.Quiet; start++ {
 			log := m.read(start, "log")
 			t.Logf("%s, start %d:\n%s", m.Address, start, log[max(0, len(log)-16<<10):])
 		}

@@ -1,0 +1,14 @@
+// Package partial runs `ashlar server` with parts that are half broken: disks, links, DNS and clocks.
+//
+// A Site is a cluster of some Layout, with one S3 client for each gateway. A Fault strikes a Part of it, perhaps in the
+// middle of a Change. The [Ledger] knows what each read may return. Nobody attends to the site, except that a server
+// that has ended is started again, as the systemd unit does. All but the ledger needs Linux and root.
+//
+// What the tests check, by name:
+//   - No worse than dead: wherever the store serves with a part switched off, it serves with that part half broken.
+//     Parts that are switched off are in the same table, and must meet the same expectation.
+//   - Honest health: a gateway that serves no reads fails its readiness check, and one that has to serve passes it.
+//   - Protection returns: after the fault, the cluster survives what it did before, without a command.
+//   - Nothing lost, nothing stale: a read returns the last acknowledged write, or one whose outcome is unknown.
+//   - Load is no fault: it changes neither the leader nor the voters.
+package partial

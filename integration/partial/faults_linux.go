@@ -1,0 +1,222 @@
+package partial
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/machines"
+)
+
+// Scope is what would be switched off in place of a fault.
+type Scope int
+
+// The scopes. A clock belongs to its machine. DNS fails for all machines, and all must go on.
+const (
+	OfDisk Scope = iota
+	OfMachine
+	OfClock
+	OfDNS
+)
+
+// Fault is one way in which a part fails.
+type Fault struct {
+	Name  string
+	Scope Scope
+	// Strike begins the fault. end takes the cause away, and gives Ashlar no command.
+	Strike func(s *Site, p Part) (end func() error, err error)
+	// Leaves has the operations that the disk itself still allows.
+	Leaves []Operation
+	// Delay is how long the fault may take to show.
+	Delay time.Duration
+}
+
+const (
+	// Servers call each other at these ports.
+	firstPort, lastPort, clusterPorts = 7400, 7479, "7400-7479"
+	year                              = 365 * 24 * time.Hour
+)
+
+// The faults. DiskDies and MachineOff are the complete failures with which the others are compared.
+var (
+	DiskDies        = Fault{Name: "disk-dies", Strike: breakDisk((*machines.Drive).Die)}
+	DiskReadOnly    = Fault{Name: "disk-read-only", Strike: breakDisk((*machines.Drive).TurnReadOnly), Leaves: []Operation{Read}}
+	DiskHangs       = Fault{Name: "disk-hangs-warm", Strike: hangDisk}
+	DiskHangsCold   = Fault{Name: "disk-hangs-cold", Strike: hangColdDisk, Delay: 10 * time.Second}
+	DiskHangsAtBoot = Fault{Name: "disk-hangs-at-boot", Strike: hangDiskAtBoot}
+	DiskFull        = Fault{Name: "disk-full", Strike: fillDisk(0), Leaves: []Operation{Read, Delete}}
+	DiskNearlyFull  = Fault{Name: "disk-nearly-full", Strike: fillDisk(driveSize / 12), Leaves: []Operation{Read, Delete}}
+	DiskLate        = Fault{Name: "disk-mounted-late", Strike: mountLate}
+
+	MachineOff     = Fault{Name: "machine-off", Scope: OfMachine, Strike: switchOff}
+	NoCallsIn      = Fault{Name: "link-no-calls-in", Scope: OfMachine, Strike: dropPackets("tcp dport " + clusterPorts)}
+	NoCallsOut     = Fault{Name: "link-no-calls-out", Scope: OfMachine, Strike: dropPackets("tcp sport " + clusterPorts)}
+	OneLinkOneWay  = Fault{Name: "link-one-way", Scope: OfMachine, Strike: cutOneLink}
+	OldConnections = Fault{Name: "link-old-connections", Scope: OfMachine, Strike: dropNewConnections}
+
+	DNSAway      = Fault{Name: "dns-away", Scope: OfDNS, Strike: delayDNS(machines.Never, machines.Never)}
+	DNSFirstAway = Fault{Name: "dns-first-away", Scope: OfDNS, Strike: delayDNS(machines.Never, 0)}
+	DNSSlow      = Fault{Name: "dns-slow", Scope: OfDNS, Strike: delayDNS(4*time.Second, 4*time.Second)}
+
+	ClockAhead  = Fault{Name: "clock-hours-ahead", Scope: OfClock, Strike: shiftClock(2 * time.Hour)}
+	ClockBehind = Fault{Name: "clock-year-behind", Scope: OfClock, Strike: shiftClock(-year)}
+	ClockLeaps  = Fault{Name: "clock-years-ahead", Scope: OfClock, Strike: shiftClock(10 * year)}
+	BootIn1970  = Fault{Name: "clock-boots-in-1970", Scope: OfClock, Strike: bootWithClock(time.Until(time.Unix(60, 0)))}
+	BootAhead   = Fault{Name: "clock-boots-years-ahead", Scope: OfClock, Strike: bootWithClock(10 * year)}
+)
+
+// Expect returns the service that must go on during a fault: that of the site without the part, and what the part still allows.
+func (s *Site) Expect(f Fault, p Part) Service {
+	want := s.FullService()
+	switch {
+	case f.Scope == OfDNS:
+	case p.Role == Spare || len(s.Hosts) >= seats || f.Scope == OfDisk && s.countSeats() == seats:
+		if f.Scope != OfDisk || len(p.Host.Drives) == 1 {
+			want.Hosts = s.listOthers(p.Host)
+		}
+	case f.Scope == OfDisk && len(f.Leaves) > 0:
+		want.Operations = f.Leaves
+	case f.Scope == OfDisk && s.countSeats() == 2:
+		// The other voter has every acknowledged write.
+		want.Operations = []Operation{Read}
+	default:
+		return Service{}
+	}
+	return want
+}
+
+func (s *Site) listOthers(h *Host) []*Host {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(other *Host) bool { return other == h })
+}
+
+type strike = func(s *Site, p Part) (end func() error, err error)
+
+// breakDisk is for faults that end when the disk is mounted again. The running server must let go of it.
+func breakDisk(fail func(*machines.Drive) error) strike {
+	return func(s *Site, p Part) (func() error, error) {
+		return func() error {
+			if len(p.Host.Drives) == 1 {
+				// It may serve reads from its only disk.
+				p.Host.SwitchOff()
+				defer p.Host.SwitchOn()
+			}
+			if err := s.Await("the unmount of the failed disk", p.Drive.Unmount); err != nil {
+				return err
+			}
+			return p.Drive.Mount()
+		}, fail(p.Drive)
+	}
+}
+
+func hangDisk(_ *Site, p Part) (func() error, error) { return p.Drive.Resume, p.Drive.Hang() }
+
+func hangColdDisk(_ *Site, p Part) (func() error, error) {
+	return p.Drive.Resume, errors.Join(p.Drive.DropCaches(p.Host.PID()), p.Drive.Hang())
+}
+
+func hangDiskAtBoot(s *Site, p Part) (func() error, error) {
+	p.Host.SwitchOff()
+	defer p.Host.SwitchOn()
+	return p.Drive.Resume, errors.Join(s.Await("the unmount", p.Drive.Unmount), p.Drive.Mount(), p.Drive.Hang())
+}
+
+func fillDisk(except int64) strike {
+	return func(_ *Site, p Part) (func() error, error) { return p.Drive.Free, p.Drive.Fill(except) }
+}
+
+func mountLate(s *Site, p Part) (func() error, error) {
+	p.Host.SwitchOff()
+	defer p.Host.SwitchOn()
+	return func() error {
+		if files, err := os.ReadDir(p.Drive.Dir); err != nil || len(files) > 0 {
+			return errors.Join(errors.New("the mount point is not empty without its disk"), err)
+		}
+		return p.Drive.Mount()
+	}, s.Await("the unmount", p.Drive.Unmount)
+}
+
+func switchOff(s *Site, p Part) (func() error, error) {
+	defer p.Host.SwitchOff()
+	return func() error {
+		defer p.Host.SwitchOn()
+		return s.Network.Heal()
+	}, s.Network.Isolate(p.Host.Port, s.Network.Here())
+}
+
+func dropPackets(match string) strike {
+	return func(s *Site, p Part) (func() error, error) { return s.Network.Heal, s.Network.Drop(p.Host.Port, match) }
+}
+
+func cutOneLink(s *Site, p Part) (func() error, error) {
+	return s.Network.Heal, s.Network.Cut(s.listOthers(p.Host)[0].Port, p.Host.Port)
+}
+
+// dropNewConnections also restarts another machine, which then has no old connections.
+func dropNewConnections(s *Site, p Part) (func() error, error) {
+	err := s.Network.Drop(p.Host.Port, "tcp dport "+clusterPorts+" tcp flags & (syn|ack) == syn")
+	other := s.listOthers(p.Host)[0]
+	other.SwitchOff()
+	other.SwitchOn()
+	return s.Network.Heal, err
+}
+
+// delayDNS also closes the connections between the servers. The clients would keep them from ever being idle.
+func delayDNS(first, second time.Duration) strike {
+	return func(s *Site, _ Part) (end func() error, err error) {
+		set := func(first, second time.Duration) {
+			for _, h := range s.Hosts {
+				h.Resolvers[0].SetDelay(first)
+				h.Resolvers[1].SetDelay(second)
+			}
+		}
+		set(first, second)
+		for _, h := range s.Hosts {
+			err = errors.Join(err, machines.CloseConnections(h.PID(), firstPort, lastPort))
+		}
+		return func() error {
+			set(0, 0)
+			return nil
+		}, err
+	}
+}
+
+func shiftClock(offset time.Duration) strike {
+	return func(_ *Site, p Part) (func() error, error) {
+		clock, end, err := installClock(p.Host, offset)
+		if err != nil {
+			return nil, err
+		}
+		return end, clock.Shift(p.Host.PID(), offset)
+	}
+}
+
+func bootWithClock(offset time.Duration) strike {
+	return func(_ *Site, p Part) (func() error, error) {
+		_, end, err := installClock(p.Host, offset)
+		if err != nil {
+			return nil, err
+		}
+		p.Host.SwitchOff()
+		p.Host.SwitchOn()
+		return end, nil
+	}
+}
+
+// installClock makes the next starts use a wrong clock. end corrects it, also in the running server.
+func installClock(h *Host, offset time.Duration) (clock *machines.Clock, end func() error, err error) {
+	right, wrong := h.Binary, filepath.Join(h.Dir, "ashlar")
+	if clock, err = machines.FindClock(right); err != nil {
+		return nil, nil, err
+	}
+	h.Binary = wrong
+	return clock, func() error {
+		h.Binary = right
+		h.SetBinary(right)
+		if h.IsRunning() {
+			return errors.Join(clock.Shift(h.PID(), 0), os.Remove(wrong))
+		}
+		return os.Remove(wrong)
+	}, clock.WriteShifted(wrong, offset)
+}

@@ -1,0 +1,154 @@
+package partial
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/server"
+)
+
+const (
+	driveSize = 2 << 30
+	// restartPause is RestartSec of the systemd unit.
+	restartPause = 2 * time.Second
+	// commandTimeout ends a command that waits for the cluster.
+	commandTimeout = 20 * time.Second
+)
+
+var firstKey = s3.OneKey{ID: "partial", Secret: "the-secret-of-the-partial-faults"}
+
+// Host is a machine of a Site.
+type Host struct {
+	*server.Machine
+	// Name is its zone and, with machines.Domain, its name in DNS.
+	Name      string
+	Port      *machines.Machine
+	Drives    []*machines.Drive
+	Resolvers []*machines.Resolver
+	S3        *s3test.Client
+	// Binary and Args are used at the next start.
+	Binary string
+	Args   []string
+	// Exits has the last line of each server that has ended by itself.
+	Exits []string
+
+	// exited is when the end of the server was noticed; zero while it runs.
+	exited      time.Time
+	isOn        bool
+	earlierLogs string
+	outcomes    outcomes
+}
+
+// addHost adds a machine that is switched off.
+func (s *Site) addHost() (*Host, error) {
+	name := fmt.Sprint("host", len(s.Hosts)+1)
+	port, err := s.Network.Add(name)
+	if err != nil {
+		return nil, err
+	}
+	h := &Host{Machine: server.NewMachine(s.t, s.cfg.Binary, port), Name: name, Port: port, Binary: s.cfg.Binary}
+	s.Hosts = append(s.Hosts, h)
+	h.Quiet = true
+	h.outcomes.of = map[Operation][]outcome{}
+	// Released programs have only Go's resolver.
+	h.Env = append(h.Env, "GODEBUG=netdns=go", "ASHLAR_SERVER_ACCESS_KEY="+firstKey.ID, "ASHLAR_SERVER_SECRET_KEY="+firstKey.Secret)
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: requestTimeout}
+	h.S3 = &s3test.Client{Endpoint: "http://" + h.Address + ":7480", Key: firstKey, HTTP: client}
+	// A cache would hide lost blocks.
+	h.Args = []string{"--listen", name + machines.Domain, "--zone", name, "--allow-http", "--no-console", "--cache", "0", "--buckets", Bucket}
+	if s.cfg.Layout.Code != "" {
+		h.Args = append(h.Args, "--code", s.cfg.Layout.Code)
+	}
+	for range s.cfg.Layout.Disks {
+		if err := h.AddDrive(); err != nil {
+			return nil, err
+		}
+	}
+	h.Resolvers, err = s.Network.StartResolvers(port)
+	return h, err
+}
+
+// AddDrive mounts an empty drive, which the next start uses.
+func (h *Host) AddDrive() error {
+	d, err := machines.NewDrive(filepath.Join(h.Dir, fmt.Sprint("disk", len(h.Drives)+1)), driveSize)
+	if err != nil {
+		return err
+	}
+	h.Drives = append(h.Drives, d)
+	h.Args = append(h.Args, d.Dir)
+	return nil
+}
+
+// SwitchOn starts the server, and does not wait.
+func (h *Host) SwitchOn() {
+	h.earlierLogs += h.Log() + "(the server is started)\n"
+	h.isOn, h.exited = true, time.Time{}
+	h.SetBinary(h.Binary)
+	h.Launch(h.Args...)
+}
+
+// SwitchOff kills the server. That waits as long as one of its drives hangs.
+func (h *Host) SwitchOff() {
+	h.isOn = false
+	h.Kill()
+}
+
+// Logs returns the logs of all starts.
+func (h *Host) Logs() string { return h.earlierLogs + h.Log() }
+
+func (h *Host) restartIfEnded() {
+	switch {
+	case !h.isOn || h.IsRunning():
+	case h.exited.IsZero():
+		h.exited = time.Now()
+		log := strings.TrimSpace(h.Log())
+		h.Exits = append(h.Exits, log[strings.LastIndexByte(log, '\n')+1:])
+	case time.Since(h.exited) >= restartPause:
+		h.SwitchOn()
+	}
+}
+
+func (h *Host) checkStarted() error {
+	if !strings.HasSuffix(h.Output(), "\n") {
+		return fmt.Errorf("%s has not printed its addresses", h.Name)
+	}
+	return nil
+}
+
+// Ask is Try with a timeout.
+func (h *Host) Ask(args ...string) (string, error) {
+	var out, complaints bytes.Buffer
+	cmd := h.Command(args...)
+	cmd.Stdout, cmd.Stderr = &out, &complaints
+	if err := cmd.Start(); err != nil {
+		return "", err
+	}
+	defer time.AfterFunc(commandTimeout, func() { _ = cmd.Process.Kill() }).Stop()
+	if err := cmd.Wait(); err != nil {
+		return out.String(), fmt.Errorf("ashlar %q on %s: %w: %s", args, h.Name, err, &complaints)
+	}
+	return out.String(), nil
+}
+
+func (h *Host) close() (err error) {
+	for _, d := range h.Drives {
+		err = errors.Join(err, d.Resume())
+	}
+	h.SwitchOff()
+	h.S3.HTTP.CloseIdleConnections()
+	for _, d := range h.Drives {
+		err = errors.Join(err, d.Close())
+	}
+	for _, r := range h.Resolvers {
+		err = errors.Join(err, r.Close())
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package partial
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// TestLoadIsNoFault saturates clusters that have a spare, and that would replace a voter after seconds.
+func TestLoadIsNoFault(t *testing.T) {
+	needSites(t)
+	for _, layout := range tier.Pick(nil, []Layout{FourMachines}, []Layout{FourDisks, FourMachines}) {
+		t.Run(layout.String(), func(t *testing.T) {
+			s := NewSite(t, Config{Layout: layout, Binary: ashlar, Limit: *limit})
+			defer func() { closeSite(t, s, t.Failed()) }()
+			must(t, s.Start())
+			must(t, s.ShortenAbsence())
+			before, err := s.AwaitProtection()
+			must(t, err)
+			saturate(t, s, tier.Pick(0, 25*time.Second, 45*time.Second))
+			after, err := s.AwaitProtection()
+			must(t, err)
+			if after.Term != before.Term || !slices.Equal(after.Metaservers, before.Metaservers) {
+				t.Errorf("term %d with %+v has become term %d with %+v", before.Term, before.Metaservers, after.Term, after.Metaservers)
+			}
+			for _, h := range s.Hosts {
+				if len(h.Exits) > 0 {
+					t.Errorf("the server of %s has ended: %q", h.Name, h.Exits)
+				}
+			}
+			must(t, s.Verify(s.Hosts[0], 0))
+		})
+	}
+}
+
+// saturate writes and reads without a pause. After mostBytes, all objects are small, so that no disk fills up.
+func saturate(t *testing.T, s *Site, duration time.Duration) {
+	const clients, mostBytes = 64, driveSize / 4
+	ctx, cancel := context.WithTimeout(t.Context(), duration)
+	defer cancel()
+	var bytes, succeeded, failed atomic.Int64
+	var running sync.WaitGroup
+	for i := range clients {
+		running.Go(func() {
+			name := fmt.Sprint("load", i)
+			for n := i; ctx.Err() == nil; n++ {
+				size := []int{inlineSize, blockSize, inlineSize, blockSize, largeSize}[n%5]
+				if bytes.Add(int64(size)) > mostBytes {
+					size = inlineSize
+				}
+				writer, reader := s.Hosts[n%len(s.Hosts)].S3, s.Hosts[(n+1)%len(s.Hosts)].S3
+				if s.Ledger.Put(t.Context(), writer, name, size) == nil && s.Ledger.Get(t.Context(), reader, name) == nil {
+					succeeded.Add(1)
+				} else {
+					failed.Add(1)
+				}
+			}
+		})
+	}
+	running.Wait()
+	t.Logf("%d clients have written and read %d objects, and failed at %d", clients, succeeded.Load(), failed.Load())
+	if succeeded.Load() < max(clients, failed.Load()) {
+		t.Error("too few requests have succeeded for a heavy load")
+	}
+}

@@ -1,0 +1,197 @@
+package partial
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+const (
+	// shortestFault is how long a fault lasts even if no request fails.
+	shortestFault = 12 * time.Second
+	// aim is the time until service above which the report marks a scenario.
+	aim = 30 * time.Second
+)
+
+// TestHalfBroken checks the first four rules of the package comment. The scenarios mostly wait, so more run at once than
+// t.Parallel would allow.
+func TestHalfBroken(t *testing.T) {
+	needSites(t)
+	all := tier.Pick(nil, someSeries, everySeries)
+	reports := make([][]string, len(all))
+	places := make(chan struct{}, *atOnce)
+	var running sync.WaitGroup
+	for i, one := range all {
+		places <- struct{}{}
+		running.Go(func() {
+			defer func() { <-places }()
+			reports[i] = one.run(t)
+		})
+	}
+	running.Wait()
+	lines := slices.Concat(reports...)
+	slices.Sort(lines)
+	t.Logf("the time from the fault until service, and from its end until full protection:\n%s", strings.Join(lines, "\n"))
+}
+
+func (r series) run(owner *testing.T) (report []string) {
+	var s *Site
+	for _, sc := range r.scenarios {
+		owner.Run(sc.name(r.layout), func(t *testing.T) {
+			var result result
+			defer func() {
+				report = append(report, result.format(t, sc.name(r.layout)))
+				if s != nil && (t.Failed() || sc.change != nil) {
+					closeSite(t, s, t.Failed())
+					s = nil
+				}
+			}()
+			if s == nil {
+				cfg := Config{Layout: r.layout, Binary: ashlar, Limit: *limit}
+				if sc.change == &Upgrade {
+					cfg.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+				}
+				s = NewSite(owner, cfg)
+				must(t, s.Start())
+			}
+			sc.run(t, s, &result)
+		})
+	}
+	if s != nil {
+		err := s.Verify(s.Hosts[0], 0)
+		if err != nil {
+			owner.Errorf("%v, after all scenarios: %v", r.layout, err)
+		}
+		closeSite(owner, s, err != nil)
+	}
+	return report
+}
+
+func (sc scenario) run(t *testing.T, s *Site, result *result) {
+	defer func() { must(t, s.Ledger.Violations()) }()
+	written := max(0, s.Ledger.Count()-mostExpendable)
+	part, finish := sc.prepare(t, s)
+	want := s.Expect(sc.fault, part)
+	for _, h := range s.Hosts {
+		h.Exits = nil
+	}
+
+	end, err := sc.fault.Strike(s, part)
+	if errors.Is(err, errors.ErrUnsupported) && sc.fault.Scope == OfClock {
+		t.Skip(err)
+	}
+	must(t, err)
+	struck := time.Now()
+	t.Logf("%s: the fault has struck %s, %s", struck.Format(time.TimeOnly), part.Host.Name, part.Drive.Dir)
+	took, err := s.AwaitService(want, struck, shortestFault+sc.fault.Delay)
+	sc.checkExits(t, s, part, want)
+	must(t, err)
+	result.operations, result.service = want.Operations, took
+	// A single machine cannot tell whether its clock is wrong or that of the client.
+	if sc.fault.Scope != OfClock || len(s.Hosts) > 1 {
+		if err := s.AwaitHonestHealth(struck); err != nil {
+			t.Error(err)
+		}
+	}
+	if len(want.Hosts) > 0 {
+		must(t, s.Verify(want.Hosts[0], written))
+	}
+	if sc.isLong {
+		awaitSpareVote(t, s)
+	}
+
+	must(t, end())
+	ended := time.Now()
+	t.Logf("%s: the fault has ended", ended.Format(time.TimeOnly))
+	must(t, finish())
+	_, err = s.AwaitProtection()
+	must(t, err)
+	result.protection = time.Since(ended)
+	_, err = s.AwaitService(s.FullService(), ended, 0)
+	must(t, err)
+	must(t, s.Verify(part.Host, written))
+	sc.checkExits(t, s, part, want)
+}
+
+// prepare begins the change, if there is one, and chooses the part.
+func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() error) {
+	must(t, s.WriteObjects(mostExpendable/2-len(s.expendable)))
+	if sc.isLong {
+		must(t, s.ShortenAbsence())
+	}
+	finish = func() error { return nil }
+	var err error
+	if sc.change != nil {
+		finish, err = sc.change.Begin(s)
+		must(t, err)
+	}
+	_, err = s.AwaitStatus("the moment of the fault", func(st Status) error {
+		part, err = s.FindPart(st, sc.role)
+		switch {
+		case sc.change == nil:
+			return errors.Join(err, s.checkProtection(st))
+		case !sc.change.IsUnderWay(st):
+			return fmt.Errorf("the %s is not under way", sc.change.Name)
+		}
+		return err
+	})
+	must(t, err)
+	return part, finish
+}
+
+// checkExits allows a server to end only if its only disk has failed, and it need not serve.
+func (sc scenario) checkExits(t *testing.T, s *Site, part Part, want Service) {
+	for _, h := range s.Hosts {
+		mayEnd := h == part.Host && sc.fault.Scope == OfDisk && !slices.Contains(want.Hosts, h)
+		if len(h.Exits) > 0 && !mayEnd {
+			t.Errorf("the server of %s has ended %d times, first with: %s", h.Name, len(h.Exits), h.Exits[0])
+		}
+		h.Exits = nil
+	}
+}
+
+func awaitSpareVote(t *testing.T, s *Site) {
+	_, err := s.AwaitStatus("a spare to take the vote", func(st Status) error {
+		voters, responding := st.Voters()
+		if len(voters) < seats {
+			t.Fatalf("the number of voters has fallen: %+v", st.Metaservers)
+		}
+		if len(voters) != seats || responding != seats {
+			return fmt.Errorf("the metaservers are %+v", st.Metaservers)
+		}
+		return nil
+	})
+	must(t, err)
+}
+
+// result is a line of the report. A time is zero if it was not measured.
+type result struct {
+	operations          []Operation
+	service, protection time.Duration
+}
+
+func (r result) format(t *testing.T, name string) string {
+	seconds := func(d time.Duration) string {
+		if d == 0 {
+			return "-"
+		}
+		return fmt.Sprintf("%.0f s", d.Seconds())
+	}
+	note := ""
+	switch {
+	case t.Failed():
+		note = "FAILED"
+	case t.Skipped():
+		note = "skipped"
+	case r.service > aim:
+		note = "above the aim"
+	}
+	return fmt.Sprintf("%-48s %-16s %6s %6s  %s", name, fmt.Sprint(r.operations), seconds(r.service), seconds(r.protection), note)
+}

@@ -1,0 +1,80 @@
+package partial
+
+import "slices"
+
+// scenario is one fault at one part. Its subtest is LAYOUT/FAULT/ROLE, with -during-CHANGE or -for-long after the role.
+type scenario struct {
+	fault  Fault
+	role   Role
+	change *Change
+	// isLong means that the fault lasts until a spare has taken the vote.
+	isLong bool
+}
+
+func (sc scenario) name(l Layout) string {
+	name := l.String() + "/" + sc.fault.Name + "/" + string(sc.role)
+	switch {
+	case sc.change != nil:
+		name += "-during-" + sc.change.Name
+	case sc.isLong:
+		name += "-for-long"
+	}
+	return name
+}
+
+// series is scenarios that follow each other on one cluster. After a failure or a change, the next gets a new one.
+type series struct {
+	layout    Layout
+	scenarios []scenario
+}
+
+func on(l Layout, scenarios ...[]scenario) series { return series{l, slices.Concat(scenarios...)} }
+
+func at(role Role, faults ...Fault) (all []scenario) {
+	for _, f := range faults {
+		all = append(all, scenario{fault: f, role: role})
+	}
+	return all
+}
+
+func during(c *Change, role Role, f Fault) []scenario {
+	return []scenario{{fault: f, role: role, change: c}}
+}
+
+func forLong(role Role, f Fault) []scenario { return []scenario{{fault: f, role: role, isLong: true}} }
+
+var (
+	diskFaults  = []Fault{DiskDies, DiskReadOnly, DiskHangs, DiskHangsCold, DiskHangsAtBoot, DiskFull, DiskNearlyFull, DiskLate}
+	linkFaults  = []Fault{MachineOff, NoCallsIn, NoCallsOut, OneLinkOneWay, OldConnections}
+	clockFaults = []Fault{ClockAhead, ClockBehind, ClockLeaps, BootIn1970, BootAhead}
+
+	// fourWithCopies is for a fault on top of a dead disk, which 4+2 on four machines does not survive.
+	fourWithCopies = Layout{Machines: 4, Disks: 2}
+)
+
+// everySeries is the release tier, the longest first.
+var everySeries = []series{
+	on(FourMachines, at(Leader, diskFaults...), at(Leader, DNSAway), at(Voter, DiskNearlyFull)),
+	on(ThreeMachines, at(Leader, diskFaults...), at(Voter, DiskNearlyFull, DiskFull, DiskHangsCold)),
+	on(ThreeMachines, at(Leader, linkFaults...), at(Voter, linkFaults[1:]...), at(Leader, DNSAway, DNSFirstAway, DNSSlow)),
+	on(FourDisks, at(Leader, diskFaults...), at(Voter, DiskHangsCold, DiskNearlyFull), at(Spare, DiskHangsCold, DiskLate), at(Leader, DNSAway, BootIn1970)),
+	on(TwoDisks, at(Leader, diskFaults...), at(Voter, DiskDies, DiskReadOnly, DiskHangsCold, DiskFull), at(Leader, BootIn1970)),
+	on(OneDisk, at(Leader, diskFaults...), at(Leader, clockFaults...), at(Leader, DNSAway)),
+	on(TwoMachines, at(Spare, linkFaults...), at(Spare, DiskHangsCold, DiskNearlyFull, ClockBehind), at(Leader, DiskDies, DiskReadOnly, DNSSlow)),
+	on(FourMachines, at(Leader, linkFaults...), at(Spare, NoCallsIn, ClockBehind), forLong(Voter, MachineOff)),
+	on(ThreeMachines, at(Leader, clockFaults...), at(Voter, ClockAhead, BootIn1970)),
+	on(FourDisks, during(&Growth, Leader, DiskHangsCold), during(&Drain, Voter, DiskReadOnly), forLong(Voter, DiskReadOnly)),
+	on(ThreeMachines, during(&Growth, Leader, NoCallsIn), during(&Growth, Voter, DiskNearlyFull)),
+	on(ThreeMachines, during(&Upgrade, Leader, NoCallsIn), during(&Upgrade, Voter, DiskHangsCold)),
+	on(FourMachines, during(&Drain, Leader, NoCallsIn), forLong(Leader, DiskHangsCold)),
+	on(fourWithCopies, during(&Repair, Leader, DiskHangsCold), during(&Repair, Leader, NoCallsIn)),
+}
+
+// someSeries is the full tier.
+var someSeries = []series{
+	on(ThreeMachines, at(Leader, NoCallsIn, DNSAway), at(Voter, DiskNearlyFull)),
+	on(FourDisks, at(Leader, DiskHangsCold, DiskLate), forLong(Voter, DiskReadOnly)),
+	on(TwoDisks, at(Leader, DiskDies, DiskFull)),
+	on(OneDisk, at(Leader, DiskReadOnly, BootIn1970)),
+	on(ThreeMachines, during(&Growth, Leader, NoCallsIn)),
+}

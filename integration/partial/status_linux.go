@@ -1,0 +1,167 @@
+package partial
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ashlar/ashlar/integration/machines"
+)
+
+// seats is the number of voters of a cluster that is large enough.
+const seats = 3
+
+// Status is a part of what `ashlar status` prints.
+type Status struct {
+	Term     uint64
+	Paused   []string
+	AtRisk   int `json:"at_risk_blocks"`
+	Counters struct {
+		Moving int `json:"moving_blocks"`
+	}
+	Survives    *Survival
+	SurvivesNow *Survival `json:"survives_now"`
+	Metaservers []struct {
+		ID, Machine, Role string
+		Answers           bool
+	}
+	Blockservers []struct {
+		Node                  int
+		Zone, State           string
+		Reachable, Full, Away bool
+		BadDisks              int `json:"bad_disks"`
+	}
+}
+
+// Survival says what the loss of any disk, and of any machine, would do.
+type Survival struct {
+	Disk, Machine struct {
+		Data         string
+		KeepsRunning bool `json:"keeps_running"`
+	}
+}
+
+// Voters returns the sorted ids of the voters, and how many of them respond.
+func (st Status) Voters() (ids []string, responding int) {
+	for _, m := range st.Metaservers {
+		if m.Role == string(Leader) || m.Role == string(Voter) {
+			ids = append(ids, m.ID)
+			if m.Answers {
+				responding++
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids, responding
+}
+
+// AwaitStatus waits for a status from the leader that passes check.
+func (s *Site) AwaitStatus(what string, check func(Status) error) (st Status, err error) {
+	err = s.Await(what, func() error {
+		st = Status{}
+		// The exit code also says whether the cluster is well.
+		text, err := s.Hosts[s.informant].Ask("status", "-o", "json")
+		if json.Unmarshal([]byte(text), &st) != nil || st.SurvivesNow == nil {
+			s.changeInformant()
+			return errors.Join(errors.New("no status from a leader"), err)
+		}
+		return check(st)
+	})
+	return st, err
+}
+
+// AwaitProtection waits until all servers work, no block is at risk, and the site survives what its shape allows.
+func (s *Site) AwaitProtection() (Status, error) {
+	return s.AwaitStatus("full protection", s.checkProtection)
+}
+
+// countSeats returns the number of voters. With fewer than three machines, the first has them all.
+func (s *Site) countSeats() int {
+	if len(s.Hosts) >= seats {
+		return seats
+	}
+	return min(seats, len(s.Hosts[0].Drives))
+}
+
+func (s *Site) checkProtection(st Status) error {
+	drives := 0
+	for _, h := range s.Hosts {
+		drives += len(h.Drives)
+	}
+	for _, n := range st.Blockservers {
+		if !n.Reachable || n.Full || n.Away || n.BadDisks > 0 || !slices.Contains([]string{"up", "draining", "drained"}, n.State) {
+			return fmt.Errorf("a node is %+v", n)
+		}
+	}
+	for _, m := range st.Metaservers {
+		if !m.Answers {
+			return fmt.Errorf("a metaserver is %+v", m)
+		}
+	}
+	now := *st.SurvivesNow
+	switch _, voters := st.Voters(); {
+	case len(st.Blockservers) != drives:
+		return fmt.Errorf("%d drives have %d nodes", drives, len(st.Blockservers))
+	case voters != s.countSeats():
+		return fmt.Errorf("the metaservers are %+v", st.Metaservers)
+	case st.AtRisk > 0 || len(st.Paused) > 0:
+		return fmt.Errorf("%d blocks are at risk, and this work is paused: %v", st.AtRisk, st.Paused)
+	case st.Survives == nil || now != *st.Survives,
+		drives > 1 && now.Disk.Data != "kept",
+		voters == seats && !now.Disk.KeepsRunning,
+		len(s.Hosts) >= seats && (now.Machine.Data != "kept" || !now.Machine.KeepsRunning):
+		return fmt.Errorf("it survives %+v, and with all servers %+v", now, st.Survives)
+	}
+	return nil
+}
+
+// Role is what a part does for the metadata.
+type Role string
+
+// The roles. A Voter does not lead, and a Spare has no vote.
+const (
+	Leader Role = "leader"
+	Voter  Role = "voter"
+	Spare  Role = "spare"
+)
+
+// Part is what a fault strikes: a drive, or its machine.
+type Part struct {
+	Host  *Host
+	Drive *machines.Drive
+	Role  Role
+}
+
+// FindPart returns the first drive with this role. If possible, a Spare is on a machine without a vote. No drive may hang.
+func (s *Site) FindPart(st Status, role Role) (Part, error) {
+	var found []Part
+	votes := map[*Host]bool{}
+	for _, h := range s.Hosts {
+		for _, d := range h.Drives {
+			has := findRole(st, d)
+			votes[h] = votes[h] || has != Spare
+			if has == role {
+				found = append(found, Part{h, d, role})
+			}
+		}
+	}
+	if len(found) == 0 {
+		return Part{}, fmt.Errorf("no drive has a %s: %+v", role, st.Metaservers)
+	}
+	return found[max(0, slices.IndexFunc(found, func(p Part) bool { return !votes[p.Host] }))], nil
+}
+
+func findRole(st Status, d *machines.Drive) Role {
+	var identity struct{ Server string }
+	text, _ := os.ReadFile(filepath.Join(d.Dir, "meta", "ashlar-meta.json"))
+	_ = json.Unmarshal(text, &identity)
+	for _, m := range st.Metaservers {
+		if role := Role(m.Role); m.ID == identity.Server && (role == Leader || role == Voter) {
+			return role
+		}
+	}
+	return Spare
+}
