@@ -8,10 +8,12 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/dispatch/health"
+	"github.com/ashlar/ashlar/metaserver/state"
 )
 
 // contacts tracks which other members are reachable. Leaders and followers both probe each member periodically. The
-// result is only for display.
+// result is displayed, and says when a spare should replace a member.
 type contacts struct {
 	mu sync.Mutex
 	of map[string]contact
@@ -24,6 +26,9 @@ type contact struct {
 	misses   int
 	// why is the reason that the last probe failed (dispatch.WhySilent).
 	why string
+	// firstMiss is read from the monotonic clock. isAway is set once the cluster's away time has passed since then.
+	firstMiss time.Time
+	isAway    bool
 }
 
 const (
@@ -65,6 +70,10 @@ func (s *Server) askMembers(ctx context.Context) {
 				c = contact{answered: s.cfg.now()}
 			} else {
 				c.misses, c.why = c.misses+1, dispatch.WhySilent(err)
+				if c.misses == 1 {
+					c.firstMiss = time.Now()
+				}
+				c.isAway = s.isAwayAfter(time.Since(c.firstMiss))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -83,6 +92,11 @@ func (s *Server) askMembers(ctx context.Context) {
 	s.contacts.of = now
 }
 
+func (s *Server) isAwayAfter(silence time.Duration) bool {
+	row, err := readStale(s.replica, state.ClusterRow)
+	return err == nil && silence >= health.AwayAfter(row.GetSettings())
+}
+
 // lastRound returns the results of the latest round of probes. The returned map is immutable.
 func (c *contacts) lastRound() map[string]contact {
 	c.mu.Lock()
@@ -95,7 +109,7 @@ func (c *contacts) silent() map[string]api.Silence {
 	out := map[string]api.Silence{}
 	for id, one := range c.lastRound() {
 		if one.misses >= silentMisses {
-			out[id] = api.Silence{Since: one.answered, Why: one.why}
+			out[id] = api.Silence{Since: one.answered, Why: one.why, Away: one.isAway}
 		}
 	}
 	return out

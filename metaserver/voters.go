@@ -28,7 +28,7 @@ const (
 func Wanted(members []*pb.MetaMember, machine string) int {
 	var known []suffrage.Member
 	for _, m := range members {
-		known = append(known, suffrage.Member{ID: m.GetId(), Machine: m.GetMachine(), Voter: m.GetVoter(), Answers: !m.GetSilent()})
+		known = append(known, suffrage.Member{ID: m.GetId(), Machine: m.GetMachine(), Voter: m.GetVoter(), Answers: !m.GetSilent(), Away: m.GetAway()})
 	}
 	return suffrage.Wanted(known, machine)
 }
@@ -76,6 +76,12 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 	}
 	group := s.replica.Configuration()
 	members := describeRoles(group, rows, s.ID())
+	silent := s.contacts.silent()
+	for i, m := range members {
+		if silent[m.ID].Away {
+			members[i].Away, members[i].Answers = true, false
+		}
+	}
 	if suffrage.Next(members) == step {
 		return step, nil // nobody needs to be asked
 	}

@@ -128,6 +128,30 @@ func TestVotersFollowMachines(t *testing.T) {
 	g.expectObject("without b")
 }
 
+func TestASpareTakesTheVoteOfAnAwayMachine(t *testing.T) {
+	t.Parallel()
+	g := startMachines(t, "a", "b", "c")
+	g.awaitRoles("a b c")
+	g.put("before")
+	g.stop(2)
+	wait.Until(t, "c is silent", func() bool { return slices.ContainsFunc(g.status().GetMembers(), (*pb.MetaMember).GetSilent) })
+	if n := metaserver.Wanted(g.status().GetMembers(), "d"); n != 0 {
+		t.Errorf("a short outage asks for %d spare metaservers", n)
+	}
+	g.mustCall(protocol.PathWorkSet, &pb.WorkSetRequest{DownAfterMs: new(uint64(1000)), AwayAfterMs: new(uint64(1000))}, &pb.WorkSetAnswer{})
+	wait.Until(t, "a spare is wanted", func() bool { return metaserver.Wanted(g.status().GetMembers(), "d") == 1 })
+	if got := g.roles(); got != "a b c" {
+		t.Errorf("without a spare, the roles are %s", got)
+	}
+	g.add("d")
+	g.awaitRoles("a b d")
+	g.start(2)
+	g.awaitRemoved(2)
+	g.stop(1)
+	g.put("after")
+	g.expectObject("before")
+}
+
 // TestANonvoterIsReplaced: a non-voter that comes back on an empty folder takes its old place, and gets a
 // vote when it runs without its label.
 func TestANonvoterIsReplaced(t *testing.T) {

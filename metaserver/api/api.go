@@ -66,6 +66,8 @@ type Group struct {
 type Silence struct {
 	Since time.Time
 	Why   string
+	// Away means that the silence has lasted so long that a spare should replace the member.
+	Away bool
 }
 
 // Membership changes the group. Only the leader can; other members respond with not-leader.

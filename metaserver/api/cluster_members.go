@@ -16,7 +16,7 @@ func (g Group) describeMembers(members []*pb.MetaMember) {
 		m.Leader = m.GetId() == g.Leader
 		m.Voter = slices.Contains(g.Voters, m.GetId())
 		silence, silent := g.Silent[m.GetId()]
-		m.Silent, m.WhySilent = silent, silence.Why
+		m.Silent, m.WhySilent, m.Away = silent, silence.Why, silence.Away
 		if !silence.Since.IsZero() {
 			m.SilentSinceUnixMs = silence.Since.UnixMilli()
 		}

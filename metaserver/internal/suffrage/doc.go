@@ -12,14 +12,17 @@
 // leader's. A member without a label is a machine of its own. It gets its vote when it joins, and
 // no step changes it.
 //
+// A voter that has been unreachable for long is away. A spare takes its seat: a metaserver on another disk of its machine,
+// or, if three machines vote, on a fourth machine (replace.go).
+//
 // Invariants, by name:
 //   - No weaker group: if the Raft group would keep its quorum after losing some member or machine, it still would
 //     after a membership change. The exception is going from one voter to two. On one machine, that puts every entry on
 //     a second disk. Across machines, it is the only way to reach three voters, and happens only when the third is
-//     ready.
-//   - An outage removes nobody: a member is removed or demoted only if it would also be surplus with all members
-//     reachable. An outage can only delay a membership change, or decide between equivalent members.
-//   - A machine keeps its last voter while three machines have members, or while the third machine is moving its
-//     metaserver to another disk.
+//     ready. A promoted spare is also needed for the quorum until the next step, which retires the away voter.
+//   - An outage never lowers the number of voters below three: a member is removed or demoted only if it would also be
+//     surplus with all members reachable. An outage can add a voter, delay a change, or decide between equivalent members.
+//   - Unless four machines vote, a machine keeps its last voter while three machines have members, or while the third
+//     machine is moving its metaserver to another disk.
 //   - The leader transfers leadership before it is removed or demoted.
 package suffrage

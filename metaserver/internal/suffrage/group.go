@@ -21,6 +21,8 @@ type Member struct {
 	Voter, Leader bool
 	// Answers is set if the member is reachable, and CaughtUp if it also has nearly all Raft log entries.
 	Answers, CaughtUp bool
+	// Away is set if the member has been unreachable for so long that a spare should replace it.
+	Away bool
 }
 
 func (m Member) isReady() bool { return m.Answers && m.CaughtUp }

@@ -29,6 +29,9 @@ func Next(members []Member, moving ...string) Step {
 	if len(g) == 0 || !hasQuorumWithout(members, nil) {
 		return Step{}
 	}
+	if s := g.replaceVoter(members); s != (Step{}) {
+		return s
+	}
 	steps := g.gather()
 	if slices.ContainsFunc(moving, func(label string) bool { return g.find(label) < 0 }) {
 		steps = slices.DeleteFunc(steps, func(s Step) bool { return s.Action == Demote })

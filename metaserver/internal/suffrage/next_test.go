@@ -10,14 +10,14 @@ import (
 )
 
 // parse reads members such as "a1* a2 b1-!". The letter is the machine, and u means none. The marks are
-// * leader, - non-voter, ! silent, ~ behind, + more disks.
+// * leader, - non-voter, ! silent, !! away, ~ behind, + more disks.
 func parse(text string) (members []Member) {
 	for word := range strings.FieldsSeq(text) {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
 		members = append(members, Member{
 			ID: word[:2], Address: word[:2], Machine: strings.TrimPrefix(word[:1], "u"),
 			Voter: !has("-"), Leader: has("*"), Answers: !has("!"), CaughtUp: !has("!") && !has("~"),
-			Disks: strings.Count(word, "+"),
+			Disks: strings.Count(word, "+"), Away: has("!!"),
 		})
 	}
 	return members
@@ -68,6 +68,17 @@ func TestNext(t *testing.T) {
 		{"two machines are left", "b1 c1*", "demote b1"},
 		{"two are left, one with more disks", "b1+ c1*", "transfer b1, demote c1"},
 		{"two are left, one with two voters", "a1 a2 a3 b1*", "transfer a1, demote b1"},
+		{"a spare machine", "a1!! b1* c1 d1-", "promote d1, retire a1"},
+		{"a spare disk", "a1* a2!! a3 a4-", "promote a4, retire a2"},
+		{"a spare disk beside a second machine", "a1* a2!! a3 a4- b1-", "promote a4, retire a2"},
+		{"a spare disk before a spare machine", "a1!! a2- b1* c1 d1-", "promote a2, retire a1, retire d1"},
+		{"no spare", "a1!! b1* c1", ""},
+		{"a spare that is behind", "a1!! b1* c1 d1-~", ""},
+		{"no second vote for a machine", "a1!! b1* b2- c1", ""},
+		{"no vote for the second machine", "a1* a2!! a3 b1-", ""},
+		{"the away machine returns halfway", "a1 b1 c1 d1*", "retire c1"},
+		{"the away disk returns halfway", "a1* a2 a3 a4", "retire a4"},
+		{"an away voter among five", "a1* b1 c1!! u1 u2 d1-", ""},
 		{"no quorum", "a1* a2! a3-", ""},
 		{"no labels", "u1* u2 u3-", ""},
 		{"one without a label is first", "u1* a1-", ""},
@@ -119,6 +130,9 @@ func TestWanted(t *testing.T) {
 		{"a1* b1- c1-!", 3, 1, 1},
 		{"a1* a2 b1 c1", 1, 1, 0},
 		{"a1! b1* c1", 1, 1, 0},
+		{"a1!! b1* c1", 1, 1, 1},
+		{"a1!! a2- b1* c1", 1, 1, 0},
+		{"a1!! b1* c1 e1-", 1, 1, 0},
 		{"b1* c1", 1, 1, 1},
 		{"u1*", 1, 1, 1},
 		{"u1* u2 u3", 0, 0, 0},
@@ -151,7 +165,7 @@ func drawGroup(r *rand.Rand) []Member {
 	var words []string
 	for i := range 1 + r.IntN(7) {
 		word := fmt.Sprintf("%c%d", "aaabbcdu"[r.IntN(8)], i)
-		words = append(words, word+[]string{"", "-"}[r.IntN(2)]+[]string{"", "", "", "", "!", "~"}[r.IntN(6)])
+		words = append(words, word+[]string{"", "-"}[r.IntN(2)]+[]string{"", "", "", "", "!", "!!", "~"}[r.IntN(7)])
 	}
 	leader := r.IntN(len(words))
 	words[leader] = words[leader][:2] + "*"
@@ -176,6 +190,13 @@ func isAny(Member) bool     { return true }
 // checkStep returns the invariant that s breaks, or "".
 func checkStep(before []Member, s Step) string {
 	after, m := apply(before, s), before[slices.IndexFunc(before, func(m Member) bool { return m.ID == s.ID })]
+	// The promotion of a spare is judged together with the step that must follow it.
+	if s.Action == Promote && count(before, isVoter) == Seats {
+		next := Next(after)
+		if next.Action == Retire && slices.ContainsFunc(before, func(x Member) bool { return x.ID == next.ID && x.Voter && x.Away }) {
+			after = apply(after, next)
+		}
+	}
 	for _, x := range before {
 		for _, lost := range []string{x.ID, x.Machine} {
 			if works(before, lost) && !works(after, lost) && !(s.Action == Promote && count(before, isVoter) == 1) {
@@ -191,6 +212,7 @@ func checkStep(before []Member, s Step) string {
 		return "the leader and members without a label stay"
 	case (s.Action == Promote || s.Action == Transfer) && !m.isReady(), s.Action == Transfer && !m.Voter:
 		return "only who is ready gets a role"
+	case s.Action == Retire && m.Voter && count(after, isVoter) == Seats && len(machinesOf(after, isVoter)) == min(len(voting), Seats):
 	case s.Action == Demote && len(machines) != 2,
 		s.Action == Retire && m.Voter && (len(machines) < Seats || voting[m.Machine] == 1),
 		s.Action == Retire && machines[m.Machine] == 1 && len(voting) < Seats:
@@ -254,6 +276,7 @@ func TestRandomGrowth(t *testing.T) {
 			switch m := &members[r.IntN(len(members))]; r.IntN(4) {
 			case 0:
 				m.Answers = m.Leader || !m.Answers
+				m.Away = !m.Answers && r.IntN(2) == 0
 			case 1:
 				start(labels[r.IntN(len(labels))])
 			default:
@@ -261,7 +284,7 @@ func TestRandomGrowth(t *testing.T) {
 			}
 		}
 		for i := range members {
-			members[i].Answers = true
+			members[i].Answers, members[i].Away = true, false
 		}
 		for rounds := 0; step() || slices.ContainsFunc(labels, start); rounds++ {
 			if rounds == 2*mostSteps {

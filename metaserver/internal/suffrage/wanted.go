@@ -1,5 +1,7 @@
 package suffrage
 
+import "slices"
+
 // Wanted returns how many metaservers the machine with this label should run: 0, 1 or Seats. A machine that runs more
 // must leave them running, because only the leader removes members (see Next).
 func Wanted(members []Member, label string) int {
@@ -10,10 +12,14 @@ func Wanted(members []Member, label string) int {
 		return Seats
 	case at >= 0:
 		return 1
-	// Run a metaserver if fewer than Seats machines have one. An unreachable voter is included until an operator
-	// removes it; an unreachable non-voter is not.
-	case count(g, func(m machine) bool { return m.votes() || m[0].Answers }) < Seats:
+	// Run a metaserver if fewer than Seats machines have one.
+	case count(g, machine.holdsSeat) < Seats:
 		return 1
 	}
 	return 0
+}
+
+// holdsSeat reports whether the machine has a reachable member, or a voter that is not away.
+func (m machine) holdsSeat() bool {
+	return slices.ContainsFunc(m, func(x Member) bool { return x.Answers || x.Voter && !x.Away })
 }

@@ -80,7 +80,7 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	m.setServers(servers)
 	m.tellBlockservers()
 	removal := m.removeLost(ctx, status)
-	started, err = m.addMetaserver(status.GetMembers())
+	started, err = m.addMetaserver(ctx, status.GetMembers())
 	if started && err == nil {
 		// Removing a Raft member makes status stale, so skip the other steps in a round that attempts a removal.
 		hasTried, err := m.retireMisplaced(ctx, status.GetMembers())
@@ -94,7 +94,11 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.
 // It reports whether nothing is left to wait for.
-func (m *Machine) addMetaserver(members []*pb.MetaMember) (done bool, err error) {
+func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember) (done bool, err error) {
+	replaceable, err := m.findReplaceable(members)
+	if err != nil {
+		return false, err
+	}
 	r := m.snapshot()
 	wanted := metaserver.Wanted(members, r.Name)
 	var spare *disk
@@ -103,17 +107,19 @@ func (m *Machine) addMetaserver(members []*pb.MetaMember) (done bool, err error)
 	for _, d := range m.disks {
 		s, has := m.metas[d]
 		switch {
+		case has && slices.Contains(replaceable, d.id):
+			count--
 		case m.troubleOf(d.id) != nil:
 		case has:
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that should run several metaservers is the only one with voters, so wait until each is a voter.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
-		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.freeMetaNumber() != 0 && m.takesMetaserver(d):
+		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable) && m.takesMetaserver(d):
 			spare = d
 		}
 	}
 	m.mu.Unlock()
-	if starting || count >= wanted || spare == nil {
+	if starting || count >= wanted || spare == nil || m.isSpareJoining(ctx, members) {
 		return !starting, nil
 	}
 	if err := m.assignMetaNumber(spare); err != nil {

@@ -100,6 +100,8 @@ type metaEntry struct {
 	// Number is the metaserver's index on this machine, starting at 1. It determines the metaserver's ports.
 	Number int    `json:"number"`
 	ID     string `json:"id,omitempty"`
+	// isRetired is set if the metaserver has left the Raft group while its disk was failed (spare.go).
+	isRetired bool
 }
 
 func (r record) clone() record {
@@ -139,7 +141,7 @@ func (r *record) freeSlot() int {
 
 // freeMetaNumber returns the lowest metaserver number not assigned to any disk; 0 if all are taken.
 func (r *record) freeMetaNumber() int {
-	for number := 1; number <= maxMetaservers; number++ {
+	for number := 1; number <= maxMetaNumber; number++ {
 		if !slices.ContainsFunc(r.Disks, func(e entry) bool { return e.Meta.Number == number }) {
 			return number
 		}

@@ -80,7 +80,7 @@ func FuzzMarker(f *testing.F) {
 func TestNoTwoRolesShareAPort(t *testing.T) {
 	const peersPort = 70
 	ports := []int{S3Port, ConsolePort, peersPort}
-	for n := range maxMetaservers {
+	for n := range maxMetaNumber {
 		ports = append(ports, clientPorts+n, raftPorts+n, adminPorts+n)
 	}
 	for slot := range maxDisks {

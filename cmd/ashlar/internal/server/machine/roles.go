@@ -297,7 +297,7 @@ func (m *Machine) assignMetaNumber(d *disk) error {
 		}
 	})
 	if err == nil && m.entry(d).Meta.Number == 0 {
-		return refuse("%s would be metaserver %d of this machine, and there are ports for %d", d.file(metaFolder), maxMetaservers+1, maxMetaservers)
+		return refuse("%s would be metaserver %d of this machine, and there are ports for %d", d.file(metaFolder), maxMetaNumber+1, maxMetaNumber)
 	}
 	return err
 }

@@ -1,0 +1,76 @@
+package machine
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A spare disk starts a metaserver in place of one on a failed disk, once the leader calls that one away. The leader
+// then moves the vote. The failed disk may return at any time, so its metaserver keeps its ports while this process
+// runs, and the spare may need a number above maxMetaservers.
+
+// maxMetaNumber is how many metaservers a machine has ports for.
+const maxMetaNumber = raftPorts - clientPorts
+
+// MarshalJSON omits numbers above maxMetaservers, which earlier releases refuse, and those of retired metaservers. So
+// the next start gives a spare the ports of its predecessor.
+func (e metaEntry) MarshalJSON() ([]byte, error) {
+	if e.Number > maxMetaservers || e.isRetired {
+		e.Number = 0
+	}
+	type stored metaEntry
+	return json.Marshal(stored(e))
+}
+
+// findReplaceable returns the ids of the failed or missing disks whose metaservers are away, or have left the Raft
+// group. It records the latter as retired.
+func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err error) {
+	var retired []string
+	m.mu.Lock()
+	for _, e := range m.record.Disks {
+		at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID })
+		if e.Meta.ID == "" || m.troubleOf(e.ID) == nil || at >= 0 && !members[at].GetAway() {
+			continue
+		}
+		disks = append(disks, e.ID)
+		if at < 0 && !e.Meta.isRetired {
+			retired = append(retired, e.Meta.ID)
+		}
+	}
+	m.mu.Unlock()
+	if len(retired) == 0 {
+		return disks, nil
+	}
+	return disks, m.update(func(r *record) {
+		for i, e := range r.Disks {
+			if slices.Contains(retired, e.Meta.ID) {
+				r.Disks[i].Meta.isRetired = true
+			}
+		}
+	})
+}
+
+// hasRoomForMetaserver reports whether fewer than maxMetaservers disks have one, apart from the replaceable disks.
+func (r *record) hasRoomForMetaserver(replaceable []string) bool {
+	count := 0
+	for _, e := range r.Disks {
+		if e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID) {
+			count++
+		}
+	}
+	return count < maxMetaservers && r.freeMetaNumber() != 0
+}
+
+// isSpareJoining reports whether another machine's spare is still receiving the metadata. The cluster's status omits
+// it until then, so every other machine would ask the leader for a copy too.
+func (m *Machine) isSpareJoining(ctx context.Context, members []*pb.MetaMember) bool {
+	if !slices.ContainsFunc(members, (*pb.MetaMember).GetAway) {
+		return false
+	}
+	listed, err := admin.New(m.client).Members(ctx, false)
+	return err == nil && slices.ContainsFunc(listed.GetMembers(), func(x *pb.MetaMember) bool { return x.GetClientAddress() == "" && !x.GetSilent() })
+}

@@ -1,0 +1,40 @@
+package suffrage
+
+import "slices"
+
+// replaceVoter returns the next of the two steps that give an away voter's seat to a spare: the spare is promoted, and
+// then the surplus voter retires. Groups with a voter without a label are left to the operator, who has chosen their
+// size.
+func (g group) replaceVoter(members []Member) Step {
+	voters := slices.DeleteFunc(slices.Concat(g...), func(m Member) bool { return !m.Voter })
+	machines := count(g, machine.votes)
+	isSpread := machines >= Seats
+	if slices.ContainsFunc(voters, func(m Member) bool { return m.Machine == "" }) || !isSpread && machines != 1 {
+		return Step{}
+	}
+	if len(voters) == Seats+1 && machines != Seats { // With three machines, spread retires the surplus voter.
+		return g.retireSurplus(voters, members)
+	}
+	away := slices.IndexFunc(voters, func(m Member) bool { return m.Away && !m.Answers })
+	if len(voters) != Seats || away < 0 {
+		return Step{}
+	}
+	for _, m := range g {
+		spare := slices.IndexFunc(m, func(x Member) bool { return !x.Voter && x.isReady() })
+		if spare >= 0 && (m.label() == voters[away].Machine || isSpread && !m.votes()) {
+			return Step{Promote, m[spare].ID}
+		}
+	}
+	return Step{}
+}
+
+// retireSurplus retires the unreachable one of four voters. If that one has returned in the meantime, any follower goes.
+func (g group) retireSurplus(voters, members []Member) Step {
+	slices.SortStableFunc(voters, func(a, b Member) int { return trueFirst(a.Answers, b.Answers) })
+	for _, m := range slices.Backward(voters) {
+		if s := (Step{Retire, m.ID}); !m.Leader && !g.isWeakenedBy(s, members) {
+			return s
+		}
+	}
+	return Step{}
+}
