@@ -64,7 +64,9 @@ func (c *Client) runPut(ctx context.Context, bucket, name string, r io.Reader, o
 	p := c.newPut(bucket, name, o, newSource(r))
 	defer p.uploaded()
 	ctx, own := follow(ctx)
+	p.reservation = &reservation{put: p}
 	obj, err := p.putContent(ctx, r)
+	p.reservation.end(err)
 	if o.stats != nil {
 		*o.stats = p.counters.snapshot()
 	}
@@ -108,6 +110,8 @@ type put struct {
 	source   *source
 	counters counters
 	request  pb.CommitRequest
+	// reservation is nil for copies and pulls.
+	reservation *reservation
 	// session is the client session that owns the staged upload. It is set only if the block list is too long for one
 	// request.
 	session *meta.Session

@@ -18,7 +18,13 @@ func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece,
 	c := p.client
 	var hash Hash
 	hash, pc.PageHashes = blockindex.Sum(pc.Plain)
-	if !pg.setHash(b, hash) || p.isLive(ctx, b) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b)) {
+	isStored := !pg.setHash(b, hash) || p.isLive(ctx, b) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b))
+	if err := p.reservation.extend(ctx, b.offset+int64(b.size)); err != nil {
+		b.err = err
+		c.releasePiece(pc)
+		return
+	}
+	if isStored {
 		if keep {
 			p.singlePiece = pc
 		} else {
@@ -28,6 +34,7 @@ func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece,
 		p.addProgress(b.size)
 		return
 	}
+	p.reservation.addStored(b.size)
 	p.sendBlock(ctx, pg, b, pc, keep)
 }
 

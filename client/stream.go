@@ -115,11 +115,8 @@ func (p *put) cutStream(ctx context.Context, cancel context.CancelCauseFunc, k *
 
 func (p *put) startBlock(ctx context.Context, cancel context.CancelCauseFunc, pg *page, pc *cut.Piece) {
 	b := pg.addBlock(pc)
-	beginsPage := len(pg.blocks) == 1
 	pg.transfers.Go(func() {
-		if p.storeBlock(ctx, pg, b, pc, false); beginsPage && b.err == nil {
-			b.err = p.checkQuota(ctx, b.offset+int64(b.size))
-		}
+		p.storeBlock(ctx, pg, b, pc, false)
 		if b.err != nil {
 			cancel(b.err)
 		}

@@ -23,7 +23,7 @@ const (
 // WithSizeHint says how many bytes the content of a put will have. In a bucket with Bucket.CodeWrites, the put can then
 // cut its end into smaller blocks that fill a stripe. Those deduplicate only against an end that was chunked in the
 // same way. A regular file needs no hint. A negative one means that the size is unknown, and a wrong one costs only
-// space.
+// space. Under a quota, the put reserves that space, and fails early if it does not fit.
 func WithSizeHint(bytes int64) Option {
 	return Option{"WithSizeHint", verbPut, func(o *options) { o.sizeHint = bytes }}
 }

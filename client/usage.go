@@ -97,31 +97,13 @@ func quotaToWire(quota *int64) *uint64 {
 }
 
 // CheckQuota returns ErrQuotaExceeded if a put of size bytes under this name would fail with it now. It reserves
-// nothing: the commit decides. Put calls it by itself for long content, if the bucket or its owner has a quota.
+// nothing: the commit decides. Put checks by itself before it stores blocks, and also counts other running puts.
 // It needs feature level 3.
 func (c *Client) CheckQuota(ctx context.Context, bucket, name string, size int64) error {
 	if err := c.requireUsage(ctx); err != nil {
 		return err
 	}
 	return c.Ask(ctx, protocol.PathQuotaCheck, &pb.QuotaCheckRequest{Bucket: bucket, Name: name, Size: uint64(max(size, 0))}, &pb.QuotaCheckAnswer{})
-}
-
-// minCheckedPut is the size at or above which a put checks the bucket's quota early, to avoid uploading data that the
-// commit would refuse.
-const minCheckedPut = 8 << 20
-
-// checkQuota fails a put early if it exceeds the quota. done is a lower bound for its size. The response about its
-// first block has reported whether the bucket has a quota, so other buckets cost no request.
-func (p *put) checkQuota(ctx context.Context, done int64) error {
-	if !p.client.fleet.HasQuota(p.request.GetBucket()) {
-		return nil
-	}
-	if size := max(done, p.source.size()); size >= minCheckedPut {
-		if err := p.client.CheckQuota(ctx, p.request.GetBucket(), p.request.GetName(), size); protocol.KindOf(err) == protocol.QuotaExceeded {
-			return err
-		}
-	}
-	return nil
 }
 
 // size returns the size of the content if the reader reports it, as files and the readers of packages bytes and io do.

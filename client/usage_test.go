@@ -97,6 +97,33 @@ func testQuotaRace(t *testing.T, w *world) {
 	}
 }
 
+// testQuotaBoundsRunningPuts: puts that fit alone, but not together, store no blocks in vain.
+func testQuotaBoundsRunningPuts(t *testing.T, w *world) {
+	const size = 40 << 10
+	w.createWith(client.BucketChange{QuotaBytes: new(int64(50 << 10))})
+	var stored, progress atomic.Int64
+	var writers sync.WaitGroup
+	for i := range 16 {
+		content := bytes.NewReader(randomBytes(w.rng, size))
+		writers.Go(func() {
+			var done int64
+			_, err := w.c.Put(t.Context(), w.bucket, fmt.Sprint(i), content, client.WithBlockSize(4096), client.WithProgress(func(n int64) { done = n }))
+			progress.Add(done)
+			if err == nil {
+				stored.Add(1)
+			} else if !errors.Is(err, client.ErrQuotaExceeded) {
+				t.Error(err)
+			}
+		})
+	}
+	writers.Wait()
+	// One more may be admitted on a view from just before the first commit.
+	if stored.Load() != 1 || progress.Load() > 2*size {
+		t.Errorf("%d puts have succeeded, and all have stored %d bytes", stored.Load(), progress.Load())
+	}
+	w.put(w.bucket, "rest", randomBytes(w.rng, 10<<10))
+}
+
 // endlessZeros is content that no test could wait for.
 type endlessZeros struct{}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
 	"github.com/ashlar/ashlar/metaserver/internal/minioadmin"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/internal/reservation"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -169,6 +170,7 @@ type API struct {
 	gateways      gatewayList
 	refusedParity refusedParity
 	load          load.Collector
+	reservations  reservation.Ledger
 	// leadershipAge is nil if the log does not have that method.
 	leadershipAge func() (ms int64, term uint64)
 	// feedWaiters counts the requests that wait for an event.

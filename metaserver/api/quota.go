@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"time"
 
+	"github.com/ashlar/ashlar/metaserver/internal/reservation"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -57,8 +59,31 @@ func (d *decider) seesUsage(b *pb.BucketUsage) (bool, error) {
 // quotaCheck reads the newest state, so that it accounts for quota that a delete has just freed.
 func (a *API) quotaCheck(ctx context.Context, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
-		return state.CheckQuotaFor(r, q, deciderOf(ctx).caller.Owner)
+		ans, err := &pb.QuotaCheckAnswer{}, error(nil)
+		if q.GetReservation() == nil || q.GetSize() > 0 {
+			ans, err = state.CheckQuotaFor(r, q, deciderOf(ctx).caller.Owner)
+		}
+		if err == nil && q.GetReservation() != nil {
+			ans.Conflict, err = a.reserveQuota(r, q)
+		}
+		return ans, err
 	})
+}
+
+func (a *API) reserveQuota(r state.Reader, q *pb.QuotaCheckRequest) (conflict string, err error) {
+	asked := q.GetReservation()
+	put := reservation.Put{Object: q.GetBucket() + "/" + q.GetName(), Held: asked.GetHeld(), Ended: asked.GetEnded()}
+	if len(asked.GetId()) != len(put.ID) {
+		return "", invalidArgument("the id of a reservation must have %d bytes, not %d", len(put.ID), len(asked.GetId()))
+	}
+	put.ID = protocol.ID(asked.GetId())
+	put.Freed, err = state.ScanByteQuotas(r, q, func(of string, limit, used uint64) {
+		put.Quotas = append(put.Quotas, reservation.Quota{Of: of, Limit: limit, Used: used})
+	})
+	if err != nil {
+		return "", err
+	}
+	return a.reservations.Reserve(time.Now(), put, q.GetSize()), nil
 }
 
 // rateLimits reads this metaserver's own state, so the polling of gateways costs no round of Raft.

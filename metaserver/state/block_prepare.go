@@ -29,7 +29,9 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		Redundancy: asked.redundancy, Quorum: asked.quorum, HasQuota: hasQuota(bucket), BlockSize: bucket.BlockSize, CutByContent: bucket.CutByContent,
 		DefaultBlockSize: cluster.Settings.GetDefaultBlockSize(), Compression: bucket.Compression,
 	}
-	if !ans.HasQuota {
+	if q.Bucket == protocol.GatewayBucket { // A part counts for the bucket of its multipart upload.
+		ans.HasQuota = cluster.QuotasUsed || cluster.Limits > 0
+	} else if !ans.HasQuota {
 		if ans.HasQuota, err = ownerHasQuota(r, cluster, q.Bucket); err != nil {
 			return nil, err
 		}

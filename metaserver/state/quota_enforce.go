@@ -21,7 +21,7 @@ import (
 //
 // Delete markers do not count against a quota, because a delete must never be refused. Nor do puts in progress: the
 // staged blocks of an overwrite, move or multipart completion would count twice, and concurrent puts that do not all
-// fit could all fail halfway.
+// fit could all fail halfway. The leader bounds those outside the log (package reservation).
 var quotaKinds = []struct {
 	kind         usageKind
 	name, remedy string
@@ -111,14 +111,20 @@ func (a *applier) guardQuota(w write) error {
 	if !a.cluster.QuotasUsed && !a.cluster.OwnersCounted || !a.m.enforces(QuotaHolds) {
 		return nil
 	}
-	bucket := w.bucket
-	if bucket == protocol.GatewayBucket {
-		id, named := SplitMultipart(w.name)
-		if bucket = named; id != "" && named == "" {
-			bucket = a.bucketOfParts(id)
-		}
-	}
+	bucket := a.chargedBucket(w)
 	return cmp.Or(a.guardBucketQuota(w, bucket), a.guardOwnerQuota(w, bucket))
+}
+
+// chargedBucket returns the bucket whose usage a write changes. For a part, it is that of the multipart upload.
+func (a *applier) chargedBucket(w write) string {
+	if w.bucket != protocol.GatewayBucket {
+		return w.bucket
+	}
+	id, named := SplitMultipart(w.name)
+	if id != "" && named == "" {
+		return a.bucketOfParts(id)
+	}
+	return named
 }
 
 func (a *applier) guardBucketQuota(w write, bucket string) error {

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"math"
+	"strconv"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -134,10 +135,36 @@ func CheckQuotaFor(r Reader, q *pb.QuotaCheckRequest, callerOwner string) (*pb.Q
 	a := readingApplier(r, cluster)
 	a.asked.access = &record.AccessCheck{Owner: callerOwner}
 	refusal := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size})
+	if bucket := q.Reservation.GetPartOf(); bucket != "" && refusal == nil {
+		a.asked.access.Buckets = []string{bucket}
+		refusal = a.guardLatePart(&pb.CommitRequest{Bucket: q.Bucket, Name: q.Name})
+	}
 	if err := cmp.Or(a.err, refusal); err != nil {
 		return nil, err
 	}
 	return &pb.QuotaCheckAnswer{Version: VersionToPB(PresentVersion(cluster))}, nil
+}
+
+// ScanByteQuotas calls fn for each quota on bytes that applies to a put: that of its bucket, and that of the bucket's
+// owner. It returns how many bytes of them the commit would free by replacing an object.
+func ScanByteQuotas(r Reader, q *pb.QuotaCheckRequest, fn func(of string, limit, used uint64)) (freed uint64, err error) {
+	cluster, err := ClusterRow(r)
+	if err = cmp.Or(err, validateObjectName(q.Bucket, q.Name)); err != nil {
+		return 0, err
+	}
+	a, w := readingApplier(r, cluster), write{bucket: q.Bucket, name: q.Name}
+	bucket := a.chargedBucket(w)
+	if limit := a.bucketRow(bucket).QuotaBytes; limit > 0 {
+		fn("bucket "+bucket, limit, a.usageOf(bucket).total().bytes)
+	}
+	if cluster.OwnersCounted {
+		owner := a.chargeOf(bucket).owner
+		if limit := a.quotaOfOwner(owner).GetQuotaBytes(); limit > 0 {
+			fn("the owner "+strconv.Quote(owner), limit, a.loadOwnerUsage(owner).bytes)
+		}
+	}
+	growth := int64(a.tryWrite(w).changeOf(bucket).total().bytes)
+	return uint64(max(-growth, 0)), a.err
 }
 
 // readingApplier returns an applier over r, so that read requests can reuse the checks that commands run. It does not

@@ -116,7 +116,7 @@ func (k *needs) forget(bucket string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if old, ok := k.known[bucket]; ok {
-		k.known[bucket] = knownNeed{blockSize: old.blockSize, byContent: old.byContent, forgotten: true}
+		k.known[bucket] = knownNeed{hasQuota: old.hasQuota, blockSize: old.blockSize, byContent: old.byContent, forgotten: true}
 	}
 }
 
