@@ -25,8 +25,9 @@ type wantedLimit struct {
 	// name is as in the file, and owner is that of a user.
 	scope, name, owner string
 	// key is set if name is that of a key in the same file.
-	key    *wantedKey
-	values map[*identitysetting.LimitField]uint64
+	key      *wantedKey
+	values   map[*identitysetting.LimitField]uint64
+	warnings []string
 }
 
 // parseLimits reads the section limits, after the section keys.
@@ -83,6 +84,7 @@ func (s *Setup) parseLimit(scope string, e entry) (w wantedLimit, err error) {
 			if w.values[f], err = expect(f.Parse)(n); err != nil {
 				return w, err
 			}
+			w.warnings = append(w.warnings, f.Warn(n.Value)...)
 		}
 	}
 	if len(w.values) == 0 {
@@ -120,6 +122,7 @@ func (s *Setup) planLimits(ctx context.Context, p *Plan, c *client.Client) (lowe
 		return nil, nil
 	}
 	for _, w := range s.limits {
+		p.Warnings = append(p.Warnings, w.warnings...)
 		more, err := w.plan(ctx, p, s, c)
 		if err != nil {
 			return nil, fmt.Errorf("limit of the %s %s: %w", w.scope, protocol.Quote(w.name), err)

@@ -2,9 +2,11 @@ package identitysetting
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bandwidth"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/protocol"
@@ -44,13 +46,20 @@ var LimitFields = []*LimitField{
 		In: func(l *pb.Limit) *uint64 { return &l.RequestsPerSecond },
 	},
 	{
-		Name: "bandwidth", Label: "bytes per second", Help: "size that each gateway transfers per second, as in 50MiB, or off", isSize: true,
+		Name: "bandwidth", Label: "bytes per second", Help: "size that each gateway transfers per second, as in 50MiB or 400Mbit, or off", isSize: true,
 		In: func(l *pb.Limit) *uint64 { return &l.BytesPerSecond },
 	},
 }
 
 // Parse reads a value, or off, which is 0. A rate may end in /s. The error continues the sentence "NAME must be".
 func (f *LimitField) Parse(text string) (uint64, error) {
+	if f.isBandwidth() && !strings.EqualFold(text, "off") {
+		n, ok := bandwidth.Parse(text)
+		if !ok {
+			return 0, fmt.Errorf("a size above 0, as in 50MiB or 400Mbit, or off; not %s", protocol.Quote(text))
+		}
+		return uint64(n), nil
+	}
 	if !f.IsQuota {
 		text = strings.TrimSuffix(text, "/s")
 	}
@@ -60,6 +69,16 @@ func (f *LimitField) Parse(text string) (uint64, error) {
 	}
 	n, err := parse(text)
 	return uint64(n), err
+}
+
+func (f *LimitField) isBandwidth() bool { return f.isSize && !f.IsQuota }
+
+// Warn returns the warnings about a value that Parse accepts.
+func (f *LimitField) Warn(text string) []string {
+	if f.isBandwidth() {
+		return bandwidth.WarnOfUnit(text)
+	}
+	return nil
 }
 
 // Text returns a text that Parse reads as exactly n.

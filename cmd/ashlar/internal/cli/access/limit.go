@@ -39,7 +39,7 @@ func limitSetCommand(a *app.App) *cobra.Command {
 		cmd.Flags().String(f.Name, "", "`limit` on the "+f.Help)
 	}
 	return runForLimit(a, cmd, func(ref *pb.IdentityRef) error {
-		values, err := parseLimitFlags(cmd, ref)
+		values, err := parseLimitFlags(a, cmd, ref)
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func limitSetCommand(a *app.App) *cobra.Command {
 	})
 }
 
-func parseLimitFlags(cmd *cobra.Command, ref *pb.IdentityRef) (map[*identitysetting.LimitField]uint64, error) {
+func parseLimitFlags(a *app.App, cmd *cobra.Command, ref *pb.IdentityRef) (map[*identitysetting.LimitField]uint64, error) {
 	values := map[*identitysetting.LimitField]uint64{}
 	for _, f := range identitysetting.LimitFields {
 		if !config.IsGiven(cmd, f.Name) {
@@ -61,10 +61,12 @@ func parseLimitFlags(cmd *cobra.Command, ref *pb.IdentityRef) (map[*identitysett
 		if f.IsQuota && ref.GetName() != identities.ScopeOwner {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--%s applies only to an owner; leave out --user and --key", f.Name)
 		}
-		n, err := f.Parse(cmd.Flag(f.Name).Value.String())
+		input := cmd.Flag(f.Name).Value.String()
+		n, err := f.Parse(input)
 		if err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", f.Name, err)
 		}
+		cmdutil.PrintWarnings(a, f.Warn(input))
 		values[f] = n
 	}
 	if len(values) == 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bandwidth"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -64,7 +65,7 @@ func Interruptible(ctx context.Context, r io.Reader) io.Reader {
 
 // ParseBandwidth returns bytes per second, or 0 for no limit. K, M and G are powers of 1024, as for rclone.
 // A number without a unit is refused, because rclone takes it for KiB and the AWS CLI for bytes.
-func ParseBandwidth(text string) (int64, error) {
+func ParseBandwidth(a *app.App, text string) (int64, error) {
 	size := strings.TrimSuffix(text, "/s")
 	switch {
 	case text == "" || strings.EqualFold(text, "off") || text == "0":
@@ -72,9 +73,10 @@ func ParseBandwidth(text string) (int64, error) {
 	case strings.TrimRight(size, "kKmMgG") != size:
 		size += "iB"
 	}
-	n, err := ParseSize(size)
-	if err != nil || n == 0 || strings.TrimRight(size, "0123456789. ") != size {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--bwlimit must be a size with a unit, as in 10MiB, or off; not %s", protocol.Quote(text))
+	n, ok := bandwidth.Parse(size)
+	if !ok || strings.TrimRight(size, "0123456789. ") != size {
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--bwlimit must be a size with a unit, as in 10MiB or 100Mbit, or off; not %s", protocol.Quote(text))
 	}
+	PrintWarnings(a, bandwidth.WarnOfUnit(text))
 	return n, nil
 }

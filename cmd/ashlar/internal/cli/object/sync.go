@@ -31,7 +31,7 @@ func SyncCommand(a *app.App) *cobra.Command {
 			"  ashlar sync ashlar://backup ashlar://archive --exclude /tmp/",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if f.bytesPerSecond, err = cmdutil.ParseBandwidth(bwlimit); err != nil {
+			if f.bytesPerSecond, err = cmdutil.ParseBandwidth(a, bwlimit); err != nil {
 				return err
 			}
 			if f.force && !f.deletes {
@@ -47,7 +47,7 @@ func SyncCommand(a *app.App) *cobra.Command {
 	f.choice.Bind(cmd, "")
 	cmd.Flags().BoolVar(&f.deletes, "delete", false, "delete what TARGET has and SOURCE lacks")
 	cmd.Flags().BoolVar(&f.force, "force", false, "with --delete: delete even if SOURCE has no file to sync")
-	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `size` per second, as in 10MiB")
+	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `rate` per second, as in 10MiB or 100Mbit")
 	return cmd
 }
 

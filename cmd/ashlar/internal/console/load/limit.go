@@ -103,6 +103,7 @@ func saveLimit(r *web.Request) error {
 		return err
 	}
 	edited, next := map[*identitysetting.LimitField]uint64{}, "/load/rates"
+	warnings := ""
 	for _, f := range s.listFields() {
 		text := strings.TrimSpace(r.PostFormValue(f.Name))
 		if text == r.PostFormValue("shown-"+f.Name) {
@@ -110,6 +111,9 @@ func saveLimit(r *web.Request) error {
 		}
 		if edited[f], err = f.Parse(cmp.Or(text, "off")); err != nil {
 			return protocol.Errorf(protocol.InvalidArgument, "the %s must be %w", f.Label, err)
+		}
+		for _, warning := range f.Warn(text) {
+			warnings += ". " + web.Sentence(warning)
 		}
 		if f.IsQuota {
 			next = "/load/quotas"
@@ -124,7 +128,7 @@ func saveLimit(r *web.Request) error {
 	case err != nil:
 		return err
 	case !changed:
-		return r.Done(s.URL(), "Nothing was changed")
+		return r.Done(s.URL(), "Nothing was changed"+warnings)
 	}
-	return r.Done(next, "Saved the limits of the "+s.Scope+" "+s.Name)
+	return r.Done(next, "Saved the limits of the "+s.Scope+" "+s.Name+warnings)
 }
