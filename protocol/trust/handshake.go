@@ -132,6 +132,13 @@ func WhyRefused(err error) string {
 	return ""
 }
 
+// IsRefusedForDates reports whether Dial has not accepted the certificate of a server because it is not valid at this
+// time. Servers renew theirs, so a clock is probably wrong.
+func IsRefusedForDates(err error) bool {
+	var r *refusedServer
+	return errors.As(err, &r) && errors.Is(r.why, protocol.RefusedExpired)
+}
+
 // admit returns the name in a certificate whose chain was verified. It returns Unauthorized if
 // the certificate has no name, or the name of another cluster.
 func (id *identity) admit(cert *x509.Certificate) (Name, error) {

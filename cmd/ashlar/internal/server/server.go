@@ -117,6 +117,9 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
+	if err := s.awaitClock(ctx, address); err != nil || ctx.Err() != nil {
+		return err
+	}
 	if err := s.loadRootKey(ctx, address); err != nil {
 		return err
 	}

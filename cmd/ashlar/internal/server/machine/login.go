@@ -301,12 +301,17 @@ func (m *Machine) needsLogin(ctx context.Context, err error) bool {
 // distrustsServers reports whether the metaservers' certificates fail verification against the machine's saved CA, as
 // after a CA rotation. To a client, this looks as if the metaservers were down.
 func (m *Machine) distrustsServers(ctx context.Context) bool {
+	// A new login does not help against a wrong clock.
+	return slices.ContainsFunc(m.listRefusals(ctx), func(err error) bool { return !trust.IsRefusedForDates(err) })
+}
+
+// listRefusals returns why this machine refuses the certificates of metaservers. It is empty if it accepts any.
+func (m *Machine) listRefusals(ctx context.Context) (refusals []error) {
 	path, _ := m.findLogin()
 	source, err := trust.OpenExpired(m.loginFiles(path), nil)
 	if err != nil {
-		return false
+		return nil
 	}
-	refused := false
 	for _, address := range m.adminAddresses() {
 		dialing, cancel := context.WithTimeout(ctx, probeTimeout)
 		conn, err := source.Dial(dialing, address, trust.Meta, func(ctx context.Context) (net.Conn, error) {
@@ -315,11 +320,13 @@ func (m *Machine) distrustsServers(ctx context.Context) bool {
 		cancel()
 		if err == nil {
 			_ = conn.Close()
-			return false
+			return nil
 		}
-		refused = refused || trust.WhyRefused(err) != ""
+		if trust.WhyRefused(err) != "" {
+			refusals = append(refusals, err)
+		}
 	}
-	return refused
+	return refusals
 }
 
 // replaceLogin obtains a new client certificate when the machine has none, or the cluster rejects the current one.
