@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
 	// reloadEvery is the shortest time between two reads of the files.
 	reloadEvery = time.Second
+	// reloadTimeout bounds how long a connection waits for that read.
+	reloadTimeout = 2 * time.Second
 	// MaxAge is the age at which a server closes a connection. So an expired certificate, or a
 	// CA that was removed from the file, cannot be used for ever.
 	MaxAge = time.Hour
@@ -46,7 +49,8 @@ type Source struct {
 	endsLogins atomic.Bool
 
 	// mu is locked while the files are read.
-	mu sync.Mutex
+	mu      sync.Mutex
+	reading *hung.Guard
 	// looked is the time of the last read of the files. seen is their last valid text, and refused
 	// the last text that was not valid.
 	looked  time.Time
@@ -80,6 +84,7 @@ func open(files Files, log *slog.Logger, parse func(contents, time.Time) (*ident
 		return nil, err
 	}
 	s.used.Store(id)
+	s.reading = &hung.Guard{}
 	s.seen, s.looked = seen, s.now()
 	return s, nil
 }
@@ -117,6 +122,9 @@ func (s *Source) Authorities() []*x509.Certificate { return s.identity().authori
 func (s *Source) ReadFrom(files Files) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if files != s.files {
+		s.reading = &hung.Guard{}
+	}
 	s.files, s.looked = files, time.Time{}
 }
 
@@ -130,8 +138,8 @@ func (s *Source) Key() crypto.Signer {
 }
 
 // identity returns the identity in the files. If the files are not valid, for example because they are being replaced,
-// it returns the previous identity. It does the same while another goroutine reads the files, because their disk may
-// hang.
+// it returns the previous identity. It does the same while another goroutine reads the files, and while their disk
+// hangs.
 func (s *Source) identity() *identity {
 	if !s.mu.TryLock() {
 		return s.used.Load()
@@ -142,7 +150,7 @@ func (s *Source) identity() *identity {
 		return s.used.Load()
 	}
 	s.looked = now
-	seen, err := s.files.read()
+	seen, err := hung.Call(s.reading, reloadTimeout, s.files.read)
 	if err == nil && seen == s.seen {
 		return s.used.Load()
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -103,6 +104,17 @@ func Adopt(source *trust.Source, certificate string) error {
 		return nil
 	}
 	files := source.Files()
+	err := new(hung.Guard).Do(saveTimeout, func() error { return saveCertificate(files, certificate) })
+	if errors.Is(err, hung.ErrNoResponse) {
+		return protocol.Errorf(protocol.Disk, "%s: %w", files.Cert, err)
+	}
+	return err
+}
+
+// saveTimeout bounds how long Adopt waits for the disk, so that one that hangs does not prevent the next renewal.
+const saveTimeout = 30 * time.Second
+
+func saveCertificate(files trust.Files, certificate string) error {
 	old, kept, err := readWithout(files.Cert, blockCertificate)
 	if err != nil {
 		return err

@@ -24,7 +24,8 @@ var (
 // literally, so a name is not expanded if a folder with that literal name holds Ashlar data.
 func ExpandFolders(names ...string) (folders []string, err error) {
 	for _, name := range names {
-		if machine.HasStore(name) {
+		// A plain name needs no look at its disk, which may hang.
+		if isPlain := !strings.ContainsAny(name, "{}") && !strings.Contains(name, "://"); isPlain || machine.HasStore(name) {
 			folders = append(folders, name)
 			continue
 		}

@@ -3,7 +3,6 @@ package serve
 import (
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -34,14 +33,14 @@ func warnOfLiteralRanges(log *slog.Logger, dirs []store.Dir) {
 // with that literal name may merely be unmounted. dirs are the expanded args. wasDisk reports whether a folder may have
 // held data.
 func refuseVanishedStore(args []string, dirs []store.Dir, format bool, wasDisk func(string) bool) error {
-	if format || slices.ContainsFunc(pathsOf(dirs), machine.HasStore) {
+	if format {
 		return nil
 	}
 	for _, name := range args {
 		if at := strings.LastIndex(name, "="); at >= 0 {
 			name = name[:at]
 		}
-		if cmdutil.RangePattern.MatchString(name) && wasDisk(name) {
+		if cmdutil.RangePattern.MatchString(name) && wasDisk(name) && !machine.HasAnyStore(pathsOf(dirs)) {
 			return protocol.Errorf(protocol.InvalidArgument,
 				"a folder with the literal name %s may have had a store, and has none now; mount its disk. To begin a new store in the folders of that range, start once with --format",
 				protocol.Quote(name))

@@ -125,7 +125,7 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 // allowReset begins a new store if all folders were emptied, which is how test setups reset MinIO.
 func (f *serverFlags) allowReset(memory string) error {
 	m := f.minio
-	if f.cfg.Format || slices.ContainsFunc(m.Disks, machine.HasStore) {
+	if f.cfg.Format || machine.HasAnyStore(m.Disks) {
 		return nil
 	}
 	for _, disk := range m.Disks {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	spaceEvery, spaceWindow = time.Hour, 7 * 24 * time.Hour
 	// noteTimeout bounds the request for one sample.
 	noteTimeout = 10 * time.Second
+	// fileTimeout bounds the wait for the file of the samples, whose disk may hang.
+	fileTimeout = 5 * time.Second
 )
 
 // History keeps statistics that the cluster does not store: recent traffic, and the growth of the stored bytes. It is
@@ -26,6 +29,7 @@ const (
 type History struct {
 	traffic *Traffic
 	file    string
+	disk    hung.Guard
 
 	mu    sync.Mutex
 	space []spaceNote
@@ -40,7 +44,8 @@ type spaceNote struct {
 // NewHistory loads the samples in file, unless that is "". If they are damaged, the forecast starts over.
 func NewHistory(file string, traffic *Traffic) *History {
 	h := &History{traffic: traffic, file: file}
-	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &h.space) != nil {
+	text, err := hung.Call(&h.disk, fileTimeout, func() ([]byte, error) { return os.ReadFile(file) })
+	if err != nil || json.Unmarshal(text, &h.space) != nil {
 		h.space = nil
 	}
 	return h
@@ -66,7 +71,7 @@ func (h *History) NoteSpace(ctx context.Context, c *client.Client, now time.Time
 	if err != nil || h.file == "" {
 		return err
 	}
-	return durablefile.Replace(h.file, text)
+	return h.disk.Do(fileTimeout, func() error { return durablefile.Replace(h.file, text) })
 }
 
 // listNotes returns the samples, except those that are too old or from before the clock was set back.

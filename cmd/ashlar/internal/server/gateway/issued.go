@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -42,6 +43,8 @@ const (
 type IssuedCertificate struct {
 	hosts []string
 	file  string
+	// saving keeps a disk that hangs from preventing renewals.
+	saving hung.Guard
 	// folderKey encrypts the private key in file, unless it is nil.
 	folderKey *atrest.Key
 	log       *slog.Logger
@@ -179,7 +182,7 @@ func (c *IssuedCertificate) renew(ctx context.Context, cluster *client.Client) e
 	c.used.Store(&next)
 	c.log.Info("has a new HTTPS certificate for S3 clients", "hosts", c.hosts, "valid_until", next.Leaf.NotAfter)
 	if c.file != "" {
-		if err := join.WriteSecret(c.file, c.folderKey.SealPEM(text)); err != nil {
+		if err := c.saving.Do(issueTimeout, func() error { return join.WriteSecret(c.file, c.folderKey.SealPEM(text)) }); err != nil {
 			c.log.Warn("could not save the HTTPS certificate; the next start gets a new one", "err", err)
 		}
 	}

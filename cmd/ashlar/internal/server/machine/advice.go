@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,7 +40,7 @@ func (m *Machine) noteTrouble(p part, err error) {
 		_, hasMeta := m.metas[d]
 		return !d.metadataOnly && m.troubles[part{d.id, roleBlock}] == nil && !d.isReplaced.Load() || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
 	}
-	if !slices.ContainsFunc(m.disks, works) {
+	if !slices.ContainsFunc(m.disks.all(), works) {
 		m.fail(protocol.Errorf(protocol.Disk, "no disk of this machine works: %s", protocol.AsError(err).Detail))
 	}
 }
@@ -57,7 +58,7 @@ func (m *Machine) keepAdvising(ctx context.Context) {
 	var last advice
 	var said time.Time
 	for leaderless := 0; sleep.For(ctx, adviseEvery); {
-		broken, group := m.findTrouble(leaderless >= leaderlessLooks)
+		broken, group := m.findTrouble(leaderless >= leaderlessLooks), m.findGroup()
 		if leaderless++; group == nil || group.LeaderID != "" {
 			leaderless = 0
 		}
@@ -77,13 +78,13 @@ func (m *Machine) keepAdvising(ctx context.Context) {
 	}
 }
 
-// findTrouble returns the failed disks, and the status of a working local metaserver, if any. Without a leader, a
-// metaserver whose directory is gone cannot be replaced, so its disk then counts as failed too.
-func (m *Machine) findTrouble(isLeaderless bool) (broken []entry, group *replica.Status) {
+// findTrouble returns the failed disks. Without a leader, a metaserver whose directory is gone cannot be replaced,
+// so its disk then counts as failed too.
+func (m *Machine) findTrouble(isLeaderless bool) (broken []entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, e := range m.record.Disks {
-		lacksMeta := e.Meta.ID != "" && slices.ContainsFunc(m.disks, func(d *disk) bool {
+		lacksMeta := e.Meta.ID != "" && slices.ContainsFunc(m.disks.all(), func(d *disk) bool {
 			_, has := m.metas[d]
 			return d.id == e.ID && !has
 		})
@@ -91,13 +92,27 @@ func (m *Machine) findTrouble(isLeaderless bool) (broken []entry, group *replica
 			broken = append(broken, e)
 		}
 	}
-	for _, d := range m.disks {
-		if s := m.metas[d]; s != nil {
-			status := s.Status()
-			return broken, &status
+	return broken
+}
+
+// findGroup returns the status of a local metaserver, preferably one that knows a leader; nil if none runs.
+func (m *Machine) findGroup() (group *replica.Status) {
+	for _, d := range m.disks.all() {
+		m.mu.Lock()
+		s := m.metas[d]
+		m.mu.Unlock()
+		if s == nil {
+			continue
+		}
+		// Status takes locks that the metaserver holds during I/O.
+		status, err := hung.Call(&d.checks, diskTimeout, func() (replica.Status, error) { return s.Status(), nil })
+		if err == nil && status.LeaderID != "" {
+			return &status
+		} else if err == nil && group == nil {
+			group = &status
 		}
 	}
-	return broken, nil
+	return group
 }
 
 // findSilentMachines returns the other machines whose voters do not respond.

@@ -25,13 +25,13 @@ var errReplaced = errors.New("the disk was replaced by another one")
 
 // isOutdated reports whether d is unencrypted while the machine has an encrypted data disk.
 func (m *Machine) isOutdated(d *disk) bool {
-	return m.isPlain(d) && slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil && !d.metadataOnly })
+	return m.isPlain(d) && slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil && !d.metadataOnly })
 }
 
 // releasePlainDisks takes the next steps in retiring drained, unencrypted disks. The machine's metaservers must have
 // started.
 func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatus) error {
-	plain := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !m.isOutdated(d) || d.isReplaced.Load() })
+	plain := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !m.isOutdated(d) || d.isReplaced.Load() })
 	if len(plain) == 0 || !m.hasWorkingEncryptedDisk() || convert.FindUnfinishedMove(status) != "" {
 		return nil
 	}
@@ -84,7 +84,7 @@ func isEmptied(n *pb.BlockNode) bool {
 func (m *Machine) hasWorkingEncryptedDisk() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil && m.blocks[d] != nil && m.troubleOf(d.id) == nil })
+	return slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil && m.blocks[d] != nil && m.troubleOf(d.id) == nil })
 }
 
 // mayMoveMetaserver reports whether it is this machine's turn to remove a member from the Raft group. The group must be
@@ -121,10 +121,10 @@ func (m *Machine) recordReplaced(d *disk) error {
 	m.saving.Lock()
 	d.isReplaced.Store(true)
 	m.saving.Unlock()
-	if !d.metadataOnly {
+	m.awaitStop(func() {
 		d.blockserver.stop()
-	}
-	d.release()
+		_ = d.writes.Do(noTimeout, func() error { d.close(); return nil })
+	})
 	m.mu.Lock()
 	delete(m.troubles, part{d.id, roleBlock})
 	delete(m.troubles, part{d.id, roleMeta})

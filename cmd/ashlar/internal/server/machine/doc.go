@@ -9,7 +9,9 @@
 //
 // [Machine.Run] bootstraps a cluster or joins one, and starts the roles. The machine's login has the role admin; with
 // it, the machine makes the join tokens that its roles need. A role whose disk fails is stopped, and restarted later.
-// The others continue. A disk or another machine is permanently removed (given up) only if the operator names it in
+// The others continue. A disk that was missing at the start is used when it appears (late.go).
+//
+// A disk or another machine is permanently removed (given up) only if the operator names it in
 // Config.Lost (lost.go), or has drained an unencrypted disk beside an encrypted one (convert.go). Metadata disks have
 // no blockserver, and take over the metaservers (metadatadisk.go).
 //
@@ -17,6 +19,8 @@
 //   - No second cluster: none is bootstrapped if a disk has a marker, in a folder that held a cluster's disk, or at an
 //     address that a cluster's servers still connect to.
 //   - Nothing on a missing disk: no role starts in a folder without the marker of its disk.
+//   - No disk stalls the others: work for the whole machine waits for one disk only briefly, unless no other disk can
+//     take its place (disks.go). A folder that does not respond is never taken for an empty one (survey.go).
 //   - Marker first: the machine record lists a disk only after the disk's marker file is written. So startup can be
 //     killed at any point and repeated.
 //   - Lost stays lost: a disk that was declared lost is never used again, unless it is emptied first.

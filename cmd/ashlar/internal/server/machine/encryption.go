@@ -51,8 +51,8 @@ func (m *Machine) metaFolderOf(d *disk) metaserver.Folder {
 
 // keyFor returns the key of the disk whose top-level folder contains path.
 func (m *Machine) keyFor(path string) *atrest.Key {
-	if at := slices.IndexFunc(m.disks, func(d *disk) bool { return d.path == filepath.Dir(path) }); at >= 0 {
-		return m.disks[at].key()
+	if at := slices.IndexFunc(m.disks.all(), func(d *disk) bool { return d.path == filepath.Dir(path) }); at >= 0 {
+		return m.disks.all()[at].key()
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (m *Machine) checkRootKeyPlace(fresh []folder) error {
 	for _, f := range fresh {
 		apart = append(apart, f.path)
 	}
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		if d.folder == nil && len(fresh) > 0 {
 			apart = append(apart, d.path)
 		} else if err := m.cfg.Keys.Root.CheckApart(d.path); err != nil {
@@ -92,8 +92,8 @@ func (m *Machine) checkRootKeyPlace(fresh []folder) error {
 
 // updateKeyFiles repairs damaged key files. Failures are only logged, because a full disk must not stop the machine.
 func (m *Machine) updateKeyFiles() {
-	for _, d := range m.disks {
-		switch err := d.folder.Update(); {
+	for _, d := range m.disks.all() {
+		switch err := d.writes.Do(diskTimeout, d.folder.Update); {
 		case err != nil:
 			m.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.id, "error", err)
 		case d.folder == nil && m.cfg.Keys.Root != nil && !m.cfg.DisksAreEncrypted:
@@ -115,31 +115,41 @@ func (m *Machine) rotateRootKey(missing []entry) error {
 			left = append(left, "the missing disk "+e.ID+" of "+protocol.Quote(e.Path))
 		}
 	}
-	for _, d := range m.disks {
-		if d.folder == nil {
-			continue
-		}
-		folders := []*atrest.Folder{d.folder}
-		metas, err := listMetaFolders(d.path)
+	for _, d := range m.disks.all() {
+		more, err := m.rewrapKeys(d)
 		if err != nil {
-			left = append(left, err.Error())
+			return err
 		}
-		for _, dir := range append(metas, filepath.Join(d.file(blocksFolder), blockKeysFolder)) {
-			folder, err := atrest.OpenFolder(atrest.Dir(dir), m.cfg.Keys)
-			if err != nil && !errors.Is(err, atrest.ErrLocked) { // the old key does not open a locked one either
-				left = append(left, protocol.AsError(err).Detail)
-			}
-			folders = append(folders, folder)
-		}
-		for _, folder := range folders {
-			if err := folder.Update(); err != nil {
-				return protocol.Errorf(protocol.Disk,
-					"%s still needs the old root key, because its key files cannot be written; repair that disk or leave it out, and start with both keys again: %w", d.path, err)
-			}
-		}
+		left = append(left, more...)
 	}
 	m.cfg.Keys.LogRotation(m.log, left)
 	return nil
+}
+
+// rewrapKeys wraps the folder keys of one disk for the new root key. left describes those that it could not read.
+func (m *Machine) rewrapKeys(d *disk) (left []string, err error) {
+	if d.folder == nil {
+		return nil, nil
+	}
+	folders := []*atrest.Folder{d.folder}
+	metas, err := listMetaFolders(d.path)
+	if err != nil {
+		left = append(left, err.Error())
+	}
+	for _, dir := range append(metas, filepath.Join(d.file(blocksFolder), blockKeysFolder)) {
+		folder, err := atrest.OpenFolder(atrest.Dir(dir), m.cfg.Keys)
+		if err != nil && !errors.Is(err, atrest.ErrLocked) { // the old key does not open a locked one either
+			left = append(left, protocol.AsError(err).Detail)
+		}
+		folders = append(folders, folder)
+	}
+	for _, folder := range folders {
+		if err := folder.Update(); err != nil {
+			return nil, protocol.Errorf(protocol.Disk,
+				"%s still needs the old root key, because its key files cannot be written; repair that disk or leave it out, and start with both keys again: %w", d.path, err)
+		}
+	}
+	return left, nil
 }
 
 // listMetaFolders returns the folder of a disk's metaserver, and the preserved folders of former ones, which may have
@@ -156,15 +166,23 @@ func listMetaFolders(disk string) (dirs []string, err error) {
 
 // lacksRecoveryKey reports whether disks are encrypted, and no recovery key opens any of them.
 func (m *Machine) lacksRecoveryKey() bool {
-	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil }) &&
-		!slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder.Recovery() != nil })
+	return slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil }) &&
+		!slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder.Recovery() != nil })
 }
 
 // renewRecoverySlots wraps each disk's key for the cluster's current recovery key. status must come from the leader.
 func (m *Machine) renewRecoverySlots(status *pb.ClusterStatus) (err error) {
-	for _, d := range slices.Backward(m.disks) { // metadata disks first, because only blockservers report the result
-		if d.folder != nil && d.check() == nil {
-			err = errors.Join(err, d.folder.SetRecovery(status.GetRecoveryPublicKey()))
+	for _, d := range slices.Backward(m.disks.all()) { // metadata disks first, because only blockservers report the result
+		if d.folder == nil {
+			continue
+		}
+		failed := d.writes.Do(diskTimeout, func() (err error) {
+			// A disk that is not mounted is reported by its roles.
+			_ = d.use(func() error { err = d.folder.SetRecovery(status.GetRecoveryPublicKey()); return nil })
+			return err
+		})
+		if !isHung(failed) {
+			err = errors.Join(err, failed)
 		}
 	}
 	return err
@@ -190,7 +208,7 @@ func (m *Machine) unmarkDisks() bool {
 	if login, _ := m.findLogin(); login != "" {
 		return false
 	}
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		if os.RemoveAll(d.file(joinKeyFile)) != nil || os.Remove(d.file(markerFile)) != nil {
 			return false
 		}

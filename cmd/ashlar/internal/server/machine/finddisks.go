@@ -83,6 +83,20 @@ func HasStore(dir string) bool {
 	})
 }
 
+// HasAnyStore reports whether HasStore is true for one of dirs. Then it does not wait for the others.
+func HasAnyStore(dirs []string) bool {
+	found := make(chan bool, len(dirs))
+	for _, dir := range dirs {
+		go func() { found <- HasStore(dir) }()
+	}
+	for range dirs {
+		if <-found {
+			return true
+		}
+	}
+	return false
+}
+
 // WasDisk reports whether a machine record saved in memoryDir (Config.Memory) lists a disk at dir.
 func WasDisk(memoryDir, dir string) bool {
 	path, err := filepath.Abs(dir)

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -92,6 +93,16 @@ type disk struct {
 	// blockserver keeps the disk's blockserver running. It is a part of Machine.blockservers.
 	blockserver crew
 
+	// reads and writes run the machine's own I/O on the disk, and checks the periodic checks of its roles (disks.go).
+	reads, writes, checks hung.Guard
+	// revision is that of the last machine record that this process has written to the disk.
+	revision atomic.Uint64
+	// hasFailed is set once a role has failed. From then on the disk is locked only while it has users, because the open
+	// lock file prevents unmounting. After isClosed is set, it is never locked again.
+	hasFailed, isClosed atomic.Bool
+	users               atomic.Int32
+
+	// mu is held during I/O.
 	mu   sync.Mutex
 	lock io.Closer
 	// locked identifies the lock file. The file's identity changes when the disk is remounted.
@@ -107,6 +118,9 @@ var errInUse = errors.New("stop that one first, or name other folders")
 func (d *disk) acquire() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.isClosed.Load() {
+		return protocol.Errorf(protocol.Disk, "%s: %w", d.path, fs.ErrClosed)
+	}
 	if now, err := os.Stat(d.file(lockFile)); err == nil && d.lock != nil && os.SameFile(now, d.locked) {
 		return nil
 	}
@@ -126,6 +140,42 @@ func (d *disk) acquire() error {
 	d.lock = lock
 	d.locked, _ = os.Stat(d.file(lockFile)) // without it, the next call locks again
 	return nil
+}
+
+// use calls fn if the disk is still mounted at its folder, and keeps it locked meanwhile.
+func (d *disk) use(fn func() error) error {
+	d.users.Add(1)
+	defer func() {
+		if d.users.Add(-1) > 0 || !d.hasFailed.Load() {
+			return
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.users.Load() == 0 {
+			d.releaseLocked()
+		}
+	}()
+	if err := d.check(); err != nil {
+		return err
+	}
+	return fn()
+}
+
+// close unlocks the disk for good. A disk that hangs is unlocked when it responds.
+func (d *disk) close() {
+	d.isClosed.Store(true)
+	awaitAtMost(diskTimeout, d.release)
+}
+
+// isWritable reports whether the disk is mounted at its folder, and not read-only.
+func (d *disk) isWritable() bool {
+	return d.use(func() error {
+		f, err := os.OpenFile(d.file(lockFile), os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	}) == nil
 }
 
 func (d *disk) release() {

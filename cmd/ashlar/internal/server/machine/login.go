@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,9 +40,23 @@ const probeTimeout = time.Second
 // findLogin returns the path and content of the newest copy of the machine's client certificate file. The path is "" if
 // no disk has one.
 func (m *Machine) findLogin() (newest string, saved join.Saved) {
-	for _, d := range m.disks {
-		if one, err := join.Load(d.file(loginFile)); err == nil && one.Until.After(saved.Until) {
-			newest, saved = d.file(loginFile), one
+	disks, saved := m.findLoginDisks()
+	if len(disks) == 0 {
+		return "", saved
+	}
+	return disks[0].file(loginFile), saved
+}
+
+// findLoginDisks returns the disks that have the newest client certificate, and the content of the first one's file.
+func (m *Machine) findLoginDisks() (newest []*disk, saved join.Saved) {
+	disks := m.disks.all()
+	for i, r := range readDisks(disks, func(d *disk) (join.Saved, error) { return join.Load(d.file(loginFile)) }) {
+		switch {
+		case r.Err != nil:
+		case r.Value.Until.After(saved.Until):
+			newest, saved = []*disk{disks[i]}, r.Value
+		case r.Value.ID == saved.ID:
+			newest = append(newest, disks[i])
 		}
 	}
 	return newest, saved
@@ -74,15 +89,25 @@ func (m *Machine) saveLogin(f *join.File) error {
 func (m *Machine) spreadLogin(servers join.Servers) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
-	path, saved := m.findLogin()
-	if path == "" {
+	disks, _ := m.findLoginDisks()
+	if len(disks) == 0 {
 		return protocol.Errorf(protocol.Disk, "no disk has the login of this machine")
 	}
-	if !slices.Equal(saved.Servers.Client, servers.Client) || !slices.Equal(saved.Servers.Admin, servers.Admin) {
-		_ = join.SetServers(path, servers) // a disk that cannot be written must not keep the login from the others
+	// A disk that cannot be written must not keep the login from the others.
+	if at := slices.IndexFunc(disks, func(d *disk) bool { return d.saveServers(servers) == nil }); at >= 0 {
+		disks = disks[at : at+1]
 	}
-	text, err := readLogin(path, m.keyFor(path))
-	if err != nil {
+	var text []byte
+	var err error
+	for _, d := range disks {
+		text, err = hung.Call(&d.reads, diskTimeout, func() ([]byte, error) { return readLogin(d.file(loginFile), d.key()) })
+		if err == nil {
+			break
+		}
+	}
+	if isHung(err) {
+		return nil // the next round of keepUp tries again
+	} else if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	if m.cfg.ShareLogin != nil && !bytes.Equal(text, m.shared) {
@@ -94,6 +119,17 @@ func (m *Machine) spreadLogin(servers join.Servers) error {
 			return nil
 		}
 		return join.WriteSecret(d.file(loginFile), d.key().SealPEM(text))
+	})
+}
+
+// saveServers updates the addresses in the disk's client certificate file.
+func (d *disk) saveServers(servers join.Servers) error {
+	return d.write(diskTimeout, func() error {
+		saved, err := join.Load(d.file(loginFile))
+		if err != nil || slices.Equal(saved.Servers.Client, servers.Client) && slices.Equal(saved.Servers.Admin, servers.Admin) {
+			return err
+		}
+		return join.SetServers(d.file(loginFile), servers)
 	})
 }
 
@@ -134,7 +170,7 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 	// A leader running an earlier release admits an unencrypted machine even if the cluster requires encryption. Check
 	// here too, so that the credentials are not written to unencrypted disks.
 	isRequired := protocol.KindOf(err) == protocol.PreconditionFailed || err == nil && f.EncryptionRequired
-	if isRequired && slices.ContainsFunc(m.disks, m.isPlain) {
+	if isRequired && slices.ContainsFunc(m.disks.all(), m.isPlain) {
 		return m.refusePlainDisks()
 	}
 	if err == nil {
@@ -163,8 +199,8 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 // loadJoinKey loads or creates the private key for joining. The key is saved for reuse after a crash, because each
 // distinct key consumes one use of the join token.
 func (m *Machine) loadJoinKey() (*ecdsa.PrivateKey, error) {
-	path := m.disks[0].file(joinKeyFile)
-	if saved, err := m.disks[0].key().ReadFile(path); err == nil {
+	path := m.disks.all()[0].file(joinKeyFile)
+	if saved, err := m.disks.all()[0].key().ReadFile(path); err == nil {
 		if key, err := x509.ParseECPrivateKey(saved); err == nil {
 			return key, nil
 		}
@@ -177,7 +213,7 @@ func (m *Machine) loadJoinKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, join.WriteSecret(path, m.disks[0].key().SealFile(joinKeyFile, saved))
+	return key, join.WriteSecret(path, m.disks.all()[0].key().SealFile(joinKeyFile, saved))
 }
 
 // chooseName returns a name that no other machine has. Two machines with one name would count as one.
@@ -212,7 +248,7 @@ func (m *Machine) enroll(ctx context.Context, token string, key *ecdsa.PrivateKe
 	}
 	self := join.Candidate{Cluster: m.snapshot().Cluster}
 	if self.Cluster.IsZero() {
-		self.Plain, self.FeatureLevel = slices.ContainsFunc(m.disks, m.isPlain), state.FeatureLevel
+		self.Plain, self.FeatureLevel = slices.ContainsFunc(m.disks.all(), m.isPlain), state.FeatureLevel
 	}
 	return join.Enroll(ctx, m.adminAddresses(), t, key, join.Request{Role: trust.Admin.String(), ID: node, Server: self})
 }
@@ -467,12 +503,12 @@ func (m *Machine) keepLogin(ctx context.Context) error {
 	named := m.snapshot().LoginDisk
 	var other *disk
 	var node protocol.ID
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		m.mu.Lock()
 		s := m.blocks[d]
 		m.mu.Unlock()
 		switch {
-		case s == nil || s.Node() == 0:
+		case s == nil || s.Node() == 0 || d.stalled() > hungAfter:
 		case d.id == named && saved.ShouldRenew(time.Now()):
 			return m.renewLogin(ctx)
 		case d.id == named:

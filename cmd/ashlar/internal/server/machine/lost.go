@@ -130,7 +130,7 @@ func (m *Machine) otherMetaservers() []string {
 // findSurvivor returns a disk with a metaserver, preferably a Raft voter, and the voters in that metaserver's
 // configuration.
 func (m *Machine) findSurvivor() (survivor *disk, voters []string) {
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		if !hasMetaFolder(d) {
 			continue
 		}
@@ -168,7 +168,7 @@ func (m *Machine) recoverMetadata(ctx context.Context) error {
 	_ = m.retry(starting, "the blockservers", func(context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		for _, d := range m.disks {
+		for _, d := range m.disks.all() {
 			if find(m.record.Disks, d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil {
 				return protocol.Errorf(protocol.Unavailable, "the blockserver of %s has not started", d.path)
 			}
@@ -295,11 +295,11 @@ func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []
 // removeInBreakGlassMode removes a lost node although object lock forbids it. Break-glass mode requires access to a
 // metaserver's folder, so on a machine without a metaserver it returns the original error, refused.
 func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refused error) error {
-	at := slices.IndexFunc(m.disks, hasMetaFolder)
-	if at < 0 {
+	d := m.findMetaFolder()
+	if d == nil {
 		return refused
 	}
-	certificate, err := m.metaFolderOf(m.disks[at]).Certificate()
+	certificate, err := m.metaFolderOf(d).Certificate()
 	if err != nil {
 		return errors.Join(refused, err)
 	}

@@ -41,7 +41,7 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 		m.Close()
 		cfg := Config{Disks: m.cfg.Disks[1:], BasePort: DefaultBasePort, AcceptLoss: c.accepted}
 		if c.lost {
-			cfg.Lost = []string{m.disks[0].id}
+			cfg.Lost = []string{m.disks.all()[0].id}
 		}
 		again, err := Open(cfg)
 		if err == nil {

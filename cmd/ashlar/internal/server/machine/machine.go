@@ -41,12 +41,16 @@ type Machine struct {
 	// disk. formerHost is the host that the machine advertised in its previous run.
 	cfg        Config
 	log        *slog.Logger
-	disks      []*disk
 	formerHost string
 	recovery   recovery
 	replica    replica.Config
 	// usesMetadataDisks means that metaservers belong on dedicated metadata disks instead of data disks.
 	usesMetadataDisks bool
+
+	disks diskList
+	// named are the folders of the command line. Open uses them and survey, and then keepDisks.
+	named  []folder
+	survey *survey
 
 	// saving is held while the machine record or the client certificate file is written.
 	saving    sync.Mutex
@@ -78,6 +82,8 @@ type Machine struct {
 	fail context.CancelCauseFunc
 	// Metaservers stop after the blockservers, which need them to complete their requests.
 	metaservers, blockservers crew
+	// watching has the goroutines that end with the context of Run.
+	watching sync.WaitGroup
 }
 
 // part identifies one server (blockserver or metaserver) on a disk, or the whole disk if role is "".
@@ -111,9 +117,11 @@ func newMachine(cfg Config) *Machine {
 
 // Close unlocks the disks. Run must have returned.
 func (m *Machine) Close() {
-	for _, d := range m.disks {
-		d.release()
+	var closing sync.WaitGroup
+	for _, d := range m.disks.all() {
+		closing.Go(d.close)
 	}
+	closing.Wait()
 }
 
 // Name returns the name of the machine. It may change when the machine joins a cluster.
@@ -127,19 +135,21 @@ func (m *Machine) Host() string {
 	return m.cfg.Advertise
 }
 
-// Folders returns the paths of the disks found at startup.
+// Folders returns the paths of the disks in use that respond.
 func (m *Machine) Folders() (paths []string) {
-	for _, d := range m.disks {
-		paths = append(paths, d.path)
+	for _, d := range m.disks.all() {
+		if d.responds() {
+			paths = append(paths, d.path)
+		}
 	}
 	return paths
 }
 
 // HTTPSFile returns a place on a disk for the gateway's certificate.
-func (m *Machine) HTTPSFile() string { return m.disks[0].file(httpsFile) }
+func (m *Machine) HTTPSFile() string { return m.disks.all()[0].file(httpsFile) }
 
 // GrowthFile returns a path on a disk for the samples of the console's capacity forecast.
-func (m *Machine) GrowthFile() string { return m.disks[0].file(GrowthFileName) }
+func (m *Machine) GrowthFile() string { return m.disks.all()[0].file(GrowthFileName) }
 
 // IsNew reports whether the machine has neither founded nor joined a cluster yet.
 func (m *Machine) IsNew() bool { return m.snapshot().Cluster.IsZero() && m.findMetaFolder() == nil }
@@ -159,9 +169,8 @@ func (m *Machine) Run(parent context.Context) error {
 	}
 	ctx, fail := context.WithCancelCause(parent)
 	m.fail = fail
-	var advising sync.WaitGroup
-	advising.Go(func() { m.keepAdvising(ctx) })
-	advising.Go(func() { m.keepPointingToRestore(ctx) })
+	m.watching.Go(func() { m.keepAdvising(ctx) })
+	m.watching.Go(func() { m.keepPointingToRestore(ctx) })
 	err := m.start(ctx)
 	if err == nil {
 		becomeMember()
@@ -169,16 +178,30 @@ func (m *Machine) Run(parent context.Context) error {
 	}
 	fail(err)
 	m.steady.Store(false)
-	advising.Wait()
-	if m.client != nil {
-		_ = m.client.Close()
-	}
-	m.blockservers.stop()
-	m.metaservers.stop()
+	m.stop()
 	if parent.Err() != nil {
 		return nil
 	}
 	return context.Cause(ctx)
+}
+
+// stop stops the servers. A server cannot stop while its disk hangs, and must not keep the others running: the process
+// cannot end then either, and would keep their ports and locks from the next one.
+func (m *Machine) stop() {
+	m.awaitStop(func() {
+		m.watching.Wait()
+		if m.client != nil {
+			_ = m.client.Close()
+		}
+	})
+	m.awaitStop(m.blockservers.stop)
+	m.awaitStop(m.metaservers.stop)
+}
+
+func (m *Machine) awaitStop(stop func()) {
+	if !awaitAtMost(closeTimeout+diskTimeout, stop) {
+		m.log.Warn("a server has not stopped in time, because its disk is slow or hangs; its next start recovers as after a crash")
+	}
 }
 
 func (m *Machine) start(ctx context.Context) error {
@@ -199,9 +222,7 @@ func (m *Machine) start(ctx context.Context) error {
 	}
 	// The blockservers start first, because a metadata recovery queries them.
 	for _, d := range m.dataDisks() {
-		d.blockserver.life, d.blockserver.end = context.WithCancel(m.blockservers.life)
-		d.blockserver.start(func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
-		m.blockservers.running.Go(d.blockserver.running.Wait)
+		m.keepBlockserver(d)
 	}
 	if err := m.moveMetaservers(ctx); err != nil {
 		return err
@@ -212,6 +233,8 @@ func (m *Machine) start(ctx context.Context) error {
 	if err := m.recordLostDisks(); err != nil {
 		return err
 	}
+	// The quorum that connect waits for may need a late disk.
+	m.watching.Go(func() { m.keepDisks(ctx) })
 	// Record a completed restore even if connect fails, for example because the process is being stopped.
 	err = m.connect(ctx)
 	return cmp.Or(err, m.recordRestoreEnd())
@@ -240,7 +263,7 @@ func (m *Machine) entry(d *disk) entry { return *find(m.snapshot().Disks, d.id) 
 func (m *Machine) addresses() (all join.Servers) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		if s := m.metas[d]; s != nil {
 			all.Client, all.Admin = append(all.Client, s.ClientAddr()), append(all.Admin, s.AdminAddr())
 		} else if n := find(m.record.Disks, d.id).Meta.Number; n > 0 {

@@ -18,7 +18,7 @@ import (
 
 // dataDisks returns the disks that have a blockserver.
 func (m *Machine) dataDisks() []*disk {
-	return slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return d.metadataOnly })
+	return slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return d.metadataOnly })
 }
 
 // metadataDisks returns the entries of metadata-only disks, except those whose ids are in lost.
@@ -26,20 +26,18 @@ func metadataDisks(entries []entry, lost []string) []entry {
 	return slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return !e.MetadataOnly || slices.Contains(lost, e.ID) })
 }
 
-// listMetadataDirs returns the metadata folders to open in addition to the data folders. With Config.LeaveMetadataDirs,
-// these are the last recorded paths of the metadata disks.
-func (m *Machine) listMetadataDirs(data []folder) (paths []string) {
-	if !m.cfg.LeaveMetadataDirs {
-		return m.cfg.MetadataDirs
-	}
+// findMetadataDirs returns the metadata disks that are at their last recorded paths, for Config.LeaveMetadataDirs.
+func (m *Machine) findMetadataDirs(data []folder) (found []folder) {
 	if r, _ := findRecord(data, nil); r != nil { // makePlan reports the error
 		for _, e := range metadataDisks(r.Disks, m.cfg.Lost) {
-			if f := inspect(e.Path); f.marker != nil && f.marker.Disk == e.ID {
-				paths = append(paths, e.Path)
+			one := []folder{{path: e.Path, metadataOnly: true}}
+			m.survey.inspect(one)
+			if f := one[0]; f.marker != nil && f.marker.Disk == e.ID {
+				found = append(found, f)
 			}
 		}
 	}
-	return paths
+	return found
 }
 
 // checkMetadataDirs refuses a data folder given as a metadata folder or the reverse, a forgotten flag, and a new folder
@@ -97,8 +95,8 @@ func (m *Machine) hasMetadataDisks() bool {
 
 // findDisk returns the disk with this id, or nil if this process does not use it.
 func (m *Machine) findDisk(id string) *disk {
-	if at := slices.IndexFunc(m.disks, func(d *disk) bool { return d.id == id }); at >= 0 {
-		return m.disks[at]
+	if at := slices.IndexFunc(m.disks.all(), func(d *disk) bool { return d.id == id }); at >= 0 {
+		return m.disks.all()[at]
 	}
 	return nil
 }
@@ -110,7 +108,7 @@ func (m *Machine) takesMetaserver(d *disk) bool {
 
 // diskForFirstMetaserver is where a cluster is founded or restored.
 func (m *Machine) diskForFirstMetaserver() *disk {
-	return m.disks[max(0, slices.IndexFunc(m.disks, m.takesMetaserver))]
+	return m.disks.all()[max(0, slices.IndexFunc(m.disks.all(), m.takesMetaserver))]
 }
 
 // isMisplaced reports whether d is the wrong kind of disk (data or metadata) for a metaserver. Unencrypted metadata
@@ -125,7 +123,7 @@ func (m *Machine) retireMisplaced(ctx context.Context, members []*pb.MetaMember)
 	var placed, misplaced []string
 	hasFreeDisk := false
 	m.mu.Lock()
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		switch s := m.metas[d]; {
 		case m.troubles[part{d.id, roleMeta}] != nil:
 		case s == nil:
@@ -176,7 +174,7 @@ func chooseMisplaced(members []*pb.MetaMember, placed, misplaced []string, hasFr
 // releaseMetadataDisks completes Config.LeaveMetadataDirs: it retires each metadata disk that no longer has a
 // metaserver.
 func (m *Machine) releaseMetadataDisks() error {
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		if m.cfg.LeaveMetadataDirs && d.metadataOnly && !d.isReplaced.Load() && m.entry(d).Meta == (metaEntry{}) && !m.hasMetaserver(d) {
 			if err := m.recordReplaced(d); err != nil {
 				return err
@@ -201,8 +199,8 @@ func (m *Machine) warnOfSingleMetadataDisk() {
 
 // refuseWithoutMetadataDisks returns an error with recovery instructions for when the only metadata was on these disks.
 func (m *Machine) refuseWithoutMetadataDisks(gone, missing []entry) error {
-	rebuild := fmt.Sprintf("ashlar rebuild found --data %s", m.disks[0].path)
-	if m.disks[0].folder != nil {
+	rebuild := fmt.Sprintf("ashlar rebuild found --data %s", m.disks.all()[0].path)
+	if m.disks.all()[0].folder != nil {
 		rebuild += " --recovery-key-file -"
 	}
 	return refuse("all metadata is on %s, which is missing. If it is only unmounted, mount it and name it with --metadata-dir. "+

@@ -43,9 +43,11 @@ type move struct {
 // moveMetaservers moves metaservers from the wrong kind of disk (data or metadata) to free disks of the right kind. The
 // one with the lowest ports goes first, because clients' login files contain its address.
 func (m *Machine) moveMetaservers(ctx context.Context) error {
-	sources := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !m.isMisplaced(d) || !hasMetaFolder(d) || m.hasMetaserver(d) })
+	sources := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool {
+		return !m.isMisplaced(d) || !m.holdsMetaserver(d) || m.hasMetaserver(d)
+	})
 	slices.SortFunc(sources, func(a, b *disk) int { return m.entry(a).Meta.Number - m.entry(b).Meta.Number })
-	for _, to := range m.disks {
+	for _, to := range m.disks.all() {
 		if len(sources) == 0 || !m.takesMetaserver(to) || hasMetaFolder(to) || m.entry(to).Meta.ID != "" {
 			continue
 		}
@@ -152,22 +154,21 @@ func keepOneFolder(from, to *disk) (hasMoved bool, err error) {
 	return true, metaserver.Discard(from.file(metaFolder))
 }
 
-// refuseOldCopies refuses to start if the original of a moved folder has reappeared, as from a file system snapshot. It
-// would vote in addition to the copy, or serve stale metadata in its place.
-func (m *Machine) refuseOldCopies() error {
-	for _, d := range m.disks {
-		if len(metadataDisks(m.record.Disks, nil)) == 0 || m.entry(d).Meta.ID != "" || !hasMetaFolder(d) {
-			continue
-		}
-		group, err := m.metaFolderOf(d).ReadGroup()
-		if err != nil {
-			continue // the start of the metaserver says why
-		}
-		for _, e := range m.record.Disks {
-			if e.Meta.ID != "" && e.Meta.ID == group.Self {
-				return refuse("%s is a copy of the metaserver on %s, and may be out of date; move that folder away, and start again",
-					d.file(metaFolder), describeDisks([]entry{e}))
-			}
+// refuseOldCopy refuses a disk on which the original of a moved folder has reappeared, as from a file system snapshot.
+// It would vote in addition to the copy, or serve stale metadata in its place.
+func (m *Machine) refuseOldCopy(d *disk) error {
+	r := m.snapshot()
+	if len(metadataDisks(r.Disks, nil)) == 0 || m.entry(d).Meta.ID != "" || !hasMetaFolder(d) {
+		return nil
+	}
+	group, err := m.metaFolderOf(d).ReadGroup()
+	if err != nil {
+		return nil // the start of the metaserver says why
+	}
+	for _, e := range r.Disks {
+		if e.Meta.ID != "" && e.Meta.ID == group.Self {
+			return refuse("%s is a copy of the metaserver on %s, and may be out of date; move that folder away, and start again",
+				d.file(metaFolder), describeDisks([]entry{e}))
 		}
 	}
 	return nil
@@ -181,9 +182,7 @@ func (m *Machine) updateOn(change func(*record), disks ...*disk) error {
 	defer m.saving.Unlock()
 	for _, d := range disks {
 		if d != nil && err == nil {
-			if err = d.check(); err == nil {
-				err = d.writeMarker(m.snapshot())
-			}
+			err = d.write(noTimeout, func() error { return d.writeMarker(m.snapshot()) })
 		}
 	}
 	return err

@@ -21,7 +21,7 @@ func openForMove(t *testing.T) (m *Machine, from, to *disk) {
 		t.Fatal(err)
 	}
 	t.Cleanup(m.Close)
-	from, to = m.disks[0], m.disks[2]
+	from, to = m.disks.all()[0], m.disks.all()[2]
 	if err := errors.Join(
 		os.MkdirAll(from.file("meta/snapshot"), 0o700), os.WriteFile(from.file("meta/1.sst"), []byte("rows"), 0o600),
 		os.Link(from.file("meta/1.sst"), from.file("meta/snapshot/1.sst")), m.assignMetaNumber(from),
@@ -34,7 +34,7 @@ func openForMove(t *testing.T) (m *Machine, from, to *disk) {
 // expectOnlyOn fails unless the folder and the record's metaserver are on this disk alone.
 func expectOnlyOn(t *testing.T, m *Machine, id string) {
 	t.Helper()
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		rows, _ := os.ReadFile(d.file("meta/snapshot/1.sst"))
 		rests, _ := filepath.Glob(d.file("meta.*"))
 		if m.findDisk(id) == nil { // what is left of the original stays when the copy is lost

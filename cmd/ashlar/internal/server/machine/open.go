@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -29,25 +28,44 @@ const diskIDSize = 4
 
 // Open checks and locks the disks, and gives new ones their marker. It starts no server. The
 // error is InvalidArgument if a folder is refused. The caller must call Close.
+//
+// A disk that does not respond counts as missing. If the machine cannot start without it, Open waits for it.
 func Open(cfg Config) (*Machine, error) {
 	if err := errors.Join(durablefile.CheckServerSystem(), cfg.check()); err != nil {
 		return nil, err
 	}
-	m := newMachine(cfg)
-	if err := m.open(); err != nil {
+	return openWith(cfg, newSurvey(surveyTimeout))
+}
+
+func openWith(cfg Config, s *survey) (*Machine, error) {
+	for {
+		m := newMachine(cfg)
+		m.survey = s
+		err := m.open()
+		if err == nil {
+			return m, nil
+		}
 		m.Close()
-		return nil, err
+		if len(s.late) == 0 || errors.Is(err, errInUse) {
+			return nil, err
+		}
+		s.awaitLate(cfg.Logger, err)
 	}
-	return m, nil
+}
+
+// closeUnused unlocks d, unless the machine uses it.
+func (m *Machine) closeUnused(d *disk) {
+	if !slices.Contains(m.disks.all(), d) {
+		d.close()
+	}
 }
 
 func (m *Machine) open() error {
 	folders, locked, err := m.inspectAndLock()
+	m.named = folders
 	defer func() {
 		for _, d := range locked {
-			if !slices.Contains(m.disks, d) {
-				d.release()
-			}
+			m.closeUnused(d)
 		}
 	}()
 	if err != nil {
@@ -63,12 +81,15 @@ func (m *Machine) open() error {
 	if p.record == nil {
 		p.record = &record{Machine: draw.ID(), Name: m.cfg.defaultName()}
 	}
+	if err := m.checkLateFolders(p); err != nil {
+		return err
+	}
 	m.record, m.formerHost = *p.record, p.record.Host
 	for _, f := range p.known {
 		if err := locked[f.path].whyLocked; err != nil {
 			return err
 		}
-		m.disks = append(m.disks, locked[f.path])
+		m.useDisk(locked[f.path])
 	}
 	m.sortDisks()
 	if err := m.checkMetadataDirs(p); err != nil {
@@ -77,8 +98,10 @@ func (m *Machine) open() error {
 	if err := m.finishMove(); err != nil {
 		return err
 	}
-	if err := m.refuseOldCopies(); err != nil {
-		return err
+	for _, d := range m.disks.all() {
+		if err := m.refuseOldCopy(d); err != nil {
+			return err
+		}
 	}
 	*p.record = m.snapshot()
 	for _, e := range p.missing() {
@@ -127,55 +150,7 @@ func (m *Machine) sortDisks() {
 		}
 		return m.entry(d).Slot
 	}
-	m.disks = slices.SortedStableFunc(slices.Values(m.disks), func(a, b *disk) int { return rank(a) - rank(b) })
-}
-
-// inspectAndLock looks at all folders, and locks those with a marker.
-func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, err error) {
-	add := func(name string, capacity uint64, metadataOnly bool) {
-		path, failed := filepath.Abs(name)
-		f := inspect(path)
-		f.capacity, f.metadataOnly = capacity, metadataOnly
-		folders, err = append(folders, f), cmp.Or(err, failed)
-	}
-	for _, dir := range m.cfg.Disks {
-		add(dir.Path, dir.Capacity, false)
-	}
-	for _, dir := range m.listMetadataDirs(folders) {
-		add(dir, 0, true)
-	}
-	if err != nil {
-		return nil, nil, protocol.Errorf(protocol.Disk, "%w", err)
-	}
-	if err := checkFolders(folders); err != nil {
-		return nil, nil, err // or a folder that is named twice would look like one of another process
-	}
-	locked = map[string]*disk{}
-	for i, f := range folders {
-		if f.marker != nil {
-			d := &disk{id: f.marker.Disk, path: f.path, capacity: f.capacity, metadataOnly: f.metadataOnly}
-			locked[f.path] = d
-			switch err := d.acquire(); {
-			case errors.Is(err, errInUse):
-				return nil, locked, err
-			case err != nil:
-				folders[i].marker, folders[i].err = nil, err
-			default:
-				folders[i] = inspect(f.path) // another process may have changed it until now
-			}
-			if marker := folders[i].marker; marker != nil {
-				// A wrong key stops the machine, unless the disk is declared lost. Damaged key files disable only their
-				// own disk.
-				if err := d.unlock(marker, m.cfg.Keys); errors.Is(err, atrest.ErrLocked) {
-					d.whyLocked = err
-				} else if err != nil {
-					folders[i].marker, folders[i].err = nil, err
-				}
-			}
-		}
-		folders[i].capacity, folders[i].metadataOnly = f.capacity, f.metadataOnly
-	}
-	return folders, locked, nil
+	m.disks.set(slices.SortedStableFunc(slices.Values(m.disks.all()), func(a, b *disk) int { return rank(a) - rank(b) }))
 }
 
 // checkStart refuses a command line that conflicts with the machine record stored on the disks.
@@ -199,7 +174,7 @@ func (m *Machine) addDisk(f folder) error {
 	if err := d.acquire(); err != nil {
 		return err
 	}
-	m.disks = append(m.disks, d)
+	m.useDisk(d)
 	if _, err := os.Stat(d.file(markerFile)); !errors.Is(err, fs.ErrNotExist) {
 		return refuse("%s became a disk of another process just now; start again", d.path)
 	}
@@ -223,7 +198,7 @@ func (m *Machine) addDisk(f folder) error {
 func (m *Machine) warnOfSharedFileSystems() {
 	first := map[uint64]string{}
 	var shared []string
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		device, err := mount.Device(d.path)
 		if err != nil {
 			continue
@@ -270,24 +245,6 @@ func (m *Machine) save(always bool, change func(*record)) error {
 	return nil
 }
 
-// onEachDisk calls write for each disk that is still mounted at its folder. It fails if no call succeeds.
-func (m *Machine) onEachDisk(write func(*disk) error) error {
-	var failed []error
-	for _, d := range m.disks {
-		err := d.check()
-		if err == nil {
-			err = write(d)
-		}
-		if err != nil {
-			failed = append(failed, err)
-		}
-	}
-	if len(failed) == len(m.disks) {
-		return failed[0]
-	}
-	return nil
-}
-
 // refuseWiped refuses to bootstrap a cluster at an address that another cluster's servers connect to. They connect to
 // the Raft and blockserver ports. Joining machines use neither before they have a certificate.
 func (m *Machine) refuseWiped(ctx context.Context) error {
@@ -295,7 +252,7 @@ func (m *Machine) refuseWiped(ctx context.Context) error {
 		return nil
 	}
 	// The file makes the refusal persistent: at a later start, the other servers may be unreachable.
-	note := m.disks[0].file(calledFile)
+	note := m.disks.all()[0].file(calledFile)
 	caller, err := os.ReadFile(note)
 	if errors.Is(err, fs.ErrNotExist) {
 		var found string

@@ -104,7 +104,7 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember) (
 	var spare *disk
 	m.mu.Lock()
 	count, starting := len(m.metas), false
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		s, has := m.metas[d]
 		switch {
 		case has && slices.Contains(replaceable, d.id):

@@ -198,7 +198,11 @@ func (d *disk) writeMarker(r record) error {
 	if len(metadataDisks(r.Disks, nil)) > 0 {
 		m.Format = markerFormat
 	}
-	return m.save(d.file(markerFile))
+	err := m.save(d.file(markerFile))
+	if err == nil {
+		d.revision.Store(r.Revision)
+	}
+	return err
 }
 
 func (m marker) save(path string) error {

@@ -32,8 +32,10 @@ type Restore struct {
 // reuse a recovery generation (a counter that each restore must raise).
 func (m *Machine) checkRestore() error {
 	r, wanted := m.snapshot(), m.cfg.Restore
+	if wanted.From == "" {
+		return nil
+	}
 	switch d := m.findMetaFolder(); {
-	case wanted.From == "":
 	case m.IsNew():
 		return refuse("--restore-from needs the disks of a machine of the cluster, because a backup has no blocks; these folders are new")
 	case d != nil && (r.Restored == 0 || r.Restored != wanted.Generation):
@@ -64,7 +66,7 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 		}); err != nil {
 			return err
 		}
-	} else if slices.ContainsFunc(m.disks, func(other *disk) bool { return other != d && hasMetaFolder(other) }) {
+	} else if slices.ContainsFunc(m.disks.all(), func(other *disk) bool { return other != d && hasMetaFolder(other) }) {
 		return nil // others have joined, so the restore has ended
 	}
 	if err := m.assignMetaNumber(d); err != nil {
@@ -87,7 +89,10 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 
 // recordRestoreEnd notes that the last restore is complete, if a metaserver of this machine has formed its group.
 func (m *Machine) recordRestoreEnd() error {
-	if !slices.ContainsFunc(m.disks, func(d *disk) bool { return metaserver.IsFormed(d.file(metaFolder)) }) {
+	if r := m.snapshot(); r.RestoreEnded == r.Restored {
+		return nil
+	}
+	if !slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return metaserver.IsFormed(d.file(metaFolder)) }) {
 		return nil
 	}
 	return m.update(func(r *record) { r.RestoreEnded = r.Restored })

@@ -32,7 +32,7 @@ func TestARestoreRunsOnce(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
-		dir := m.disks[0].file(metaFolder)
+		dir := m.disks.all()[0].file(metaFolder)
 		identity := fmt.Appendf(nil, `{"format":1,"cluster":"%s","server":"%s","restored":true,"formed":%t}`, protocol.ID{1}, protocol.ID{2}, c.formed)
 		must(os.Mkdir(dir, 0o700))
 		must(os.WriteFile(filepath.Join(dir, "ashlar-meta.json"), identity, 0o600))

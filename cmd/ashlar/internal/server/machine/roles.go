@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -29,6 +31,8 @@ const (
 	checkEvery = 2 * time.Second
 	// firstRestart and lastRestart bound the backoff before a failed role is restarted.
 	firstRestart, lastRestart = 5 * time.Second, 5 * time.Minute
+	// lastRestartIfFull is shorter, because space may be freed at any time.
+	lastRestartIfFull = 15 * time.Second
 	// closeTimeout bounds the stop of one server.
 	closeTimeout = 5 * time.Second
 	// blockMemory is shared among the blockservers, for their blocks in flight.
@@ -38,13 +42,15 @@ const (
 // keepRunning runs a blockserver or metaserver on a disk until ctx is done or run returns nil. It restarts the server
 // after a failure, because the disk may have free space again or have been remounted.
 func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) {
-	backoff := sleep.Backoff{First: firstRestart, Max: lastRestart}
-	for restarts := 0; ; restarts++ {
+	for pause := firstRestart; ; pause = min(2*pause, lastRestart) {
 		began := time.Now()
-		err := d.check()
-		if err == nil {
-			err = run(ctx, d)
-		}
+		err := d.use(func() error {
+			err := run(ctx, d)
+			if err != nil && ctx.Err() == nil {
+				d.hasFailed.Store(true)
+			}
+			return err
+		})
 		// The removal of an unencrypted disk's node is expected, not a failure; releasePlainDisks reports it.
 		if ctx.Err() != nil || d.isReplaced.Load() || m.isOutdated(d) && role == roleBlock && protocol.KindOf(err) == protocol.Removed {
 			return
@@ -58,12 +64,31 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		}
 		m.noteTrouble(part{d.id, role}, err)
 		if time.Since(began) > lastRestart {
-			restarts = 0
+			pause = firstRestart
+		} else if protocol.KindOf(err) == protocol.Full || errors.Is(err, syscall.ENOSPC) {
+			pause = min(pause, lastRestartIfFull)
 		}
-		if err == nil || protocol.KindOf(err) == protocol.Removed || !backoff.Wait(ctx, restarts) {
+		if err == nil || protocol.KindOf(err) == protocol.Removed || !awaitRestart(ctx, d, pause) {
 			return
 		}
 	}
+}
+
+// awaitRestart waits for pause, or until the disk is back from being unmounted or read-only. It returns false if ctx is
+// done.
+func awaitRestart(ctx context.Context, d *disk, pause time.Duration) bool {
+	wasAway := false
+	for end := time.Now().Add(pause); time.Now().Before(end); {
+		if !d.isWritable() {
+			wasAway = true
+		} else if wasAway {
+			break
+		}
+		if !sleep.For(ctx, min(checkEvery, time.Until(end))) {
+			return false
+		}
+	}
+	return true
 }
 
 // isConfigurationError reports whether err is about the command line or a port, and not about one disk.
@@ -102,7 +127,7 @@ func watch(ctx context.Context, d *disk, wait func() error, ready <-chan struct{
 			ready = nil
 		case <-tick.C:
 		}
-		if err := d.check(); err != nil {
+		if err := d.findFailure(d.check); err != nil {
 			return err
 		}
 		if err := check(); err != nil {
@@ -121,6 +146,11 @@ func (m *Machine) closeServer(d *disk, role string, close func(context.Context) 
 
 var errOtherCA = errors.New("the blockserver's certificate is from a CA that the cluster no longer uses")
 
+func (m *Machine) keepBlockserver(d *disk) {
+	d.blockserver.start(func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
+	m.blockservers.running.Go(d.blockserver.running.Wait)
+}
+
 func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
 	err := m.runBlockserverOnce(ctx, d)
 	if errors.Is(err, errOtherCA) {
@@ -133,7 +163,9 @@ func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
 // different CA. A restore without the recovery key creates a new CA.
 func (m *Machine) hasOtherCA(d *disk) bool {
 	_, login := m.findLogin()
-	own, err := join.Load(filepath.Join(d.file(blocksFolder), join.FileName))
+	own, err := hung.Call(&d.reads, diskTimeout, func() (join.Saved, error) {
+		return join.Load(filepath.Join(d.file(blocksFolder), join.FileName))
+	})
 	return err == nil && login.Authority != own.Authority && login.From.After(own.From)
 }
 
@@ -150,7 +182,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
-		if err := s.DiskFailure(); err != nil || s.Node() == 0 {
+		if err := d.findFailure(s.DiskFailure); err != nil || s.Node() == 0 {
 			return err
 		}
 		m.noteTrouble(part{d.id, roleBlock}, nil)
@@ -169,7 +201,8 @@ func (m *Machine) setBlockserver(d *disk, s *blockserver.Server) {
 func (m *Machine) gatewayMetrics(d *disk) prometheus.Gatherer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if first := slices.IndexFunc(m.disks, func(d *disk) bool { return m.blocks[d] != nil }); first < 0 || m.disks[first] != d {
+	disks := m.disks.all()
+	if first := slices.IndexFunc(disks, func(d *disk) bool { return m.blocks[d] != nil && d.stalled() < hungAfter }); first < 0 || disks[first] != d {
 		return nil
 	}
 	return m.cfg.GatewayMetrics
@@ -201,7 +234,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.roleKeys(d), OuterFolder: d.folder, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
-			NoMetaserver: m.usesMetadataDisks && d != m.disks[0],
+			NoMetaserver: m.usesMetadataDisks && d != m.disks.all()[0],
 			Data:         []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory:    min(max(blockMemory/int64(len(m.dataDisks())), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
 			Logger:       m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
@@ -221,10 +254,23 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 
 // findMetaFolder returns the first disk on which a metaserver has begun; nil if there is none.
 func (m *Machine) findMetaFolder() *disk {
-	if at := slices.IndexFunc(m.disks, hasMetaFolder); at >= 0 {
-		return m.disks[at]
+	for _, r := range readDisks(m.disks.all(), func(d *disk) (*disk, error) {
+		if !hasMetaFolder(d) {
+			return nil, fs.ErrNotExist
+		}
+		return d, nil
+	}) {
+		if r.Err == nil {
+			return r.Value
+		}
 	}
 	return nil
+}
+
+// holdsMetaserver is like hasMetaFolder, but goes by the machine record if the disk does not respond.
+func (m *Machine) holdsMetaserver(d *disk) bool {
+	has, err := hung.Call(&d.reads, diskTimeout, func() (bool, error) { return hasMetaFolder(d), nil })
+	return has || err != nil && m.entry(d).Meta.Number != 0
 }
 
 func hasMetaFolder(d *disk) bool { return !metaserver.IsEmpty(d.file(metaFolder)) }
@@ -259,9 +305,9 @@ func (m *Machine) foundCluster(ctx context.Context) error {
 
 // startMetaservers runs the metaservers that the disks have.
 func (m *Machine) startMetaservers(ctx context.Context) error {
-	present := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !hasMetaFolder(d) })
+	present := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !m.holdsMetaserver(d) })
 	err := m.update(func(r *record) {
-		for _, d := range m.disks {
+		for _, d := range m.disks.all() {
 			// A metaserver whose folder was deleted stays in the machine record, because the Raft quorum may still
 			// depend on its vote.
 			if e := find(r.Disks, d.id); !slices.Contains(present, d) && e.Meta.ID == "" {

@@ -51,7 +51,7 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 	defer m.steady.Store(true)
 	r := m.snapshot()
 	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey}
-	for _, d := range m.disks {
+	for _, d := range m.disks.all() {
 		switch {
 		case d.isReplaced.Load():
 		case d.metadataOnly:
@@ -116,7 +116,7 @@ func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, v
 
 // IsClusterEncrypted reports whether a machine that joins should have a root key. Call it after AwaitClient.
 func (m *Machine) IsClusterEncrypted(ctx context.Context) bool {
-	if slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil }) {
+	if slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil }) {
 		return true
 	}
 	status, err := m.client.Status(ctx)
