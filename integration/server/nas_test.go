@@ -107,12 +107,12 @@ func TestAPoolWithoutMmap(t *testing.T) {
 	t.Cleanup(func() { _ = exec.Command("umount", "--lazy", pool).Run() })
 	wait.Until(t, "the pool is mounted", func() bool { is, _ := mount.IsPoint(pool); return is })
 	m := NewMachine(t, ashlar, nil)
-	m.Launch(pool)
+	m.Launch(pool, "--raft-log", "database")
 	wait.Until(t, "the server serves or ends", func() bool { return strings.Contains(m.Output(), "endpoints") || !m.IsRunning() })
 	if m.IsRunning() {
 		t.Skip("this kernel and this mergerfs have mmap without a cache")
 	}
-	expect(t, m.Refused(pool), "mmap", "--metadata-dir", "cache.files")
+	expect(t, m.Refused(pool, "--raft-log", "database"), "mmap", "--raft-log segments", "--metadata-dir", "cache.files")
 	line := []string{pool, "--metadata-dir", "ssd", "--format"}
 	started := m.Start(line...)
 	s3 := m.S3(started, started.Key())

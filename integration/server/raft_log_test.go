@@ -28,26 +28,28 @@ func findSegments(m *Machine) []string {
 	return files
 }
 
-func TestRaftLogAppliesToNewMetaservers(t *testing.T) {
+func TestRaftLogMovesIntoSegments(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
 	m := NewMachine(t, ashlar, nil)
 	expect(t, m.Refused("a", "--raft-log", "fast"), `--raft-log must be database or segments, not "fast"`)
-	first := m.Start("a")
+	first := m.Start("a", "--raft-log", "database")
 	load := NewLoad(t, m.S3(first, first.Key()))
 	load.Write(m.S3(first, first.Key()), 4)
 	m.Stop()
-
-	m.Start("a", "b", "c", "--raft-log", "segments")
-	awaitStatus(m, "three disks vote", func(s status) bool { return s.voters() == 3 })
-	load.Write(m.S3(first, first.Key()), 4)
-	expect(t, m.Log(), "keeps its Raft log in a database")
-	m.Kill()
+	if got := findSegmentedDisks(m); len(got) > 0 {
+		t.Errorf("the log is in segments on %q", got)
+	}
 
 	m.Start("a", "b", "c")
 	awaitStatus(m, "three disks vote", func(s status) bool { return s.voters() == 3 })
+	load.Write(m.S3(first, first.Key()), 4)
+	m.Kill()
+
+	m.Start("a", "b", "c", "--raft-log", "database")
+	awaitStatus(m, "three disks vote", func(s status) bool { return s.voters() == 3 })
 	load.Verify(m.S3(first, first.Key()))
-	if got := findSegmentedDisks(m); !slices.Equal(got, []string{"b", "c"}) {
+	if got := findSegmentedDisks(m); !slices.Equal(got, []string{"a", "b", "c"}) {
 		t.Errorf("the log is in segments on %q", got)
 	}
 }
@@ -57,14 +59,14 @@ func TestRaftLogInSegmentsIsEncrypted(t *testing.T) {
 	t.Parallel()
 	const name = "a-name-that-nobody-may-read"
 	m := NewMachine(t, ashlar, nil)
-	m.Env = append(m.Env, "ASHLAR_SERVER_RAFT_LOG=segments")
 	line := []string{"a", "--root-key-file", newRootKey(m)}
-	m.Start(line...)
+	m.Start(append(line, "--raft-log", "database")...)
 	m.Run("bucket", "create", name)
 	m.Kill()
 	m.Start(line...)
 	wait.Until(t, "the bucket is listed", func() bool { text, _ := m.Try("bucket", "list"); return strings.Contains(text, name) })
-	if strings.Contains(m.Log(), "keeps its Raft log") || len(findSegments(m)) == 0 {
+	m.Run("bucket", "create", name+"-2")
+	if len(findSegments(m)) == 0 {
 		t.Error("the log is not in segments")
 	}
 	for _, file := range findSegments(m) {

@@ -96,8 +96,8 @@ type Config struct {
 	TrailingLogs      uint64
 	// CacheBytes is the size of the state's block cache; the default is 64 MiB.
 	CacheBytes int64
-	// LogInSegments makes a new member store its log in segments, which need half as many
-	// syncs as a database. A member that exists keeps the kind of log that it has.
+	// LogInSegments makes a member store its log in segments, which need half as many
+	// syncs as a database. A log in a database moves into segments at the start, and never back.
 	LogInSegments bool
 
 	// OnFatal is called once, on a goroutine of its own, when this replica has stopped

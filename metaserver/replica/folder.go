@@ -20,7 +20,7 @@ import (
 // The folder of a replica:
 //
 //	raft.db                    the log, the term, the vote, the identity (package logstore)
-//	log/                       the log, if the member was made with LogInSegments
+//	log/                       the log, if the member has run with LogInSegments
 //	state/CURRENT              the name of the current state folder, and a line feed
 //	state/00000001/            a Pebble database
 //	snapshots/ID/checkpoint/   a Pebble checkpoint: never opened, only linked or streamed

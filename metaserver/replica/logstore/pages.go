@@ -114,15 +114,22 @@ func checkPages(path string) error {
 	if err != nil {
 		return err
 	}
+	_, err = readPages(db, info.Size())
+	return errors.Join(err, db.Close())
+}
+
+// readPages reads the pages of a database whose file has size bytes, and returns where the last page ends.
+func readPages(db *bbolt.DB, size int64) (used int64, err error) {
 	err = catchFaults(func() error {
 		return db.View(func(tx *bbolt.Tx) error {
-			if tx.Size() > info.Size() {
-				return protocol.Errorf(protocol.Corrupt, "the file has %d bytes and should have %d: its end is lost", info.Size(), tx.Size())
+			used = tx.Size()
+			if used > size {
+				return protocol.Errorf(protocol.Corrupt, "the file has %d bytes and should have %d: its end is lost", size, used)
 			}
 			return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
 				return b.ForEach(func(_, _ []byte) error { return nil })
 			})
 		})
 	})
-	return errors.Join(err, db.Close())
+	return used, err
 }

@@ -3,10 +3,12 @@ package logstore
 import (
 	"encoding/binary"
 	"errors"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore/segments"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -22,31 +24,22 @@ type segmented struct {
 	log *segments.Log
 }
 
-// chooseLog returns the log backend that an existing database uses: bbolt or segment files. A new database gets the
-// backend that cfg selects.
+// chooseLog returns the log backend that an existing database uses: bbolt or segment files.
 func (cfg Config) chooseLog(database guarded) (disk, error) {
 	newest, err := database.Get([]byte(keySegments))
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		isNew, err := isNew(database)
-		if err != nil || !cfg.UseSegments {
-			return database, err
-		}
-		if !isNew {
-			cfg.Logger.Warn("this metaserver keeps its Raft log in a database, because --raft-log segments applies only to new ones; it works as before, and the one that replaces it will get segments",
-				"log", cfg.Path)
-			return database, nil
-		}
-		newest = make([]byte, 8)
-		if err := database.Set([]byte(keySegments), newest); err != nil {
-			return nil, err
-		}
+		return database, nil
 	} else if err != nil {
 		return nil, err
 	} else if !cfg.UseSegments {
-		cfg.Logger.Info("this metaserver keeps its Raft log in segments, because --raft-log applies only to new ones", "log", cfg.Segments)
+		cfg.Logger.Info("this metaserver keeps its Raft log in segments, because --raft-log database applies only to new ones", "log", cfg.Segments)
 	}
 	if len(newest) != 8 {
 		return nil, protocol.Errorf(protocol.Corrupt, "the record of the newest segment must have 8 bytes, not %d", len(newest))
+	}
+	// Otherwise a power cut could undo the rename that ends a migration, and with it all later entries and votes.
+	if err := cfg.syncFolder(); err != nil {
+		return nil, err
 	}
 	s := segmented{guarded: database}
 	err = cfg.writeWithRoom(func() error {
@@ -61,17 +54,11 @@ func (cfg Config) chooseLog(database guarded) (disk, error) {
 	return s, err
 }
 
-// isNew reports whether a database belongs to no member yet.
-func isNew(database disk) (bool, error) {
-	if last, err := database.LastIndex(); err != nil || last > 0 {
-		return false, err
+func (cfg Config) syncFolder() error {
+	if cfg.NoSync {
+		return nil
 	}
-	for _, key := range []string{keyIdentity, keyCurrentTerm, keyVote} {
-		if _, err := database.Get([]byte(key)); !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-			return false, err
-		}
-	}
-	return true, nil
+	return durablefile.SyncDir(filepath.Dir(cfg.Path))
 }
 
 func (s segmented) FirstIndex() (uint64, error) { return s.log.FirstIndex() }

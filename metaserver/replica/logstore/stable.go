@@ -19,6 +19,9 @@ const (
 	keyIdentity     = "AshlarIdentity"
 )
 
+// storedKeys are the keys that a database can have, apart from keySegments. A migration copies only these.
+var storedKeys = []string{keyIdentity, keyCurrentTerm, keyVote}
+
 // vote is the last vote. On disk it is:
 //
 //	term uint64 │ candidate      (big endian)

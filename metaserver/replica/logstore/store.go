@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/device"
@@ -37,7 +35,7 @@ type Config struct {
 	Path string
 	// Segments is the folder for the log itself, if it is in segments (segments.go).
 	Segments string
-	// UseSegments chooses segments for a new log. An existing one stays as it is.
+	// UseSegments chooses segments for a new log, and moves an existing one there (migrate.go). A log never moves back.
 	UseSegments bool
 	// Key encrypts the entries; nil leaves them unencrypted.
 	Key *atrest.Key
@@ -49,6 +47,15 @@ type Config struct {
 	// MakeRoom frees some space on a full disk and reports whether it could. Then the write
 	// that has failed is tried again. It may be nil.
 	MakeRoom func() bool
+
+	// reached lets tests crash between two steps.
+	reached func(step string)
+}
+
+func (cfg Config) reach(step string) {
+	if cfg.reached != nil {
+		cfg.reached(step)
+	}
 }
 
 // Store is a raft.LogStore and raft.StableStore. It is safe for concurrent use.
@@ -108,30 +115,9 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if err := errors.Join(cfg.syncFile(), checkPages(cfg.Path)); err != nil {
-		return nil, cfg.openError(err)
-	}
-	options := raftboltdb.Options{
-		Path:   cfg.Path,
-		NoSync: cfg.NoSync,
-		BoltOptions: &bbolt.Options{
-			Timeout:         lockTimeout,
-			NoFreelistSync:  true,
-			FreelistType:    bbolt.FreelistMapType,
-			InitialMmapSize: mmapBytes,
-		},
-	}
-	var bolt *raftboltdb.BoltStore
-	err := cfg.writeWithRoom(func() (err error) {
-		bolt, err = raftboltdb.New(options)
-		return err
-	})
+	d, err := cfg.openDisk()
 	if err != nil {
 		return nil, cfg.openError(err)
-	}
-	d, err := cfg.chooseLog(guarded{bolt, cfg})
-	if err != nil {
-		return nil, errors.Join(cfg.openError(err), bolt.Close())
 	}
 	s, err := newStore(cfg, d)
 	if err != nil {
@@ -143,7 +129,7 @@ func Open(cfg Config) (*Store, error) {
 func (cfg Config) openError(err error) error {
 	if errors.Is(err, syscall.ENODEV) && strings.HasPrefix(device.FileSystemType(cfg.Path), "fuse") {
 		return protocol.Errorf(protocol.Disk,
-			"the FUSE file system of %s has no shared mmap, which the metadata needs (%w). Keep the metadata on an ordinary disk, with `ashlar server --metadata-dir FOLDER`; "+
+			"the FUSE file system of %s has no shared mmap, which a Raft log in a database needs (%w). Use --raft-log segments; or keep the metadata on an ordinary disk, with `ashlar server --metadata-dir FOLDER`; "+
 				"or mount the pool without direct_io, and mergerfs with cache.files=auto-full", protocol.Quote(cfg.Path), err)
 	}
 	if isFull(err) {

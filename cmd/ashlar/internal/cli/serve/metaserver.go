@@ -91,7 +91,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	m.cfg.BlockSize = protocol.NewClusterBlockSize
 	f.Uint32Var(&m.cfg.Redundancy, "redundancy", protocol.DefaultRedundancy, "replication factor of a new cluster: copies of each block")
 	f.Uint32Var(&m.cfg.Quorum, "quorum", protocol.DefaultQuorum, "write quorum of a new cluster: copies that a write waits for")
-	bindRaftLog(f, &m.raftLog)
+	bindRaftLog(f, &m.raftLog, "database")
 	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery,
 		"back up the metadata into the cluster's own blocks this often, while this server leads; 0: never")
 	bindMetadataCache(f, &m.cache)

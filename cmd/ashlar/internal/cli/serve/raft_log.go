@@ -6,8 +6,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-func bindRaftLog(flags *pflag.FlagSet, kind *string) {
-	flags.StringVar(kind, "raft-log", "database", "`kind` of the Raft log of a new metaserver: database, or segments, which is faster")
+func bindRaftLog(flags *pflag.FlagSet, kind *string, byDefault string) {
+	flags.StringVar(kind, "raft-log", byDefault, "`kind` of the Raft log: database, or segments, which is faster; an existing log moves into segments, but not back")
 }
 
 func parseRaftLog(kind string) (inSegments bool, err error) {

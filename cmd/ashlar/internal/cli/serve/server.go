@@ -107,7 +107,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.metadataDirs, "metadata-dir", nil,
 		"`folder` on an SSD for the metadata, or up to three with commas; existing metadata moves there, and the word none moves it back")
 	bindMetadataCache(flags, &f.metadataCache)
-	bindRaftLog(flags, &f.raftLog)
+	bindRaftLog(flags, &f.raftLog, "segments")
 	bindEncryption(flags, &f.rootKey, &f.cfg.DisksAreEncrypted)
 	f.gateway.bind(flags)
 	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
@@ -163,6 +163,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return err
 	}
 	warnOfLiteralRanges(logger, f.cfg.Disks)
+	if !f.cfg.LogInSegments && len(f.cfg.Disks) > 1 {
+		logger.Warn("with --raft-log database, one disk that hangs can stop this whole server; leave that setting out")
+	}
 	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = logger, repeatCommand(cmd, args), a.ServerMemory()
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: logger}
 	limits := f.gateway.limits

@@ -81,7 +81,7 @@ type Config struct {
 	BackupEvery time.Duration
 	// MetadataCache is the size of each metaserver's cache, in bytes; 0 means the default.
 	MetadataCache int64
-	// LogInSegments chooses the kind of Raft log for new metaservers, as in replica.Config.
+	// LogInSegments chooses the kind of Raft log, as in replica.Config.
 	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.
 	CertificateLifetime time.Duration
