@@ -57,6 +57,7 @@ type Server struct {
 	// touches is a semaphore for touch requests, which ask the node to acknowledge blocks that it already stores. slots
 	// is a semaphore for the blocks that they verify at the same time.
 	touches, slots chan struct{}
+	backlogs       map[string]*backlog
 
 	// member is the current registration; nil if there is none. superseded wakes
 	// keepRegistered when the registration has ended.
@@ -125,7 +126,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, ln: ln, memory: newMemory(cfg.MaxMemory),
-		touches: make(chan struct{}, maxTouches), slots: make(chan struct{}, touchSlots),
+		touches: make(chan struct{}, maxTouches), slots: make(chan struct{}, touchSlots), backlogs: newBacklogs(),
 		asking: make(chan struct{}, 1), superseded: make(chan struct{}, 1), doubted: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}), recoveryKeys: make(chan []byte, 1),
 	}
@@ -476,6 +477,10 @@ func (s *Server) runMeasured(name string, fn func() error) (err error) {
 		return protocol.Errorf(protocol.Unavailable, "the server is closing; retry on another one, or after its restart")
 	}
 	defer s.work.RUnlock()
+	if err := s.backlogs[name].enter(); err != nil {
+		return err
+	}
+	defer s.backlogs[name].leave()
 	begun := time.Now()
 	// The metrics record this error if fn panics.
 	err = protocol.Errorf(protocol.Internal, "the request handler panicked; see the log of the blockserver, and report this bug")
