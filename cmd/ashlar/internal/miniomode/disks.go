@@ -43,23 +43,15 @@ func (s *Start) findDisks(line CommandLine, v *variables) error {
 	if len(named) == 0 {
 		return refuse("a data folder is required, as in `minio server /data`, or in MINIO_VOLUMES or MINIO_DATA_DIR")
 	}
+	var all []string
 	for _, arg := range named {
 		dirs, err := line.Expand(arg)
 		if err != nil {
 			return err
 		}
-		for _, dir := range dirs {
-			switch store := filepath.Join(dir, storeFolder); {
-			case exists(filepath.Join(dir, machine.MinIOFolder)):
-				return machine.RefuseMinIOData(dir)
-			case !exists(store) && machine.HasStore(dir): // `ashlar server` has created it
-				s.Disks = append(s.Disks, dir)
-			default:
-				s.Disks, s.watched = append(s.Disks, store), append(s.watched, dir)
-			}
-		}
+		all = append(all, dirs...)
 	}
-	return nil
+	return s.addDisks(all)
 }
 
 // findBitnamiData chooses among the data folders of Bitnami's images. It prefers one that holds data, and then one on a

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -102,10 +103,11 @@ func (b defaultBucket) create(ctx context.Context, c *client.Client, log *slog.L
 }
 
 func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *slog.Logger) error {
-	for _, dir := range s.watched {
-		entries, _ := foreign.ReadDirWithout(dir) // The server reports a failed disk, and runs without it.
+	for _, w := range s.watched {
+		// The server reports a failed disk, and runs without it.
+		entries, _ := hung.Call(w.disk, folderTimeout, func() ([]fs.DirEntry, error) { return foreign.ReadDirWithout(w.dir) })
 		for _, e := range entries {
-			path := filepath.Join(dir, e.Name())
+			path := filepath.Join(w.dir, e.Name())
 			if !e.IsDir() || e.Name() == storeFolder || s.seen[path] {
 				continue
 			}

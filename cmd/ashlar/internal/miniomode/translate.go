@@ -48,8 +48,10 @@ type Start struct {
 
 	root    rootUser
 	buckets []defaultBucket
+	// unencrypted are those of Disks that have a store without encryption.
+	unencrypted []string
 	// watched are the data folders whose subfolders become buckets. seen has the subfolders that were handled.
-	watched []string
+	watched []watchedFolder
 	seen    map[string]bool
 }
 
@@ -176,10 +178,8 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 	if s.RootKey, err = atrest.ParseRootKey([]byte(key)); err != nil {
 		return refuse("MINIO_KMS_SECRET_KEY must have the form NAME:KEY, with a key of 32 bytes in Base64")
 	}
-	for _, disk := range s.Disks {
-		if isUnencrypted(disk) {
-			return refuse("MINIO_KMS_SECRET_KEY asks for encryption, but the store in %s was created without it; unset the variable, or start on an empty folder and copy the buckets with `ashlar import`", disk)
-		}
+	if len(s.unencrypted) > 0 {
+		return refuse("MINIO_KMS_SECRET_KEY asks for encryption, but the store in %s was created without it; unset the variable, or start on an empty folder and copy the buckets with `ashlar import`", s.unencrypted[0])
 	}
 	return nil
 }
