@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -14,9 +13,6 @@ import (
 
 // A disk that was missing at the start is used as soon as it appears in a folder of the command line. That holds only
 // for disks that the machine record lists: a running machine never initializes a folder.
-
-// hungAfter is when a disk without a response counts as failed. It is longer than a disk takes to spin up.
-const hungAfter = 20 * time.Second
 
 // keepDisks looks for missing disks, and for disks that hang or have returned, until ctx is done.
 func (m *Machine) keepDisks(ctx context.Context) {
@@ -32,36 +28,6 @@ func (m *Machine) keepDisks(ctx context.Context) {
 				m.log.Error("a disk that was missing at the start cannot be used", "folder", f.path, "error", err)
 			}
 		}
-	}
-}
-
-// noteResponse records whether a disk hangs. That never stops the machine, because the disk may respond again.
-func (m *Machine) noteResponse(d *disk) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	p := part{disk: d.id}
-	switch hangs := d.stalled() > hungAfter && !d.isReplaced.Load(); {
-	case hangs && m.troubles[p] == nil:
-		m.troubles[p] = errHung(d.path)
-		m.log.Error("a disk hangs; it is used again when it responds", "disk", d.id, "error", m.troubles[p])
-	case !hangs && m.troubles[p] != nil:
-		delete(m.troubles, p)
-		m.log.Info("a disk responds again", "disk", d.id, "folder", d.path)
-	}
-}
-
-// refreshMarker writes the machine record to a working disk that has missed a change.
-func (m *Machine) refreshMarker(d *disk) {
-	if !m.saving.TryLock() { // its holder may wait for the only disk
-		return
-	}
-	defer m.saving.Unlock()
-	m.mu.Lock()
-	isDue := d.revision.Load() < m.record.Revision && m.troubleOf(d.id) == nil
-	m.mu.Unlock()
-	if isDue && !d.isReplaced.Load() {
-		r := m.snapshot()
-		_ = d.write(diskTimeout, func() error { return d.writeMarker(r) }) // the next round tries again
 	}
 }
 

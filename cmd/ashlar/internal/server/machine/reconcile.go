@@ -79,6 +79,7 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	}
 	m.setServers(servers)
 	m.tellBlockservers()
+	m.probeSilentDisks(status.GetMembers())
 	removal := m.removeLost(ctx, status)
 	started, err = m.addMetaserver(ctx, status.GetMembers())
 	if started && err == nil {

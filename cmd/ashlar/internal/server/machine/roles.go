@@ -182,7 +182,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
-		if err := d.findFailure(s.DiskFailure); err != nil || s.Node() == 0 {
+		if err := d.findFailure(func() error { d.probeIfStalled(s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
 			return err
 		}
 		m.noteTrouble(part{d.id, roleBlock}, nil)
@@ -270,7 +270,7 @@ func (m *Machine) findMetaFolder() *disk {
 // holdsMetaserver is like hasMetaFolder, but goes by the machine record if the disk does not respond.
 func (m *Machine) holdsMetaserver(d *disk) bool {
 	has, err := hung.Call(&d.reads, diskTimeout, func() (bool, error) { return hasMetaFolder(d), nil })
-	return has || err != nil && m.entry(d).Meta.Number != 0
+	return has || err != nil && m.entry(d).Meta != metaEntry{}
 }
 
 func hasMetaFolder(d *disk) bool { return !metaserver.IsEmpty(d.file(metaFolder)) }
