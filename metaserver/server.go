@@ -240,6 +240,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.watchContacts(ctx) })
 		s.background.Go(func() { s.noteDuplicates(ctx) })
 		s.background.Go(func() { s.watchClientPort(ctx) })
+		s.background.Go(func() { s.rememberNames(ctx) })
 		s.background.Go(func() { s.noteKeyUses(ctx) })
 	}
 	if s.authority != nil {

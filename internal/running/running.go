@@ -8,10 +8,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -38,6 +40,7 @@ func Check(ctx context.Context, cluster protocol.ID, addresses []string) error {
 	asking, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	transport := &http.Transport{
+		DialContext:       func(_ context.Context, _, address string) (net.Conn, error) { return resolve.Dial(asking, address) },
 		DisableKeepAlives: true, TLSHandshakeTimeout: searchTimeout, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 	}
 	defer transport.CloseIdleConnections()

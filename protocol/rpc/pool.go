@@ -125,8 +125,7 @@ func (h *host) dial(ctx context.Context, end deadline) (*conn, error) {
 	if soon := time.Now().Add(DialTimeout); soon.Before(at) {
 		at = soon
 	}
-	d := net.Dialer{Deadline: at}
-	nc, err := h.client.dial(ctx, d, h.addr)
+	nc, err := h.client.dial(ctx, at, h.addr)
 	authorization := ""
 	if err == nil {
 		if authorization, err = h.client.authorize(nc); err != nil {

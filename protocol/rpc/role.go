@@ -8,9 +8,11 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -109,11 +111,13 @@ func carrierOf(conn net.Conn) net.Conn {
 	return nil
 }
 
-// dial connects to addr, with TLS if the client has a certificate. d.Deadline bounds the connection
+// dial connects to addr, with TLS if the client has a certificate. end bounds the connection
 // and the handshake together.
-func (c *Client) dial(ctx context.Context, d net.Dialer, addr string) (net.Conn, error) {
+func (c *Client) dial(ctx context.Context, end time.Time, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
 	connect := func(ctx context.Context) (net.Conn, error) {
-		conn, err := d.DialContext(ctx, "tcp", addr)
+		conn, err := resolve.Dial(ctx, addr)
 		if err == nil && c.cfg.WrapConn != nil {
 			conn = c.cfg.WrapConn(conn)
 		}
@@ -122,7 +126,5 @@ func (c *Client) dial(ctx context.Context, d net.Dialer, addr string) (net.Conn,
 	if c.cfg.Trust == nil {
 		return connect(ctx)
 	}
-	ctx, cancel := context.WithDeadline(ctx, d.Deadline)
-	defer cancel()
 	return c.cfg.Trust.Dial(ctx, addr, c.cfg.Servers, connect)
 }

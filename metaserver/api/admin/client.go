@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -74,8 +75,7 @@ func dial(ctx context.Context, addr string, source *trust.Source) (net.Conn, err
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c, err := source.Dial(ctx, addr, trust.Meta, func(ctx context.Context) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "tcp", addr)
+		return resolve.Dial(ctx, addr)
 	})
 	var op *net.OpError
 	if err != nil && (!errors.As(err, &op) || op.Op != "dial") {

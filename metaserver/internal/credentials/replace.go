@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -246,7 +247,7 @@ func (k *Keeper) askCertificates(ctx context.Context, servers []certified, told 
 
 func (k *Keeper) askCertificate(ctx context.Context, x certified) (chain trust.Pin, err error) {
 	conn, err := k.source.Dial(ctx, x.addr, x.role, func(ctx context.Context) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "tcp", x.addr)
+		return resolve.Dial(ctx, x.addr)
 	})
 	if err != nil {
 		return chain, err

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -422,8 +423,7 @@ func (l *Layer) connectPlain(ctx context.Context, addr string) (net.Conn, error)
 	if l.cfg.Dial != nil {
 		return l.cfg.Dial(ctx, addr)
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+	return resolve.Dial(ctx, addr)
 }
 
 func (l *Layer) connect(ctx context.Context, addr string) (net.Conn, error) {

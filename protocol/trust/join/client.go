@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -72,7 +73,7 @@ func askWith(ctx context.Context, addresses []string, path string, source *trust
 }
 
 func connect(addr string) func(context.Context) (net.Conn, error) {
-	return func(ctx context.Context) (net.Conn, error) { return (&net.Dialer{}).DialContext(ctx, "tcp", addr) }
+	return func(ctx context.Context) (net.Conn, error) { return resolve.Dial(ctx, addr) }
 }
 
 // ask requests a certificate for key from the metaservers at addresses.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -153,7 +154,7 @@ func (r *run) checkAuthority(ctx context.Context, ca *authority.Authority) error
 	defer cancel()
 	address := r.Sources[0].Name()
 	conn, err := r.Trust.Dial(ctx, address, trust.Block, func(ctx context.Context) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+		return resolve.Dial(ctx, address)
 	})
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "blockserver %s has stopped responding; run the drill again: %w", address, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -351,7 +352,7 @@ func (m *Machine) listRefusals(ctx context.Context) (refusals []error) {
 	for _, address := range m.adminAddresses() {
 		dialing, cancel := context.WithTimeout(ctx, probeTimeout)
 		conn, err := source.Dial(dialing, address, trust.Meta, func(ctx context.Context) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+			return resolve.Dial(ctx, address)
 		})
 		cancel()
 		if err == nil {

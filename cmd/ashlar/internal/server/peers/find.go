@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -125,15 +127,17 @@ func (p *Port) askAll(ctx context.Context) []report {
 func (p *Port) ask(ctx context.Context, peer string, q request, timeout time.Duration) (r response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	// The certificate is not verified: the server authenticates by proving in its response that it knows the cluster
-	// secret.
-	dialer := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true}}
-	dialed, err := dialer.DialContext(ctx, "tcp", peer)
+	dialed, err := resolve.Dial(ctx, peer)
 	if err != nil {
 		return r, protocol.Errorf(protocol.Unavailable, "%w", err)
 	}
-	conn := dialed.(*tls.Conn)
-	context.AfterFunc(ctx, func() { _ = conn.NetConn().Close() })
+	context.AfterFunc(ctx, func() { _ = dialed.Close() })
+	// The certificate is not verified: the server authenticates by proving in its response that it knows the cluster
+	// secret.
+	conn := tls.Client(dialed, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, ServerName: hostport.Host(peer)})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return r, protocol.Errorf(protocol.Unavailable, "%w", err)
+	}
 	q.From = p.cfg.Self
 	if err := send(conn, []byte(p.cfg.Secret), requestLabel, q); err != nil {
 		return r, err
