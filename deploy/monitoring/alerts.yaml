@@ -135,7 +135,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Metaserver {{ $labels.instance }} has no space, so new objects are refused.
+          summary: Metaserver {{ $labels.instance }} is short of space. New objects are refused unless a quorum has enough.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#a-metaservers-disk-is-full
       - alert: AshlarMetadataDiskLow
         expr: ashlar_meta_disk_free_bytes < 2 * 2^30 unless ashlar_meta_disk_short == 1

@@ -6,26 +6,49 @@ import (
 	"path/filepath"
 )
 
-// ballast is a file that reserves disk space, because other programs may fill the disk. The first write that finds the
-// disk full deletes the file and is retried. So a metaserver survives a full disk, starts on one, and can still delete.
-// The file is recreated once there is enough free space.
+// ballast is a file that reserves disk space, because other programs may fill the disk. The file is deleted when a
+// client's delete needs the space, or when a write finds the disk full; that write is retried. It is not deleted earlier,
+// because the other program would take the space. So a metaserver survives a full disk, starts on one, and can still
+// delete. The file is recreated once there is enough free space.
 type ballast struct{ path string }
 
 const (
 	// The ballast file takes 1/ballastShare of the reserved disk space, and at most mostBallast bytes.
 	ballastShare = 4
 	mostBallast  = 16 << 20
+	// A member with a full disk accepts a command only while 1/workingShare of the ballast's size is free, and
+	// workingInodes. That is for the commands in flight, because a write that fails ends the member.
+	workingShare  = 4
+	workingInodes = 16
 )
+
+func (s space) ballastSize() uint64 { return min(s.reserve()/ballastShare, mostBallast) }
+
+// findWorkingSpace reports whether a disk that counts as full can still take a command. If useBallast is set, it deletes
+// the ballast when that is necessary.
+func (r *Replica) findWorkingSpace(useBallast bool) bool {
+	w := &r.watcher.room
+	w.releasing.Lock()
+	defer w.releasing.Unlock()
+	for {
+		switch s, err := r.cfg.space(r.cfg.Dir); {
+		case err != nil || s.inodes > 0 && s.freeInodes < workingInodes:
+			return false
+		case s.free+s.privileged >= s.ballastSize()/workingShare:
+			return true
+		case !useBallast || !ballastIn(r.cfg.Dir).remove():
+			return false
+		}
+		useBallast = false
+	}
+}
 
 func ballastIn(dir string) ballast { return ballast{filepath.Join(dir, "ballast")} }
 
 // remove deletes the file and reports whether there was one.
-func (b ballast) remove() bool { return os.Remove(b.path) == nil }
-
-// exists reports whether the file is there.
-func (b ballast) exists() bool {
-	_, err := os.Stat(b.path)
-	return err == nil
+func (b ballast) remove() bool {
+	_ = os.Truncate(b.path, 0) // XFS frees the space of a deleted file only later
+	return os.Remove(b.path) == nil
 }
 
 // create makes the file unless it is there.
@@ -37,7 +60,7 @@ func (b ballast) create(s space) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(reserveBytes(f, int64(min(s.reserve()/ballastShare, mostBallast))), f.Close()); err != nil {
+	if err = errors.Join(reserveBytes(f, int64(s.ballastSize())), f.Close()); err != nil {
 		_ = os.Remove(b.path)
 	}
 	return err

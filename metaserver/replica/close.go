@@ -78,6 +78,7 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	r.lead.close()
 	// Nothing may write to the folder after Close: it may be moved or deleted.
 	r.watcher.room.measuring.Lock()
+	r.watcher.reach.checking.Lock()
 	return errors.Join(err, r.closeDisk(ctx.Done()))
 }
 

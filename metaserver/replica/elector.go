@@ -98,6 +98,16 @@ func (e *elector) remove(r *Replica) {
 	e.running = slices.DeleteFunc(e.running, func(other *Replica) bool { return other == r })
 }
 
+// runs reports whether a member runs in this process.
+func (e *elector) runs(id string) bool {
+	if e == nil {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.ContainsFunc(e.running, func(r *Replica) bool { return r.id == id })
+}
+
 // choose returns the voter of asker's cluster that would win an election. It returns nil if one
 // of them leads, or if no majority runs.
 func (e *elector) choose(asker *Replica, voters []raft.Server) *Replica {

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 
 // A leader hands leadership to a healthier member when
 //
-//   - its disk is full (room.go);
+//   - its disk is full, or short of space while the others are a quorum with enough (room.go);
+//   - new connections between it and most others fail (reach.go);
 //   - its disk is slow: every write waits for the leader's own sync, and raft's heartbeats
 //     go on meanwhile, so nobody else would act;
 //   - clients cannot reach it (ReportRefusal).
@@ -51,11 +53,13 @@ func (h *handovers) state() (refusal string, resting bool) {
 }
 
 // readiness reports to a leader whether this member can take over leadership.
-func (h *handovers) readiness() link.Readiness {
-	refusal, resting := h.state()
+func (r *Replica) readiness() link.Readiness {
+	refusal, resting := r.watcher.handovers.state()
 	switch {
 	case refusal != "":
 		return link.Refusing
+	case r.watcher.reach.failed.Load() != nil:
+		return link.CutOff
 	case resting:
 		return link.Resting
 	default:
@@ -94,26 +98,37 @@ func (r *Replica) Fitness() (syncs map[string]time.Duration, handedOver map[stri
 
 // handOverIfUnfit hands leadership over if this member leads and another one can lead
 // better. Only the goroutine that has locked room.measuring may call it.
-func (r *Replica) handOverIfUnfit(own link.Room, others map[string]neighbour) {
-	if !r.lead.now.Load().Leader {
+func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
+	lead := *r.lead.now.Load()
+	if !lead.Leader {
 		return
 	}
-	best := r.findFittest(others, false)
+	failed := r.watcher.reach.failed.Load()
+	if failed.isLasting() && failed.lead == lead {
+		// A transfer that cannot succeed would only interrupt the clients that still have a connection.
+		if best := r.findFittest(now.others, link.Ready, link.Resting); best.known && best.hasQuorum || best.silent {
+			r.transferTo(best.server, failed.why)
+			return
+		}
+	}
+	suitable := []link.Readiness{link.Ready}
 	if own.Level == link.None {
-		if !best.known {
-			best = r.findFittest(others, true)
-		}
-		if best.known {
-			r.transferTo(best.server, "its disk has no space for metadata")
-		}
-		return
+		suitable = append(suitable, link.Resting)
 	}
+	if failed != nil {
+		suitable = append(suitable, link.CutOff) // it is no worse than this one
+	}
+	best := r.findFittest(now.others, suitable...)
 	refusal, resting := r.watcher.handovers.state()
 	switch {
+	case own.Level == link.None && best.known:
+		r.transferTo(best.server, "its disk has no space for metadata")
 	case resting:
+	case own.Level == link.Short && now.refused == "" && best.known && best.level == link.Enough:
+		r.transferTo(best.server, "its disk is short of space for metadata")
 	case refusal != "" && (best.known || best.silent):
 		r.transferTo(best.server, refusal)
-	case best.sync > 0 && own.Sync >= slowSync && own.Sync >= slowFactor*best.sync:
+	case best.level <= own.Level && best.sync > 0 && own.Sync >= slowSync && own.Sync >= slowFactor*best.sync:
 		r.transferTo(best.server,
 			fmt.Sprintf("its disk takes %v for each write of the log, that of %s %v",
 				own.Sync.Round(time.Millisecond), best.server.ID, best.sync.Round(time.Microsecond)))
@@ -125,17 +140,20 @@ type fittest struct {
 	server raft.Server
 	// sync is how long an append to the voter's log takes; 0 if the voter has not reported
 	// that.
-	sync time.Duration
+	sync  time.Duration
+	level link.Plenty
 	// known is set if a suitable successor was found. silent is set if there are other voters but none has reported its
 	// health recently, for example because this member has no file descriptor left to ask them. Raft then chooses the
 	// next leader.
 	known, silent bool
+	// hasQuorum is set if the voters that have reported are a quorum without this member.
+	hasQuorum bool
 }
 
-// findFittest returns the other voter with the lowest fsync latency. It only considers voters that have free disk
-// space, that clients can reach, and, unless evenResting is set, that are not in their cooldown. A voter that has not
+// findFittest returns the other voter with the best level of free space, and among those the one with the lowest fsync
+// latency. It only considers voters whose disk is not full, and whose readiness is suitable. A voter that has not
 // reported its latency comes last.
-func (r *Replica) findFittest(others map[string]neighbour, evenResting bool) (best fittest) {
+func (r *Replica) findFittest(others map[string]neighbour, suitable ...link.Readiness) (best fittest) {
 	voters, heard := 0, 0
 	for _, s := range r.servers() {
 		if s.Suffrage != raft.Voter || string(s.ID) == r.id {
@@ -147,15 +165,37 @@ func (r *Replica) findFittest(others map[string]neighbour, evenResting bool) (be
 			continue
 		}
 		heard++
-		if n.Level == link.None || n.Readiness == link.Refusing || n.Readiness == link.Resting && !evenResting {
+		if n.Level == link.None || !slices.Contains(suitable, n.Readiness) {
 			continue
 		}
-		if !best.known || n.Sync > 0 && (best.sync == 0 || n.Sync < best.sync) {
-			best = fittest{server: s, sync: n.Sync, known: true}
+		isFaster := n.Sync > 0 && (best.sync == 0 || n.Sync < best.sync)
+		if !best.known || n.Level < best.level || n.Level == best.level && isFaster {
+			best = fittest{server: s, sync: n.Sync, level: n.Level, known: true}
 		}
 	}
 	best.silent = voters > 0 && heard == 0
+	best.hasQuorum = heard > (voters+1)/2
 	return best
+}
+
+// avoidCutOff returns the next leader if raft must not choose it, because a voter is cut off. Otherwise it returns the
+// zero Server.
+func (r *Replica) avoidCutOff() raft.Server {
+	if now := r.watcher.room.now.Load(); now != nil {
+		for _, n := range now.others {
+			if n.Readiness == link.CutOff {
+				return r.findFittest(now.others, link.Ready, link.Resting).server
+			}
+		}
+	}
+	return raft.Server{}
+}
+
+func (r *Replica) beginTransfer(to raft.Server) raft.Future {
+	if to.ID == "" {
+		return r.raftNode().LeadershipTransfer()
+	}
+	return r.raftNode().LeadershipTransferToServer(to.ID, to.Address)
 }
 
 // transferTo gives leadership to another voter. With the zero Server, raft chooses one.
@@ -171,13 +211,7 @@ func (r *Replica) transferTo(to raft.Server, why string) {
 		return
 	}
 	r.cfg.Logger.Warn("this member hands leadership over: "+why, "to", to.ID)
-	var transfer raft.Future
-	if to.ID == "" {
-		transfer = r.raftNode().LeadershipTransfer()
-	} else {
-		transfer = r.raftNode().LeadershipTransferToServer(to.ID, to.Address)
-	}
-	if err := r.await(context.Background(), transfer); err != nil {
+	if err := r.await(context.Background(), r.beginTransfer(to)); err != nil {
 		r.cfg.Logger.Warn("leadership was not handed over", "error", err)
 		return
 	}

@@ -289,7 +289,7 @@ func (r *Replica) TransferLeadership(ctx context.Context) error {
 	if r.raftNode().State() != raft.Leader {
 		return errNotLeader()
 	}
-	return r.awaitChange(ctx, r.raftNode().LeadershipTransfer())
+	return r.awaitChange(ctx, r.beginTransfer(r.avoidCutOff()))
 }
 
 // TransferLeadershipTo hands leadership to the voter with this id.

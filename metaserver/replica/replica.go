@@ -235,6 +235,7 @@ func (r *Replica) startPortAndRaft() (err error) {
 	r.layer = link.New(link.Config{
 		Listener: r.cfg.Listener, Advertise: r.cfg.Advertise, ID: r.id, Cluster: r.Cluster, Guard: guard,
 		Places: r.AddressesOf, Removed: r.isRemovedForSure, Term: r.termAnswer, Mark: r.ownMark, Trust: r.cfg.Trust, Refused: r.cfg.Refused, Dial: r.cfg.dial,
+		Ports: r.portsOf, Yields: r.yieldsElection,
 		HandshakeTimeout: r.cfg.DialTimeout, Silence: r.cfg.DialTimeout,
 		MaxConnections: MaxConnections, MaxCall: MaxCall, MaxInstall: MaxInstall, Logger: r.cfg.Logger,
 	})

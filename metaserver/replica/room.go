@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,16 +19,12 @@ import (
 // A metaserver stops if its disk is full, and the disks of all metaservers have the same
 // data. So each metaserver keeps a reserve of free space, and acts in two steps:
 //
-//   - Short of space: the leader refuses commands that make the state grow. Reads and
-//     deletes still work, and deletes free space. The leader considers every member that
-//     responds, because the smallest disk limits the group.
-//   - No space: the member writes only what it must. A leader proposes nothing, and hands
-//     leadership to a member that has space. A follower closes its connections before its
-//     disk is full, and catches up when it has space again. The group goes on without it,
-//     as without a member that is down. It still tells every leader why.
-//
-// A member that is low on disk space and has already given up its ballast file (preallocated emergency space) counts as
-// full. In that case another program is filling its disk, which must not block writes for the whole group.
+//   - Short of space: the member does not count towards the quorum for commands that make the state grow. The leader
+//     refuses them unless a quorum of voters responds and has enough space. So the state never grows into the reserve of a
+//     member that the group needs. Reads and deletes still work, and deletes free space.
+//   - No space: the member writes only what it must. If the others are a quorum, the group goes on without it, as without
+//     a member that is down: a leader hands over, and a follower closes its connections until it has space again. It
+//     still tells every leader why. If the group needs it, it uses its last megabytes for deletes (ballast.go).
 //
 // While a disk fills up, the log is shortened early and snapshots are taken often, because
 // old snapshots keep deleted data on the disk.
@@ -41,6 +39,8 @@ const (
 	noneShare = 8
 	// The reserve of inodes is 1/reserveShare of all inodes, and at most reserveInodes.
 	reserveInodes = 1000
+	// The space of a member that has missed absentPolls polls in a row is of no use to the group.
+	absentPolls = 3
 
 	// If the log fills more than 1/logShare of the disk, it is shortened early.
 	logShare = 8
@@ -56,7 +56,11 @@ const (
 )
 
 // space is what a file system reports. If inodes is zero, it does not count them.
-type space struct{ total, free, inodes, freeInodes uint64 }
+type space struct {
+	total, free, inodes, freeInodes uint64
+	// privileged is how many bytes beyond free this process may write, because it runs as root.
+	privileged uint64
+}
 
 func (s space) reserve() uint64 { return min(s.total/reserveShare, mostReserve) }
 
@@ -105,6 +109,8 @@ type room struct {
 	// measuring is held while a goroutine checks the free disk space, and permanently after Close.
 	measuring sync.Mutex
 	now       atomic.Pointer[rooms]
+	// releasing makes commands wait while the ballast is being deleted for one of them.
+	releasing sync.Mutex
 
 	// Only the goroutine that has locked measuring uses the fields below.
 	level    link.Plenty
@@ -121,11 +127,11 @@ type room struct {
 type rooms struct {
 	own  link.Room
 	free uint64
-	// short names another member that is short of space. full says why a majority of
-	// members has no space; it is empty if that is not so.
-	short string
-	full  string
-	// without lists the other members whose disks are full, with a description of the space that each has left.
+	// refused says why new objects are refused; it is empty if they are not.
+	refused string
+	// needed is set if the other voters that respond and can write are no quorum without this one.
+	needed bool
+	// without lists the members that the group does not wait for, with a description of the space that each has left.
 	without map[string]string
 	// syncs says how long appends to the members' logs take, and notes why they handed
 	// leadership over. They have this member's values and, while it leads, those of the
@@ -141,12 +147,14 @@ type neighbour struct {
 	link.Room
 	address string
 	at      time.Time
+	// missed counts the polls that have failed since.
+	missed int
 	// mute is set if the member's release does not support disk status queries.
 	mute bool
 }
 
-// DiskRoom returns the free bytes on this member's disk, and whether new objects are refused
-// because they are too few. known is false until the disk was measured.
+// DiskRoom returns the free bytes on this member's disk, and whether they are too few for new
+// objects. known is false until the disk was measured.
 func (r *Replica) DiskRoom() (free uint64, short, known bool) {
 	now := r.watcher.room.now.Load()
 	if now == nil {
@@ -162,19 +170,11 @@ func (r *Replica) Shortage() (refused string, without map[string]string) {
 	if now == nil {
 		return "", nil
 	}
-	return r.explainShortage(now), now.without
+	return now.refused, now.without
 }
 
-func (r *Replica) explainShortage(now *rooms) string {
-	switch {
-	case now.own.Level != link.Enough:
-		return fmt.Sprintf("metaserver %s (raft port %s): %s", r.id, r.cfg.Advertise, now.own.Text)
-	case now.short != "":
-		return now.short
-	case now.full != "":
-		return "most metaservers have no space: " + now.full
-	}
-	return ""
+func explainShortage(id, address, left string) string {
+	return fmt.Sprintf("metaserver %s (raft port %s): %s", id, address, left)
 }
 
 // watchRoom checks the disk on a goroutine of its own, because a disk may respond slowly.
@@ -199,6 +199,7 @@ func (r *Replica) updateRoom(s space) {
 	now := rooms{free: s.free}
 	if now.own.Level = s.level(w.level); now.own.Level != link.Enough {
 		now.own.Text = s.describe(r.cfg.Dir)
+		now.refused = explainShortage(r.id, r.cfg.Advertise, now.own.Text)
 	}
 	if now.own.Level != w.level {
 		r.cfg.Logger.Warn("the space for metadata has changed", "state", [...]string{"enough", "short", "none"}[now.own.Level], "left", s.describe(r.cfg.Dir))
@@ -214,20 +215,17 @@ func (r *Replica) updateRoom(s space) {
 		}
 	}
 	said := now.own
-	if said.Level == link.Short && !ballastIn(r.cfg.Dir).exists() {
-		// Another program is filling this disk. Report it as full, so that the group continues without this member
-		// instead of refusing writes.
-		said.Level = link.None
-	}
 	said.Sync = r.logs.SyncTime()
 	said.Note, _ = r.LastHandover()
-	said.Readiness = r.watcher.handovers.readiness()
+	said.Readiness = r.readiness()
 	now.syncs = map[string]time.Duration{r.id: said.Sync}
 	now.notes = map[string]string{r.id: said.Note}
 	r.layer.SetRoom(said)
 	leads := r.lead.now.Load().Leader
-	if leads {
+	if leads || w.level != link.Enough && w.unmute == nil {
 		r.judgeOtherRooms(&now)
+	}
+	if leads {
 		now.others = w.others
 	}
 	w.now.Store(&now)
@@ -235,48 +233,54 @@ func (r *Replica) updateRoom(s space) {
 	case w.level != link.None && w.unmute != nil:
 		w.unmute()
 		w.unmute = nil
-	case w.level == link.None && !leads && w.unmute == nil && last > w.lastLog+thriftyLogs:
+	case w.level != link.None || leads || w.unmute != nil || last == w.lastLog:
+	case now.needed && r.findWorkingSpace(true):
+	case last > w.lastLog+thriftyLogs:
 		r.cfg.Logger.Error("there is no space for what the leader sends; this member stays behind until there is", "left", s.describe(r.cfg.Dir))
 		w.unmute = r.layer.Mute()
 	}
-	r.handOverIfUnfit(said, now.others)
+	r.handOverIfUnfit(said, &now)
 }
 
-// judgeOtherRooms polls the other members' disk status once per Config.Pace, and records in the summary now which disks
-// are low on space or full.
+// judgeOtherRooms polls the other members' disk status once per Config.Pace, and records in the summary now what follows
+// from it.
 func (r *Replica) judgeOtherRooms(now *rooms) {
 	w, servers := &r.watcher.room, r.servers()
 	if time.Since(w.asked) >= r.cfg.Pace {
 		w.asked = time.Now()
 		w.others = r.askEveryRoom(servers, w.others)
 	}
-	voters, without := 0, 0
+	voters, withEnough, writingOthers := votersOf(servers), 0, 0
+	short := map[string]string{}
 	now.without = map[string]string{}
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		n, level := w.others[string(s.ID)], link.Enough
-		if string(s.ID) == r.id {
-			level = now.own.Level
+	for _, s := range voters {
+		id := string(s.ID)
+		n := w.others[id]
+		if id == r.id {
+			n = neighbour{Room: now.own}
 		} else if time.Since(n.at) < 5*r.cfg.HeartbeatTimeout {
-			level = n.Level
-			now.syncs[string(s.ID)], now.notes[string(s.ID)] = n.Sync, n.Note
+			now.syncs[id], now.notes[id] = n.Sync, n.Note
 		}
 		switch {
-		case level == link.None:
-			without++
-			now.full = n.Text
-		case level == link.Short && string(s.ID) != r.id:
-			now.short = fmt.Sprintf("metaserver %s (raft port %s): %s", s.ID, n.address, n.Text)
+		case n.missed >= absentPolls:
+		case n.Level == link.Enough:
+			withEnough++
+		default:
+			short[id] = n.Text
+			now.refused = cmp.Or(now.refused, explainShortage(id, n.address, n.Text))
 		}
-		if n.Level == link.None { // however old: a member without space may have had to stop
-			now.without[string(s.ID)] = n.Text
+		switch {
+		case id == r.id:
+		case n.Level == link.None: // however old: a member without space may have had to stop
+			now.without[id] = n.Text
+		case n.missed == 0:
+			writingOthers++
 		}
 	}
-	if voters-without > voters/2 {
-		now.full = ""
+	now.needed = hasServer(voters, r.id) && writingOthers <= len(voters)/2
+	if withEnough > len(voters)/2 {
+		now.refused = ""
+		maps.Copy(now.without, short)
 	}
 }
 
@@ -305,6 +309,7 @@ func (r *Replica) askEveryRoom(servers []raft.Server, before map[string]neighbou
 				n.mute = true
 			case err != nil:
 				n = old
+				n.missed++
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -362,23 +367,35 @@ func isGrowing(cmd *record.Command) bool {
 	}
 }
 
-// checkRoom returns Full if there is no space for a command.
+// isDeleting reports whether a client that deletes waits for a command.
+func isDeleting(cmd *record.Command) bool {
+	switch cmd.GetBody().(type) {
+	case *record.Command_OpenSession, *record.Command_Delete, *record.Command_DeleteVersions, *record.Command_DeletePrefix,
+		*record.Command_AbortUpload, *record.Command_EmptyTrash, *record.Command_DeleteSnapshot, *record.Command_DeleteBucket:
+		return true
+	default:
+		return false
+	}
+}
+
+// checkRoom returns Full if the group has no space for a command, and Unavailable if only this member has none.
 func (r *Replica) checkRoom(cmd *record.Command) error {
 	now := r.watcher.room.now.Load()
 	switch {
 	case now == nil:
 		return nil
-	case now.own.Level == link.None:
-		return protocol.Errorf(protocol.Full,
-			"metaserver %s (raft port %s) has no space and writes nothing: %s; free space on that disk, or move the folder to a larger one",
-			r.id, r.cfg.Advertise, now.own.Text)
-	case !isGrowing(cmd):
+	case now.refused != "" && isGrowing(cmd):
+		return protocol.Errorf(protocol.Full, "%s; %s", now.refused, giveWay)
+	case now.own.Level != link.None || !isGrowing(cmd) && r.findWorkingSpace(now.needed && isDeleting(cmd)):
 		return nil
 	}
-	if why := r.explainShortage(now); why != "" {
-		return protocol.Errorf(protocol.Full, "%s; %s", why, giveWay)
+	kind := protocol.Full
+	if !now.needed {
+		kind = protocol.Unavailable // the client tries again, and finds the next leader
 	}
-	return nil
+	return protocol.Errorf(kind,
+		"metaserver %s (raft port %s) has no space and writes nothing: %s; free space on that disk, or move the folder to a larger one",
+		r.id, r.cfg.Advertise, now.own.Text)
 }
 
 // giveWay says what an operator can do when space is short.

@@ -87,13 +87,74 @@ func (g *group) awaitRoom() {
 	})
 }
 
-// TestShortOfRoom: when the disk of any member is nearly full, the group takes no new
+func (b ballast) exists() bool {
+	_, err := os.Stat(b.path)
+	return err == nil
+}
+
+// TestOneMemberShortOfRoom: it does not stop a quorum that has space, but its reserve is kept once the group needs it.
+func TestOneMemberShortOfRoom(t *testing.T) {
+	t.Parallel()
+	var d disks
+	g := newGroup(t, 3, d.configure(t))
+	short := g.leader()
+	d.freeOf(short).Store(diskSize / 10)
+	wait.Until(t, "another member leads, and warns", func() bool {
+		l := g.leader()
+		_, without := l.Shortage()
+		if _, err := l.Propose(testContext(t), putCommand("new", "value")); protocol.KindOf(err) == protocol.Full {
+			t.Fatal(err)
+		}
+		return l != short && without[short.name] != ""
+	})
+	g.checkSameState()
+	g.others(g.leader())[1].kill()
+	g.awaitFull(short)
+	d.freeOf(short).Store(diskSize)
+	g.awaitRoom()
+}
+
+// TestDeletesWhileAllDisksAreFull: followers that the group needs do not close their connections.
+func TestDeletesWhileAllDisksAreFull(t *testing.T) {
+	t.Parallel()
+	var d disks
+	g := newGroup(t, 3, d.configure(t))
+	for _, m := range slices.Backward(g.members) {
+		d.freeOf(m).Store(diskSize / 50)
+		wait.Until(t, "the leader knows it", func() bool {
+			now := g.leader().watcher.room.now.Load()
+			return now != nil && (now.others[m.name].Level == link.None || now.own.Level == link.None)
+		})
+	}
+	for _, m := range g.members {
+		wait.Until(t, m.name+" knows that it is needed", func() bool { return m.watcher.room.now.Load().needed })
+	}
+	g.awaitFull(g.leader())
+	for range 3 {
+		for range thriftyLogs {
+			if r, err := g.leader().Propose(testContext(t), deleteCommand("new")); err != nil || r.Kind != 0 {
+				t.Fatal(r, err)
+			}
+		}
+		for _, m := range g.members {
+			m.awaitLook()
+		}
+	}
+	g.checkSameState()
+	d.freeOf(g.leader()).Store(0)
+	if _, err := g.leader().Propose(testContext(t), deleteCommand("new")); protocol.KindOf(err) != protocol.Full {
+		t.Errorf("a delete for which even the ballast makes no space: %v", err)
+	}
+}
+
+// TestShortOfRoom: when the disks of most members are nearly full, the group takes no new
 // objects. Reads and deletes still work.
 func TestShortOfRoom(t *testing.T) {
 	t.Parallel()
 	var d disks
 	g := newGroup(t, 3, d.configure(t))
 	l := g.leader()
+	d.freeOf(g.others(l)[1]).Store(diskSize / 10)
 	for i, m := range append(g.others(l)[:1], l) {
 		key := fmt.Sprint("old", i)
 		g.put(key, "value")
@@ -250,7 +311,14 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		if got, err := g.leader().get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, key); err != nil || got != "value" {
 			t.Errorf("read %q, %v", got, err)
 		}
+		wait.Until(t, "it sees the full disk", func() bool {
+			_, short, _ := m.DiskRoom()
+			return short
+		})
 		g.awaitFull(m)
+		if r, err := m.Propose(testContext(t), deleteCommand(key)); err != nil || r.Kind != 0 || g.read(key) != "" {
+			t.Errorf("delete: %v, %v", r, err)
+		}
 		if err := os.Remove(other); err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,8 @@ import (
 )
 
 // watcher does regular checks on the goroutine of leadership: whether the log's disk works
-// and has free space, whether this replica is still a member, and whether an election is due.
+// and has free space, whether this replica is still a member, whether others can connect to it, and
+// whether an election is due.
 type watcher struct {
 	// unmute opens the port again, which was closed because the disk hangs; nil if the port
 	// is open.
@@ -30,6 +31,7 @@ type watcher struct {
 	busy  atomic.Bool
 	told  sync.Once
 	room  room
+	reach reach
 	// chosen counts the consecutive periodic checks in which the in-process elector picked this member to start an
 	// election. lonely counts those in which it was the only voter and heard from no leader.
 	chosen, lonely int
@@ -48,6 +50,7 @@ const stallFactor = 2
 func (r *Replica) watch() {
 	r.watchDisk()
 	r.watchRoom()
+	r.watchReach()
 	r.watchMembership()
 	r.watchElection()
 }

@@ -13,7 +13,8 @@
 //   - [RoleMark]: one response with the member's state checksum at the last log entry that requested one (a digest
 //     mark).
 //   - [RoleRoom]: a response about the free space on the member's disk, and another for each request.
-//   - [RoleProcess]: one response that identifies the process.
+//   - [RoleProcess]: one response that identifies the process. The caller may then ask to be called back
+//     ([Layer.CheckBothWays]).
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who
 // reaches the port. So this package enforces the rules:

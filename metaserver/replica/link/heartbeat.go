@@ -53,6 +53,8 @@ type Transport struct {
 	secured bool
 	// idle bounds the idle connections to one member.
 	idle int
+	// yields is Config.Yields.
+	yields func() bool
 }
 
 var (
@@ -76,6 +78,7 @@ func NewTransport(cfg *raft.NetworkTransportConfig, id string, term func() uint6
 	}
 	if s, ok := cfg.Stream.(*Stream); ok {
 		t.secured = s.layer.cfg.Trust != nil
+		t.yields = s.layer.cfg.Yields
 	}
 	inner.SetHeartbeatHandler(t.handleHeartbeat)
 	t.group.Go(t.forward)
@@ -123,6 +126,9 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, req
 
 // RequestPreVote asks a member whether it would give its vote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.yields != nil && t.yields() {
+		return protocol.Errorf(protocol.Unavailable, "raft port: this member leaves the election to those that others can connect to")
+	}
 	return t.pastClosed(func() error { return t.NetworkTransport.RequestPreVote(id, target, req, resp) })
 }
 

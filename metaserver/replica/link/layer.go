@@ -30,6 +30,10 @@ type Config struct {
 	Cluster func() protocol.ID
 	// Places returns the known addresses of a member, the most likely one first.
 	Places func(id string) []string
+	// Ports returns the addresses of a member's other ports. Without it, this member calls nobody back (CheckBothWays).
+	Ports func(id string) []string
+	// Yields reports whether this member should ask for no pre-votes now. It may be nil.
+	Yields func() bool
 	// Removed reports that id is not a member, or that the member runs on an older copy of
 	// its folder. Only the leader knows this, so Removed returns false on all other
 	// members.
@@ -61,9 +65,11 @@ type Config struct {
 type Layer struct {
 	cfg    Config
 	accept chan net.Conn
-	done   chan struct{}
 	group  sync.WaitGroup
-	room   atomic.Pointer[Room]
+	// life ends with Close, and with it the dials that run.
+	life context.Context
+	end  context.CancelFunc
+	room atomic.Pointer[Room]
 	// process identifies this run of the process.
 	process Process
 	started time.Time
@@ -81,7 +87,8 @@ type Layer struct {
 // New returns a Layer that accepts connections.
 func New(cfg Config) *Layer {
 	cfg.Listener = rpc.NewPatientListener(cfg.Listener, cfg.Logger)
-	l := &Layer{cfg: cfg, process: newProcess(), started: time.Now(), accept: make(chan net.Conn), done: make(chan struct{}), conns: map[net.Conn]bool{}}
+	l := &Layer{cfg: cfg, process: newProcess(), started: time.Now(), accept: make(chan net.Conn), conns: map[net.Conn]bool{}}
+	l.life, l.end = context.WithCancel(context.Background())
 	l.SetRoom(Room{})
 	l.group.Go(l.acceptAll)
 	return l
@@ -103,7 +110,7 @@ func (l *Layer) Close() error {
 		return nil
 	}
 	l.closed = true
-	close(l.done)
+	l.end()
 	conns := l.openConns()
 	l.mu.Unlock()
 	err := l.cfg.Listener.Close()
@@ -217,7 +224,8 @@ func (l *Layer) Connections() int {
 func (l *Layer) serveConn(c *conn) {
 	role, err := l.respondToHello(c)
 	if err != nil {
-		if !l.isMuted() { // the leader calls many times a second, and the disk may be full
+		// The leader calls a muted port many times a second, and the disk may be full. IsOpen closes without a word.
+		if !l.isMuted() && !errors.Is(err, io.EOF) {
 			l.cfg.Logger.Warn("raft port: caller refused", "from", c.RemoteAddr(), "error", err)
 		}
 		_ = c.Close()
@@ -232,12 +240,13 @@ func (l *Layer) serveConn(c *conn) {
 		l.serveRoom(c)
 	case RoleProcess:
 		l.serveProcess(c)
+		l.serveCallBack(c)
 	default:
 		c.meter = &meter{call: l.cfg.MaxCall, install: l.cfg.MaxInstall}
 		select {
 		case l.accept <- c:
 			return
-		case <-l.done:
+		case <-l.life.Done():
 		}
 	}
 	_ = c.Close()
@@ -257,6 +266,7 @@ func (l *Layer) respondToHello(c *conn) (Role, error) {
 		_, _ = c.Write(Hello{Role: h.Role, Status: StatusUnauthorized, ID: l.cfg.ID}.Append(nil))
 		return 0, err
 	}
+	c.caller = h.ID
 	answer := Hello{Role: h.Role, Status: l.checkHello(h, err), Cluster: l.cfg.Cluster(), ID: l.cfg.ID}
 	if _, err := c.Write(l.encodeAnswer(h, answer)); err != nil {
 		return 0, err
@@ -394,6 +404,9 @@ func (l *Layer) dialUnchecked(ctx context.Context, addr, want string, role Role)
 	if own.IsZero() {
 		return nil, protocol.Errorf(protocol.Unavailable, "raft port: no cluster known yet")
 	}
+	if l.isMuted() {
+		return nil, net.ErrClosed // raft retries many times a second, and each handshake would be wasted
+	}
 	raw, err := l.connect(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -427,6 +440,9 @@ func (l *Layer) connectPlain(ctx context.Context, addr string) (net.Conn, error)
 }
 
 func (l *Layer) connect(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(l.life, stop)()
 	connect := func(ctx context.Context) (net.Conn, error) { return l.connectPlain(ctx, addr) }
 	if l.cfg.Trust == nil {
 		return connect(ctx)

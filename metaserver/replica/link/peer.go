@@ -132,7 +132,7 @@ func (l *Layer) Disconnect(p Peer) {
 
 // IsOpen reports whether addr accepts a connection. It sends nothing.
 func (l *Layer) IsOpen(addr string, timeout time.Duration) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(l.life, timeout)
 	defer cancel()
 	c, err := l.connectPlain(ctx, addr)
 	return err == nil && c.Close() == nil

@@ -36,6 +36,8 @@ const (
 	Resting Readiness = 1
 	// Refusing: clients cannot reach the member.
 	Refusing Readiness = 2
+	// CutOff: new connections between the member and most others fail.
+	CutOff Readiness = 3
 )
 
 const (
@@ -43,6 +45,8 @@ const (
 	maxRoomText = 1024
 	// askAgain is the byte that requests another disk status report (Room) on the same connection.
 	askAgain = 1
+	// onlyShort is explained at Room.
+	onlyShort Readiness = 0x80
 	// roomIdle is the idle timeout of a connection for disk status reports, at both ends.
 	roomIdle = time.Minute
 )
@@ -54,6 +58,9 @@ const (
 //
 // Numbers are big endian. Older builds send only the part up to the text or the note, and read no further. Reports have
 // no length prefix, so an extended format needs a new kind of request.
+//
+// Short is sent as None, with the bit onlyShort in the readiness. Leaders up to release 0.5 refuse all new objects if one
+// member reports Short. They go on without a member that reports None, and ignore its readiness.
 type Room struct {
 	Level Plenty
 	// Text is a human-readable description of how much space is left, and where. It is empty if the level is Enough.
@@ -67,6 +74,10 @@ type Room struct {
 }
 
 func (r Room) append(b []byte) []byte {
+	if r.Level == Short {
+		r.Level = None
+		r.Readiness |= onlyShort
+	}
 	b = append(b, byte(r.Level))
 	b = appendText(b, r.Text)
 	b = binary.BigEndian.AppendUint32(b, uint32(min(r.Sync.Microseconds(), math.MaxUint32)))
@@ -118,6 +129,10 @@ func readRoom(from io.Reader) (r Room, err error) {
 		return Room{}, err
 	}
 	r.Readiness = Readiness(readiness[0])
+	if r.Readiness&onlyShort != 0 {
+		r.Level = Short
+		r.Readiness &^= onlyShort
+	}
 	return r, nil
 }
 

@@ -68,3 +68,10 @@ func TestAskRoomDialsOlderBuildsAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlierLeaderReadsShortAsNone(t *testing.T) {
+	const want = "\x02\x00\x01x\x00\x00\x00\x00\x00\x00\x83"
+	if got := (Room{Level: Short, Text: "x", Readiness: CutOff}).append(nil); string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

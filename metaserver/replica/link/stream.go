@@ -30,7 +30,7 @@ func (s *Stream) Accept() (net.Conn, error) {
 		return c, nil
 	case <-s.done:
 		return nil, net.ErrClosed
-	case <-s.layer.done:
+	case <-s.layer.life.Done():
 		return nil, net.ErrClosed
 	}
 }

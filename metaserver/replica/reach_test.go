@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/replica/link"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// newGroupWithPorts returns three members, each with a client and an admin port. The network knows those by names such as
+// "m0 client". Nothing reads from them, as in a process that is overloaded.
+func newGroupWithPorts(t *testing.T) *group {
+	g := newGroup(t, 3, nil)
+	listen := func(name string) string {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = ln.Close() })
+		g.net.nameAddress(ln.Addr().String(), name)
+		return ln.Addr().String()
+	}
+	for _, m := range g.members {
+		row := &record.MetaMember{
+			Id: m.name, RaftAddress: m.address, FeatureLevel: state.FeatureLevel,
+			ClientAddress: listen(m.name + " client"), AdminAddress: listen(m.name + " admin"),
+		}
+		put := &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: row}}}
+		if r, err := g.leader().Propose(testContext(t), put); err != nil || r.Kind != 0 {
+			t.Fatal(r, err)
+		}
+	}
+	g.checkSameState()
+	for _, m := range g.members[1:] {
+		g.awaitReadiness(m, link.Ready)
+	}
+	return g
+}
+
+// block refuses new connections in one direction. Those that exist go on.
+func (n *network) block(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cuts[[2]string{from, to}] = true
+}
+
+func (g *group) awaitReadiness(m *member, want link.Readiness) {
+	g.t.Helper()
+	wait.Until(g.t, "the leader knows whether "+m.name+" can lead", func() bool { return g.leader().said(m) == want })
+}
+
+// awaitCutOff waits for twice as many failed checks as make a leader hand over.
+func (m *member) awaitCutOff() {
+	wait.Until(m.g.t, m.name+" is cut off", func() bool {
+		failed := m.watcher.reach.failed.Load()
+		return failed != nil && failed.count >= 2*cutOffChecks
+	})
+}
+
+func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
+	t.Parallel()
+	for name, block := range map[string]func(n *network, other string){
+		"raft port":   func(n *network, other string) { n.block(other, "m0") },
+		"client port": func(n *network, other string) { n.block(other, "m0 client") },
+		"admin port":  func(n *network, other string) { n.block(other, "m0 admin") },
+		"outgoing":    func(n *network, other string) { n.block("m0", other) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newGroupWithPorts(t)
+			first := g.leader()
+			// A cooldown is no reason to leave the store without a usable leader.
+			for _, m := range g.members {
+				m.watcher.handovers.mu.Lock()
+				m.watcher.handovers.rest = time.Now().Add(time.Hour)
+				m.watcher.handovers.mu.Unlock()
+			}
+			block(g.net, "m1")
+			block(g.net, "m2")
+			wait.Until(t, "it hands over, and says why", func() bool {
+				why, _ := first.LastHandover()
+				return strings.Contains(why, "cannot connect to") && g.leader() != first
+			})
+			g.put("key", "value")
+			g.net.heal()
+			g.awaitReadiness(first, link.Resting)
+			g.checkSameState()
+		})
+	}
+}
+
+func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
+	t.Parallel()
+	for name, blocked := range map[string][][2]string{
+		"one follower cannot call":      {{"m1", "m0"}, {"m1", "m0 client"}, {"m1", "m2"}},
+		"no follower can be called":     {{"m0", "m1"}, {"m2", "m1"}, {"m0", "m2"}, {"m1", "m2"}},
+		"all client ports are shielded": {{"m0", "m1 client"}, {"m2", "m1 client"}, {"m0", "m2 client"}, {"m1", "m2 client"}, {"m1", "m0 client"}, {"m2", "m0 client"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newGroupWithPorts(t)
+			term := g.leader().logs.Term()
+			for _, way := range blocked {
+				g.net.block(way[0], way[1])
+			}
+			g.members[1].awaitCutOff()
+			for _, m := range g.members {
+				if now := m.logs.Term(); now != term {
+					t.Errorf("%s went from term %d to %d", m.name, term, now)
+				}
+			}
+		})
+	}
+}
+
+// Its Raft port works, so its log is as good as any.
+func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
+	t.Parallel()
+	g := newGroupWithPorts(t)
+	cut := g.members[1]
+	askForVote := func() error {
+		q := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(cut.name)}}
+		return cut.engine.transport.RequestPreVote("m2", "", q, &raft.RequestPreVoteResponse{})
+	}
+	g.net.block("m0", "m1 client")
+	g.net.block("m2", "m1 client")
+	cut.awaitCutOff()
+	g.awaitReadiness(cut, link.CutOff)
+	if err := askForVote(); protocol.KindOf(err) != protocol.Unavailable {
+		t.Errorf("it asks for votes: %v", err)
+	}
+	term := g.leader().logs.Term()
+	if err := g.leader().TransferLeadership(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	if l := g.leader(); l.name != "m2" || l.logs.Term() != term+1 {
+		t.Errorf("after term %d, %s leads in term %d", term, l.name, l.logs.Term())
+	}
+	g.net.heal()
+	wait.Until(t, "it asks for votes again", func() bool { return askForVote() == nil })
+}
+
+func TestMembersThatAreCutOffStillElect(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, electsByItself)
+	for _, m := range g.members {
+		m.watcher.reach.checking.Lock()
+		m.watcher.reach.began = time.Now().Add(time.Hour)
+		m.watcher.reach.failed.Store(&failedChecks{count: cutOffChecks})
+		m.watcher.reach.checking.Unlock()
+	}
+	g.leader().kill()
+	g.put("key", "value")
+}
