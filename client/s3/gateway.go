@@ -97,6 +97,7 @@ type Gateway struct {
 	admission  *admission
 	limiter    *ratelimit.Limiter
 	prober     prober
+	selfCheck  selfCheck
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context
 	endWatches context.CancelFunc
@@ -268,6 +269,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	q.logIfSlow(took)
 	served := q.summarize(begin, took, err, cut)
 	q.endLoad(&served, err)
+	g.selfCheck.noteRequest(&served)
 	if g.cfg.Served != nil {
 		g.cfg.Served(served)
 	}

@@ -72,6 +72,9 @@ func (q *request) checkHealth() error {
 		if !check(status) {
 			return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
 		}
+		if err := q.gateway.selfCheck.findFault(status, q.gateway.probeNode); err != nil {
+			return err
+		}
 	}
 	q.response.WriteHeader(http.StatusOK)
 	return nil

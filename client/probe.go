@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// ProbeNode sends one health check to the blockserver at an address from Status, and returns the time of its clock, exact
+// to a second or two. The error is Unavailable if this client cannot connect to it.
+func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, error) {
+	ctx, end, err := c.beginCall(ctx)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer end()
+	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
+	defer fasthttp.ReleaseRequest(req)
+	defer fasthttp.ReleaseResponse(resp)
+	if err := c.nodes.Do(ctx, address, "/healthz", req, resp); err != nil {
+		return time.Time{}, err
+	}
+	now, err := http.ParseTime(string(resp.Header.Peek(fasthttp.HeaderDate)))
+	if err != nil {
+		return now, protocol.Errorf(protocol.Internal, "the response of %s has no valid date: %w", address, err)
+	}
+	return now, nil
+}
