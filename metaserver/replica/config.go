@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -99,6 +100,11 @@ type Config struct {
 	// LogInSegments makes a member store its log in segments, which need half as many
 	// syncs as a database. A log in a database moves into segments at the start, and never back.
 	LogInSegments bool
+	// Witness is shared by the members of one machine. Without it, ViewAlone fails.
+	Witness *readonly.Witness
+	// ReadOnly opens an existing folder without writing to it. Such a replica takes no part in its group, and Open fails
+	// unless ViewAlone works.
+	ReadOnly bool
 
 	// OnFatal is called once, on a goroutine of its own, when this replica has stopped
 	// responding permanently. The reason is a failed write or sync, or a state that differs

@@ -57,6 +57,19 @@
 // Asking voters until a majority has responded is called a round. Reads that arrive together
 // share a round, and a round never counts a response to an older request.
 //
+// # Reads without a leader
+//
+// ViewAlone serves a linearizable read from one member, under this rule (docs/internals/reads.md has the proof):
+//
+//   - *in every quorum*: the last configuration in its log has at most two voters, and the member is one of them. That
+//     configuration is committed, or the one before it had at most two voters too.
+//   - *whole log*: the read shows the state after all durable entries, applied in memory. Any of them may have been
+//     acknowledged. None can be lost, because no leader is elected without this member's vote.
+//   - *witnessed*: a second voter belongs to the same machine, and the log reaches the position of Config.Witness.
+//   - *change noted first*: a leader gives the witness the position of a new configuration before it stores it. So a
+//     member that was removed, demoted or outnumbered without learning of it does not serve.
+//   - *shown stays*: no member serves a state older than one that ViewAlone has shown, not even the leader.
+//
 // # Invariants
 //
 //   - *one history*: the log, the snapshots and the state in a folder belong to one

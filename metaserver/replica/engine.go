@@ -41,12 +41,19 @@ func (r *Replica) startRaft() error {
 		Stream: r.layer.Stream(), MaxPool: MaxConnectionsPerMember, MaxRPCsInFlight: 1,
 		Timeout: r.cfg.DialTimeout, Logger: newRaftLogger(r.cfg.Logger), ServerAddressProvider: link.ByID{},
 	}, r.id, r.logs.Term, &r.engine.acked)
+	if r.cfg.ReadOnly {
+		r.engine.transport = transport
+		if err := r.startIdleRaft(rc); err != nil {
+			return errors.Join(err, transport.Close())
+		}
+		return nil
+	}
 	machine := &fsm{
 		states: r.states, folder: r.folder, snapshots: r.snapshots, logs: r.logs, progress: r.progress, committed: &r.committed,
 		fatal: r.fail, healthy: r.checkHealthy, replace: r.replaceRaft,
 	}
 	r.logs.StartAnswering()
-	node, err := raft.NewRaft(rc, machine, r.logs, r.logs, r.snapshots, transport)
+	node, err := raft.NewRaft(rc, machine, witnessedLog{r.logs, r}, r.logs, r.snapshots, transport)
 	if err != nil {
 		return errors.Join(err, transport.Close())
 	}

@@ -97,6 +97,9 @@ func (r *Replica) awaitCommittedVoter(ctx context.Context, term uint64) error {
 
 // servers returns the newest configuration, committed or not.
 func (r *Replica) servers() []raft.Server {
+	if r.cfg.ReadOnly {
+		return r.fixedServers
+	}
 	f := r.raftNode().GetConfiguration()
 	if f.Error() != nil {
 		return nil

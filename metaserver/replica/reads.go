@@ -29,6 +29,9 @@ func (r *Replica) View(ctx context.Context, level pb.Level, min protocol.Version
 		if !r.lead.now.Load().Leader {
 			return nil, errNotLeader()
 		}
+		if err := r.checkNotOvertaken(); err != nil {
+			return nil, err
+		}
 		return r.viewAfter(ctx, r.rounds.awaitRound)
 	case pb.Level_LEVEL_SESSION:
 		if _, v := r.progress.read(); !v.Less(min) {

@@ -41,6 +41,10 @@ type Replica struct {
 	reads     atomic.Int64
 	watcher   watcher
 	places    places
+	replayed  replayCache
+	// fixedServers is the configuration of a read-only replica.
+	fixedServers []raft.Server
+	leftOut      leftOut
 
 	// failure is the reason why the replica no longer responds. ended is closed
 	// together with it, and at the end of Close.
@@ -75,6 +79,9 @@ func Open(cfg Config) (*Replica, error) {
 // start makes them in this order: log, state, CURRENT. So a folder has lost a part if it
 // has CURRENT and no log, or entries in the log and no CURRENT.
 func (r *Replica) openDisk() (err error) {
+	if r.cfg.ReadOnly {
+		return r.openDiskReadOnly()
+	}
 	r.folder = newFolder(r.cfg, r.fail)
 	if err := durablefile.MakeDir(r.cfg.Dir); err != nil {
 		return err
@@ -246,6 +253,9 @@ func (r *Replica) startPortAndRaft() (err error) {
 	if err := r.refuseDuplicate(); err != nil {
 		return err
 	}
+	if r.cfg.ReadOnly {
+		r.layer.Mute()
+	}
 	r.engine.notify = make(chan bool, 16)
 	if err := r.startRaft(); err != nil {
 		return err
@@ -253,6 +263,9 @@ func (r *Replica) startPortAndRaft() (err error) {
 	r.lead = &leadership{
 		raft: r.raftNode, notify: r.engine.notify, ended: r.ended, poll: r.cfg.Pace / 10,
 		watch: r.watch,
+	}
+	if r.cfg.ReadOnly {
+		r.lead.watch = func() {}
 	}
 	r.lead.start()
 	r.rounds = &rounds{
@@ -265,6 +278,9 @@ func (r *Replica) startPortAndRaft() (err error) {
 	}, r.cfg.inFlight)
 	go r.batcher.run()
 	r.joined.Store(true)
+	if r.cfg.ReadOnly {
+		return nil
+	}
 	r.cfg.elector.add(r)
 	if servers := r.watcher.formerGroup; servers != nil {
 		go r.watchFormerAddress(servers)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -47,6 +48,7 @@ func (s Survivor) Voters() (n int) {
 
 // Describe reads the log in cfg.Dir, on which no replica may run. cfg needs Dir and Cluster.
 func Describe(cfg Config) (s Survivor, err error) {
+	cfg.ReadOnly = cfg.ReadOnly || readonly.IsFile(filepath.Join(cfg.Dir, logFile))
 	r := &Replica{cfg: cfg.withDefaultLimits(), progress: &progress{}, ended: make(chan struct{})}
 	defer func() { err = errors.Join(err, r.closeDisk(nil)) }()
 	if err = r.openDisk(); err != nil {

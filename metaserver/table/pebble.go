@@ -33,6 +33,8 @@ type PebbleConfig struct {
 	// Create makes a new database. It is an error if the folder already has one. Without
 	// Create, it is an error if the folder has none.
 	Create bool
+	// ReadOnly opens the database without writing to its folder, and without locking it.
+	ReadOnly bool
 	// CacheBytes is the size of the block cache. The default is 64 MiB.
 	CacheBytes int64
 	// MemTableBytes limits the size of one memtable, and so the size of the log that a
@@ -79,6 +81,9 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
 	}
+	if cfg.ReadOnly {
+		cfg.FS = unlocked{cfg.FS}
+	}
 	if cfg.MemTableBytes == 0 {
 		// Pebble takes the memory of its memtables out of the cache, and keeps two of them.
 		cfg.MemTableBytes = min(memTableSize(cfg.FS, cfg.Dir), max(uint64(cfg.CacheBytes)/4, leastMemTable))
@@ -95,7 +100,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 		return nil, errors.Join(openError(cfg.Dir, err), p.releaseResources())
 	}
 	guard.runs.Store(true)
-	p.dead = &deadRows{db: p.db, health: p.health}
+	p.dead = &deadRows{db: p.db, health: p.health, stopped: cfg.ReadOnly}
 	p.deletes = newMassDeletes(p.dead)
 	if err := p.health.failure(); err != nil {
 		_ = p.Close()
@@ -143,6 +148,7 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 		FS:                  cfg.FS,
 		FormatMajorVersion:  format,
 		ErrorIfNotExists:    !cfg.Create,
+		ReadOnly:            cfg.ReadOnly,
 		ErrorIfExists:       cfg.Create,
 		MemTableSize:        cfg.MemTableBytes,
 		MaxManifestFileSize: 16 << 20,

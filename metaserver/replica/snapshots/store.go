@@ -43,6 +43,8 @@ type Config struct {
 	Covered func(index, term uint64)
 	// Now is the wall clock, which is only informational. nil means the system clock.
 	Now func() time.Time
+	// ReadOnly makes Open leave unfinished snapshots where they are.
+	ReadOnly bool
 }
 
 // Store is raft's SnapshotStore over checkpoints. It is safe for concurrent use.
@@ -74,7 +76,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if strings.HasPrefix(e.Name(), scratchPrefix) {
+		if strings.HasPrefix(e.Name(), scratchPrefix) && !cfg.ReadOnly {
 			// This may be an old snapshot that removeOld renamed. Make the rename durable before deleting its files.
 			if err := durablefile.SyncDir(dir); err != nil {
 				return nil, err

@@ -38,6 +38,8 @@ type Config struct {
 	SetNewest func(first uint64) error
 	// NoSync turns off all syncs. It is for tests and measurements only.
 	NoSync bool
+	// ReadOnly makes Open ignore what it would delete or repair. Such a log must not be written.
+	ReadOnly bool
 
 	// With these fields, tests make small files.
 	segmentBytes, growBytes int64
@@ -118,6 +120,9 @@ func (l *Log) list() (found []uint64, err error) {
 		}
 	}
 	slices.Reverse(found)
+	if l.cfg.ReadOnly {
+		return found, nil
+	}
 	if l.mark != "" && len(unused) > 0 {
 		// A killed process may have created the marker file without syncing it.
 		if err := l.syncFolder(); err != nil {

@@ -72,7 +72,11 @@ func (l *Log) replace(s *segment, content []byte) error {
 // newest segment, which may end in a torn write.
 func (l *Log) load(first, next uint64) (_ *segment, err error) {
 	s := &segment{path: filepath.Join(l.cfg.Dir, nameOf(first)), first: first}
-	if s.file, err = os.OpenFile(s.path, os.O_RDWR, 0); err != nil {
+	mode := os.O_RDWR
+	if l.cfg.ReadOnly {
+		mode = os.O_RDONLY
+	}
+	if s.file, err = os.OpenFile(s.path, mode, 0); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -113,13 +117,16 @@ func (l *Log) load(first, next uint64) (_ *segment, err error) {
 	if s.isDurable(s.last()+1, content[s.end:]) {
 		return nil, s.corrupt("entry %d cannot be read, but it was complete before later ones were written", s.last()+1)
 	}
+	if l.cfg.ReadOnly {
+		return s, nil
+	}
 	return s, l.replace(s, content[:s.end])
 }
 
 // renewLastAppend rewrites and fsyncs the entries after index durable. If the process ended before their fsync, or if
 // that failed, they are readable, but may be only in the page cache.
 func (l *Log) renewLastAppend(s *segment, content []byte, durable uint64) error {
-	if durable >= s.last() {
+	if durable >= s.last() || l.cfg.ReadOnly {
 		return nil
 	}
 	begin := s.places[max(durable+1, s.first)-s.first]

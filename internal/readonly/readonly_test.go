@@ -1,0 +1,58 @@
+package readonly
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func TestARefusalKeepsAnUnknownOutcome(t *testing.T) {
+	sent := &protocol.Error{Kind: protocol.Unavailable, Detail: "the store serves only reads, because of a test"}
+	if !Is(sent) || !Is(Refuse("of a test")) || Is(protocol.Errorf(protocol.Unavailable, "no leader")) {
+		t.Error("refusals are not told from other errors")
+	}
+	for mayHaveRun, kind := range map[bool]protocol.Kind{false: protocol.Unavailable, true: protocol.UnknownOutcome} {
+		err := Explain(sent, mayHaveRun)
+		if o, ok := errors.AsType[*protocol.Obstacle](err); !ok || !o.Lasting || protocol.KindOf(err) != kind {
+			t.Errorf("%v, want a lasting obstacle of the kind %v", err, kind)
+		}
+	}
+}
+
+func TestAWitnessAcrossRestarts(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "position")
+	open := func() *Witness { return OpenWitness(path, func(id string) (bool, string) { return id == "here", "" }) }
+	expect := func(what string, w *Witness, other string, end Position, want bool) {
+		t.Helper()
+		if err := w.Admit(other, end, end.Index); (err == nil) != want {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	w := open()
+	expect("no file", w, "here", Position{2, 15}, false)
+	w.Note(Position{2, 15})
+	w.Note(Position{2, 3})
+	w.Save()
+	text, err := os.ReadFile(path)
+	if string(text) != "generation 2 entry 15.\n" {
+		t.Fatalf("the file has %q, %v", text, err)
+	}
+	expect("a current log", open(), "here", Position{2, 15}, true)
+	expect("an older copy", open(), "here", Position{2, 14}, false)
+	expect("a disk that was given up", open(), "here", Position{1, 99}, false)
+	expect("a voter elsewhere", open(), "there", Position{2, 15}, false)
+
+	w = open()
+	w.Note(Position{1, 5})
+	expect("all disks were put back, and have had a leader", w, "here", Position{1, 5}, true)
+
+	for size := range len(text) - 1 {
+		if err := os.WriteFile(path, text[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expect("a part of the file", open(), "here", Position{2, 15}, false)
+	}
+}

@@ -1,0 +1,17 @@
+//go:build mutants
+
+package replica
+
+import "testing"
+
+func TestWhyEachRuleOfReadsWithoutALeader(t *testing.T) {
+	for _, s := range aloneScenarios {
+		t.Run(s.name, func(t *testing.T) {
+			err := s.run(t, func(m *member) { m.leftOut.rules.Store(s.rule, nil) })
+			if err == nil {
+				t.Fatal("nothing goes wrong without the rule")
+			}
+			t.Log(err)
+		})
+	}
+}
