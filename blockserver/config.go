@@ -81,6 +81,8 @@ type Config struct {
 	// NoMetaserver says that OuterFolder does not host a metaserver, so `ashlar cluster encrypt` does not wait for a
 	// metaserver in that folder.
 	NoMetaserver bool
+	// ReadOnly serves the blocks of disks on a read-only file system. The node does not register.
+	ReadOnly bool
 	// DisksAreEncrypted declares that the disks that Ashlar does not encrypt are encrypted below the file system, as
 	// with LUKS.
 	DisksAreEncrypted bool

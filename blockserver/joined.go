@@ -143,7 +143,7 @@ func (s *Server) openSaved(token join.Token) error {
 // certificateFiles returns the places for the certificate: one on each disk that works.
 func (s *Server) certificateFiles() (out []string) {
 	for _, d := range s.store.Disks() {
-		if d.Failure == nil {
+		if d.Failure == nil || s.cfg.ReadOnly {
 			out = append(out, filepath.Join(d.Path, join.FileName))
 		}
 	}

@@ -25,6 +25,8 @@ import (
 const (
 	// defaultKeysEvery is the pause between two requests for the keys and for revoked certificates.
 	defaultKeysEvery = 5 * time.Second
+	// firstKeysEvery is that pause while the node has no keys.
+	firstKeysEvery = time.Second
 	// keysTimeout bounds the wait for a metaserver that does not respond.
 	keysTimeout = 3 * time.Second
 	// defaultPassNotice is the grace period before the node requires access tokens (passes). It exceeds the interval at
@@ -162,16 +164,30 @@ func (s *Server) useKeys(learned *access.NodeKeys, checksummer *parity.Checksumm
 	s.keys.Store(next)
 }
 
+func (s *Server) keysPause() time.Duration {
+	if s.keys.Load() == nil {
+		return firstKeysEvery
+	}
+	return cmp.Or(s.cfg.keysEvery, defaultKeysEvery)
+}
+
 // keepKeys periodically refreshes the keys for access tokens and write acknowledgements, until the server stops.
 func (s *Server) keepKeys() {
 	client := s.newMetaClient(s.ownGeneration)
 	defer client.Close()
-	for silent := false; sleep.For(s.life, cmp.Or(s.cfg.keysEvery, defaultKeysEvery)); {
+	for silent := false; sleep.For(s.life, s.keysPause()); {
 		m := s.member.Load()
 		if m == nil {
+			// A node cannot register while the store serves only reads, and readers need it to check their passes.
+			m = &membership{node: s.store.LastNode(), cluster: s.store.Cluster()}
+		}
+		if m.node == 0 {
 			continue // registering fetches the keys
 		}
 		err := s.learnKeys(s.life, client, m)
+		if s.member.Load() == nil {
+			continue // registering reports what is wrong
+		}
 		s.doubtCertificate(err)
 		if err != nil && !silent && s.life.Err() == nil {
 			s.cfg.Logger.Warn("no metaserver responds to the request for the keys that verify clients' block passes; the node keeps its current keys", "error", err)

@@ -132,7 +132,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
 	if s.store, err = store.Open(store.Config{
-		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
+		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, ReadOnly: cfg.ReadOnly, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
 	}); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
@@ -175,6 +175,10 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.local = &directNode{s: s}
 	cfg.Direct.Add(cfg.Advertise, s.local)
 	s.background.Go(s.serve)
+	if cfg.ReadOnly {
+		s.background.Go(s.keepKeys)
+		return s, nil
+	}
 	s.background.Go(s.keepRegistered)
 	s.background.Go(s.watchRegistration)
 	s.background.Go(func() { s.scrub.Run(s.life) })

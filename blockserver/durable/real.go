@@ -165,6 +165,11 @@ func (r *real) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	f, err := r.openBeneath(name, os.O_RDWR|os.O_CREATE)
+	if IsReadOnly(err) {
+		if existing, failed := r.openBeneath(name, os.O_RDONLY); failed == nil {
+			f, err = existing, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -55,6 +55,10 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 	if err != nil {
 		return err
 	}
+	if cfg.ReadOnly {
+		s.findShares()
+		return s.runOnEachDisk((*disk).openReadOnly)
+	}
 	if err := s.runOnEachDisk((*disk).checkCapacity); err != nil {
 		return err
 	}

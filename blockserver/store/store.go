@@ -88,6 +88,8 @@ type Config struct {
 	// RefuseEmpty makes an existing empty folder an InvalidArgument, unless Format is set
 	// or the folder is ignored.
 	RefuseEmpty bool
+	// ReadOnly opens disks on a read-only file system. They serve reads, and count as failed.
+	ReadOnly bool
 	// Marks are the watermarks that bound how full the disks may become.
 	Marks Marks
 	// Journal bounds each of the two files of a disk's journal, in bytes; 0 is
