@@ -93,7 +93,7 @@ func (s *Server) announce(ctx context.Context) {
 			pause, lonely, soon = announceLate, 0, announceSoon
 			said = time.Now()
 		}
-		if asked && time.Since(said) > sayEvery {
+		if asked && time.Since(said) > sayEvery && s.WhyReadOnly() == nil {
 			said = time.Now()
 			s.warnNoLeader(err)
 		}

@@ -130,6 +130,7 @@ func (s *Server) closeParts(ctx context.Context) error {
 	s.closing.Store(true)
 	requests := s.stopRequests(ctx)
 	s.stop()
+	s.noteProgress()
 	replica := s.replica.Close(ctx)
 	admin := s.adminHTTP.Shutdown(ctx)
 	_ = s.adminHTTP.Close()

@@ -33,7 +33,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 	case err == nil && cfg.RecoverFromSurvivor:
 		return id.beginRecovery(ctx, cfg, own)
 	case err == nil:
-		if id.Recovered {
+		if id.Recovered && !cfg.Replica.ReadOnly {
 			id.Recovered = false
 			return id, id.save(cfg.Dir)
 		}

@@ -24,7 +24,9 @@ import (
 
 // generation returns this replica's recovery generation, which each restore or forced quorum raises; 0 if it has no
 // state.
-func (s *Server) generation() uint32 { return s.replica.Version().Generation }
+func (s *Server) generation() uint32 {
+	return max(s.replica.Version().Generation, s.currentService().generation)
+}
 
 // failIfSuperseded stops this server if the cluster was recovered without it, and reports whether it stopped. A later
 // recovery generation on other members is no proof, because this member may only lag behind. So it asks their leader

@@ -48,6 +48,7 @@ type Server struct {
 	leading    atomic.Bool
 	met        atomic.Uint32 // the highest generation that a blockserver had met at the start
 	contacts   contacts
+	service    atomic.Pointer[service]
 	secrets    *credentials.Secrets
 	asked      bool // used only by finishForming: a generation may have been started
 
@@ -183,6 +184,9 @@ func (s *Server) openReplica() error {
 	rc.OnRemoved = s.failAsRemoved
 	var err error
 	switch {
+	case rc.ReadOnly && (!s.identity.Formed || s.identity.Generation > 0):
+		err = protocol.Errorf(protocol.Disk, "%s is read-only, and its metaserver has not finished joining or recovering; copy the disk to a writable one", s.cfg.Dir)
+	case rc.ReadOnly:
 	case s.identity.Generation > 0:
 		err = adoptSuccessor(s.cfg.Dir)
 	case s.isRestoring():
@@ -242,8 +246,11 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.watchClientPort(ctx) })
 		s.background.Go(func() { s.rememberNames(ctx) })
 		s.background.Go(func() { s.noteKeyUses(ctx) })
+		if s.cfg.Replica.Witness != nil {
+			s.background.Go(func() { s.watchService(ctx) })
+		}
 	}
-	if s.authority != nil {
+	if s.authority != nil && !s.cfg.Replica.ReadOnly {
 		s.background.Go(func() { s.authority.Renew(ctx) })
 		s.background.Go(func() { s.authority.Follow(ctx) })
 	}
@@ -265,7 +272,9 @@ func (s *Server) startBackground() {
 		if begins && s.authority != nil && s.cfg.Invite != nil {
 			s.background.Go(func() { s.invite(ctx) })
 		}
-		s.announce(ctx)
+		if !s.cfg.Replica.ReadOnly {
+			s.announce(ctx)
+		}
 	})
 	if s.cfg.encrypts() {
 		s.background.Go(func() { s.keepRecoverySlot(ctx) })

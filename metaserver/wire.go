@@ -66,7 +66,7 @@ func (s *Server) wire() {
 		AskNode: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
 			return askStatus(ctx, s.pinger, addr)
 		},
-		Log: s.replica, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
+		Log: clientLog{s.replica, s}, WhyReadOnly: s.WhyReadOnly, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
 		Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys,
 		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,

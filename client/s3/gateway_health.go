@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -46,7 +47,8 @@ func canWrite(s *pb.ClusterStatus) bool {
 			zones[n.Zone] = true
 		}
 	}
-	return canRead(s) && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
+	isLeaderless := len(s.Members) > 0 && !slices.ContainsFunc(s.Members, (*pb.MetaMember).GetLeader)
+	return canRead(s) && !isLeaderless && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
 }
 
 // isHealthCheck reports whether the request is a health check. With a signature or a query, it is about an object of

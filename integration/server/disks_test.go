@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/machines"
@@ -92,8 +93,12 @@ func TestEachOfTwoDisksIsLostInTurn(t *testing.T) {
 	m.Kill()
 	b.pull()
 	b.insertNew()
-	expect(t, m.Refused(a.dir, b.dir), "all that was acknowledged")
-	if s := m.Start(m.AwaitCommand(b.dir)...); s.Cluster != first.Cluster || len(s.Disks) != 2 {
+	m.Start(a.dir, b.dir)
+	load.Verify(c)
+	command = m.AwaitCommand(b.dir)
+	wait.Until(t, "the log says that nothing is lost", func() bool { return strings.Contains(m.Log(), "all that was acknowledged") })
+	m.Stop()
+	if s := m.Start(command...); s.Cluster != first.Cluster || len(s.Disks) != 2 {
 		t.Errorf("after the replacement: %+v", s)
 	}
 	load.AwaitMore(20)

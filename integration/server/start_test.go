@@ -45,7 +45,11 @@ func TestTheSameStoreAtEveryStart(t *testing.T) {
 	load.Verify(c)
 	m.Stop()
 
-	expect(t, m.Refused("moved"), "no quorum", "ashlar server moved", "--lost")
+	m.Start("moved")
+	load.Verify(c)
+	m.AwaitCommand("moved")
+	expect(t, m.Log(), "no quorum", "ashlar server moved", "--lost")
+	m.Stop()
 	expect(t, m.Refused("moved", "b", other.Dir), "is not empty")
 	expect(t, m.Refused("moved", "b", "--lost", "0123abcd"), "names no disk")
 	expect(t, other.Refused("c", "--join", "127.0.0.1"), "--token")

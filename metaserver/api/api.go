@@ -103,6 +103,8 @@ type Config struct {
 	// WhyBehind, if set, returns an error while this replica may belong to an obsolete Raft group that a recovery has
 	// superseded. Only stale reads are served in that case. cmd is the command about to be proposed, or nil for a read.
 	WhyBehind func(ctx context.Context, cmd *record.Command) error
+	// WhyReadOnly, if set, returns the error for writes while Log serves only reads.
+	WhyReadOnly func() error
 	// Clock asks the server at addr for its time, accurate to a second. A metaserver also returns the id of its disk
 	// (see Device). If Clock is nil, clock skew is not checked.
 	Clock func(ctx context.Context, role Role, addr string) (now time.Time, device uint64, err error)
@@ -186,6 +188,9 @@ func New(cfg Config) *API {
 	}
 	if cfg.WhyBehind == nil {
 		cfg.WhyBehind = func(context.Context, *record.Command) error { return nil }
+	}
+	if cfg.WhyReadOnly == nil {
+		cfg.WhyReadOnly = func() error { return nil }
 	}
 	if cfg.Sealer == nil {
 		cfg.Sealer = func() (*keys.Sealer, error) { return keys.OpenSealer(), nil }

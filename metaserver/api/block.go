@@ -15,6 +15,9 @@ func (a *API) prepare(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAns
 	if err := checkPrepare(q); err != nil {
 		return nil, err
 	}
+	if err := a.cfg.WhyReadOnly(); err != nil {
+		return nil, err // before the client sends any block
+	}
 	ans, err := readUnlessRolledBack(ctx, a, pb.Level_LEVEL_STALE, nil, q, func(r state.Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		ans, err := state.Prepare(r, q)
 		if ans.GetHasQuota() {

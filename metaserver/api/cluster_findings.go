@@ -59,6 +59,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	facts.Syncs, facts.HandedOver = group.Syncs, group.HandedOver
 	facts.Refused, facts.WithoutRoom = group.Refused, group.WithoutRoom
 	facts.BackupEvery, facts.Led = a.cfg.BackupEvery, group.Led
+	if refusal := a.cfg.WhyReadOnly(); refusal != nil {
+		facts.ReadOnly = protocol.AsError(refusal).Detail
+	}
 	if a.cfg.BackupFailure != nil {
 		facts.BackupFailure = a.cfg.BackupFailure()
 	}

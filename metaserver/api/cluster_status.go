@@ -19,7 +19,11 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	group := a.cfg.Group()
 	group.describeMembers(ans.GetMembers())
 	ans.MetaserversFull = group.Refused != ""
-	if err := a.cfg.Work.DescribeCluster(ctx, q.GetLevel(), ans); err != nil {
+	level := q.GetLevel()
+	if a.cfg.WhyReadOnly() != nil {
+		level = pb.Level_LEVEL_STALE // no leader will come to add its observations
+	}
+	if err := a.cfg.Work.DescribeCluster(ctx, level, ans); err != nil {
 		return nil, err
 	}
 	if ans.AuthorityChange != nil && a.cfg.Authority != nil {

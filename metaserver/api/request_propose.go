@@ -141,6 +141,9 @@ func (a *API) explainNotLeader(ctx context.Context, err error) error {
 	if protocol.KindOf(err) != protocol.NotLeader {
 		return err
 	}
+	if refusal := a.cfg.WhyReadOnly(); refusal != nil {
+		return refusal
+	}
 	switch leader := a.cfg.Group().Leader; leader {
 	case "":
 		return protocol.Errorf(protocol.Unavailable,

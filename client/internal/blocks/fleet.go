@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -81,6 +82,8 @@ type Fleet struct {
 	work sync.WaitGroup
 
 	stragglers stragglers
+	// refusedBucket is the bucket of the last prepare request, if the store served only reads then.
+	refusedBucket atomic.Pointer[string]
 }
 
 // NewFleet returns a client for the blockservers. It fetches the layout (the block placement table) on first use.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -44,11 +45,28 @@ func (f *Fleet) sendLiveBatch(ctx context.Context, bucket string, batch []*query
 	}
 }
 
+// checkWritable fails if the store served only reads at the last request, and still does. An upload would wait in vain
+// for the failed disk.
+func (f *Fleet) checkWritable(ctx context.Context) error {
+	if bucket := f.refusedBucket.Load(); bucket != nil {
+		if _, err := f.askPrepare(ctx, *bucket, nil); readonly.Is(err) {
+			return err
+		}
+	}
+	return nil
+}
+
 // askPrepare asks which of the blocks in packed (concatenated hashes) a commit to bucket can reference without
 // uploading them. It also records the layout version and the bucket's replication settings from the response.
 func (f *Fleet) askPrepare(ctx context.Context, bucket string, packed []byte) (*pb.PrepareAnswer, error) {
 	var a pb.PrepareAnswer
-	if err := f.meta.Read(ctx, protocol.PathPrepare, &pb.PrepareRequest{Hashes: packed, Bucket: bucket}, &a); err != nil {
+	err := f.meta.Read(ctx, protocol.PathPrepare, &pb.PrepareRequest{Hashes: packed, Bucket: bucket}, &a)
+	if readonly.Is(err) {
+		f.refusedBucket.Store(&bucket)
+	} else {
+		f.refusedBucket.Store(nil)
+	}
+	if err != nil {
 		return nil, err
 	}
 	f.layouts.noteVersion(a.GetLayoutVersion())

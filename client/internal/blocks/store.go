@@ -109,6 +109,10 @@ func (f *Fleet) Store(ctx context.Context, p *EncodedBlock, u protocol.Version, 
 		if round > 0 {
 			roundBackoff.Wait(ctx, round)
 		}
+		d.outage = f.checkWritable(ctx)
+		if d.outage != nil {
+			break
+		}
 		before := len(d.causes)
 		done, err := d.runRound(ctx, round > 0)
 		if done {

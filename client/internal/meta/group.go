@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -273,6 +274,10 @@ func (g *Group) callWithRetries(ctx context.Context, path string, req, ans rpc.M
 			}
 			renewals++
 			continue
+		}
+		if readonly.Is(err) {
+			g.setPreferred(w.addr)
+			return readonly.Explain(err, unknown), unknown
 		}
 		if !mayRetry(err) {
 			g.setPreferred(w.addr)

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -45,6 +46,8 @@ const (
 type Facts struct {
 	Status *pb.ClusterStatus
 	Nodes  []*pb.NodeInfo
+	// ReadOnly says why the store serves only reads, or is empty.
+	ReadOnly string
 	// AutoLayout says that the leader adds joining nodes to the layout by itself.
 	AutoLayout bool
 	// Now is the responding metaserver's clock. It is used for ages only.
@@ -212,6 +215,8 @@ func (j *judge) judgeService() {
 		j.add(critical, "not-serving", "", "NOT SERVING: %s", why)
 	}
 	switch who := shortID(j.Status.GetAnsweredBy()); {
+	case j.ReadOnly != "":
+		j.add(critical, "only-reads", readonly.Next, "%s", j.ReadOnly)
 	case !j.led:
 		next := j.advise("start the metaservers that do not run; a leader needs more than half of them. If they are lost for good: `ashlar metaserver --recover-from-survivor`",
 			"start `ashlar server` on the machines where it does not run; a leader needs more than half of the voters; "+ifLostForGood)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,7 +50,7 @@ func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, er
 	s.AddNodes(NodesOf(nodes))
 	if !stale {
 		jobs, err := operator.Jobs(ctx, false)
-		if err != nil {
+		if err != nil && !readonly.Is(err) {
 			return s, err
 		}
 		s.Jobs = JobsOf(jobs)

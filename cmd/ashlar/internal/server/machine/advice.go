@@ -134,6 +134,12 @@ func (m *Machine) findSilentMachines(ctx context.Context) (names []string) {
 func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice {
 	const how = "stop this server, and start it with this command"
 	switch {
+	case takesQuorum(broken, voters) && m.servesOnlyReads():
+		return advice{
+			fmt.Sprintf("the store serves only reads, because the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost permanently, %s; that brings writes back%s",
+				describeDisks(broken), how, describeLoss(len(voters))),
+			m.lostCommand(idsOf(broken), nil, false),
+		}
 	case takesQuorum(broken, voters):
 		return advice{
 			fmt.Sprintf("the store is down, because the metadata has no quorum without %s. If it is lost permanently, %s; that brings the store back%s",

@@ -82,6 +82,7 @@ func (m *Machine) chooseSurvivor() (int, error) {
 	case !takesQuorum(slices.Concat(missing, unremoved), voters) && len(r.machines) == 0:
 	case len(awaited) == 0:
 		r.survivor = survivor
+	case m.mayStartForReads(survivor, voters):
 	default:
 		return 0, refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
 			describeDisks(missing), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))

@@ -71,6 +71,8 @@ type Machine struct {
 	blocks map[*disk]*blockserver.Server
 	// troubles holds the current error of each failed disk or server.
 	troubles map[part]error
+	// readOnly has the disks that were read-only at their last check, and the servers that run read-only (readonly.go).
+	readOnly map[part]bool
 
 	// client is set before connected is closed. ready is closed when the roles have started.
 	client           *client.Client
@@ -107,7 +109,7 @@ func newMachine(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, log: cfg.Logger, replica: replica.OnOneMachine(),
 		metas: map[*disk]*metaserver.Server{}, blocks: map[*disk]*blockserver.Server{}, troubles: map[part]error{},
-		connected: make(chan struct{}), ready: make(chan struct{}),
+		connected: make(chan struct{}), ready: make(chan struct{}), readOnly: map[part]bool{},
 	}
 	m.replica.CommitTimeout, m.replica.CacheBytes, m.replica.LogInSegments = idleCommitEvery, cfg.MetadataCache, cfg.LogInSegments
 	m.metaservers.life, m.metaservers.end = context.WithCancel(context.Background())
@@ -171,6 +173,7 @@ func (m *Machine) Run(parent context.Context) error {
 	m.fail = fail
 	m.watching.Go(func() { m.keepAdvising(ctx) })
 	m.watching.Go(func() { m.keepPointingToRestore(ctx) })
+	m.watching.Go(func() { m.replica.Witness.KeepSaved(ctx) })
 	err := m.start(ctx)
 	if err == nil {
 		becomeMember()
@@ -179,6 +182,7 @@ func (m *Machine) Run(parent context.Context) error {
 	fail(err)
 	m.steady.Store(false)
 	m.stop()
+	awaitAtMost(diskTimeout, m.replica.Witness.Save)
 	if parent.Err() != nil {
 		return nil
 	}

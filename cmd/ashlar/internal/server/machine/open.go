@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -85,6 +86,7 @@ func (m *Machine) open() error {
 		return err
 	}
 	m.record, m.formerHost = *p.record, p.record.Host
+	m.openWitness()
 	for _, f := range p.known {
 		if err := locked[f.path].whyLocked; err != nil {
 			return err
@@ -229,8 +231,9 @@ func (m *Machine) save(always bool, change func(*record)) error {
 	} else if !always {
 		return nil
 	}
-	// Ignore write errors if the record is unchanged: a machine must start even if its disks are full.
-	if err := m.onEachDisk(func(d *disk) error { return d.writeMarker(r) }); err != nil && changed {
+	// Ignore write errors if the record is unchanged: a machine must start even if its disks are full. It must also
+	// start on a read-only disk that is mounted elsewhere now.
+	if err := m.onEachDisk(func(d *disk) error { return d.writeMarker(r) }); err != nil && changed && (!always || !durable.IsReadOnly(err)) {
 		return err
 	}
 	m.mu.Lock()

@@ -30,8 +30,10 @@ func (m *Machine) keepUp(ctx context.Context) {
 	}
 	for {
 		status, err := m.readStatus(ctx)
-		started := false
-		if err == nil {
+		started := err == nil && m.servesOnlyReads() // then nothing can be changed
+		if started {
+			m.probeSilentDisks(status.GetMembers())
+		} else if err == nil {
 			if led.IsZero() {
 				led = time.Now()
 			}

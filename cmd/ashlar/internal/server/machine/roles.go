@@ -45,7 +45,7 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 	for pause := firstRestart; ; pause = min(2*pause, lastRestart) {
 		began := time.Now()
 		err := d.use(func() error {
-			err := run(ctx, d)
+			err := m.runOrServeReads(ctx, d, role, run)
 			if err != nil && ctx.Err() == nil {
 				d.hasFailed.Store(true)
 			}
@@ -179,6 +179,10 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 	defer m.setBlockserver(d, nil)
 	m.tellBlockservers()
 	return watch(ctx, d, s.Wait, s.Ready(), func() error {
+		if m.runsReadOnly(d, roleBlock) {
+			m.noteTrouble(part{d.id, roleBlock}, nil)
+			return nil
+		}
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
@@ -235,6 +239,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
 			NoMetaserver: m.usesMetadataDisks && d != m.disks.all()[0],
+			ReadOnly:     m.runsReadOnly(d, roleBlock),
 			Data:         []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory:    min(max(blockMemory/int64(len(m.dataDisks())), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
 			Logger:       m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
@@ -427,6 +432,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*met
 	if every := cfg.BackupEvery; every > 0 {
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
 	}
+	cfg.Replica.ReadOnly = m.runsReadOnly(d, roleMeta)
 	adjust(&cfg)
 	s, err := metaserver.Start(ctx, cfg)
 	if err != nil {

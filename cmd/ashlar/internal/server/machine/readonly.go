@@ -1,0 +1,112 @@
+package machine
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+// witnessSuffix ends the name of the witness's file, which is beside the machine record in Config.Memory.
+const witnessSuffix = ".position"
+
+// openWitness lets this machine's metaservers serve reads without a leader (docs/internals/reads.md).
+func (m *Machine) openWitness() {
+	path := filepath.Join(m.cfg.Memory, m.record.Machine.String()+witnessSuffix)
+	// A file in a disk's folder would be as old as that disk.
+	if m.cfg.Memory == "" || slices.ContainsFunc(m.record.Disks, func(e entry) bool { return isWithin(path, e.Path) }) {
+		path = ""
+	}
+	m.replica.Witness = readonly.OpenWitness(path, m.describeMember)
+}
+
+func (m *Machine) describeMember(id string) (isLocal bool, fault string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, e := range m.record.Disks {
+		if e.Meta.ID != id {
+			continue
+		}
+		if m.troubleOf(e.ID) != nil {
+			fault = "disk " + e.ID + " has failed or is missing"
+		}
+		return true, fault
+	}
+	return false, ""
+}
+
+// mayStartForReads reports whether a start without a quorum can serve reads from the metaserver on survivor.
+func (m *Machine) mayStartForReads(survivor *disk, voters []string) bool {
+	return len(voters) == 2 && slices.Contains(voters, m.entry(survivor).Meta.ID) &&
+		len(m.recovery.disks)+len(m.recovery.machines) == 0 && m.replica.Witness.KnowsLog()
+}
+
+// servesOnlyReads reports whether a metaserver of this machine refuses writes, and serves reads.
+func (m *Machine) servesOnlyReads() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.metas {
+		if s != nil && s.WhyReadOnly() != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// needsReadOnly reports whether a role must run read-only on d, because no other disk has one that can write. Otherwise
+// a read-only disk counts as failed, and stays closed, so that it can be unmounted.
+func (m *Machine) needsReadOnly(d *disk, role string) bool {
+	isReadOnly := readonly.IsFile(d.file(lockFile))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.readOnly[part{disk: d.id}] = isReadOnly
+	return isReadOnly && !slices.ContainsFunc(m.record.Disks, func(e entry) bool {
+		hasRole := role == roleBlock && !e.MetadataOnly || role == roleMeta && e.Meta.Number != 0
+		return e.ID != d.id && hasRole && m.troubleOf(e.ID) == nil && !m.readOnly[part{disk: e.ID}]
+	})
+}
+
+func (m *Machine) runsReadOnly(d *disk, role string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.readOnly[part{d.id, role}]
+}
+
+func (m *Machine) setReadOnly(d *disk, role string, isReadOnly bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.readOnly[part{d.id, role}] = isReadOnly
+}
+
+// runOrServeReads calls run, and calls it again at once whenever needsReadOnly changes.
+func (m *Machine) runOrServeReads(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) error {
+	defer m.setReadOnly(d, role, false)
+	for {
+		isReadOnly := m.needsReadOnly(d, role)
+		m.setReadOnly(d, role, isReadOnly)
+		if isReadOnly {
+			m.log.Error("a disk is read-only, so its "+role+" can serve only reads. Copy your data off now, for example with `ashlar cp -r`. "+
+				"Then stop this server, and check the file system", "disk", d.id, "folder", d.path)
+		}
+		running, restart := context.WithCancel(ctx)
+		// Nobody waits for this goroutine, because the disk may hang.
+		go func() {
+			for sleep.For(running, checkEvery) {
+				if m.needsReadOnly(d, role) != isReadOnly {
+					restart()
+				}
+			}
+		}()
+		err := run(running, d)
+		hasChanged := running.Err() != nil || err != nil && m.needsReadOnly(d, role) != isReadOnly
+		restart()
+		if ctx.Err() != nil || !hasChanged {
+			return err
+		}
+		if err := d.check(); err != nil {
+			return err
+		}
+	}
+}
