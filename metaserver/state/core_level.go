@@ -75,6 +75,7 @@ import (
 //	   owners, users and keys have limits (limit_apply.go), and owners a usage and a quota (quota_ownerusage.go, quota_ownerenforce.go)
 //	   with quotas, a bucket is deleted after its multipart uploads (bucket_apply.go), and a part needs its upload (quota_enforce.go)
 //	6  a member that does not support it is refused, as at every level
+//	   keys name their makers (key_makers.go), and the sessions and jobs of a person end with a later user (identity_person.go)
 const FeatureLevel = 6
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -65,7 +65,7 @@ func (a *applier) identityResult(id string, changed bool) *record.Result {
 // that no unexpected field of the request is stored.
 func (a *applier) draftIdentity(q *record.PutIdentity, old Identity) (Identity, error) {
 	x := q.Identity
-	next := Identity{SealedSecret: old.SealedSecret, Identity: &pb.Identity{
+	next := Identity{SealedSecret: old.SealedSecret, endedSubjects: old.endedSubjects, Identity: &pb.Identity{
 		Kind: x.Kind, Owner: x.Owner, Name: x.Name, Id: x.Id, Path: x.Path, Description: x.Description, Disabled: x.Disabled,
 		TrustPolicy: x.TrustPolicy, MaxSessionSeconds: x.MaxSessionSeconds, DefaultVersion: x.DefaultVersion,
 		Version: old.GetVersion(), Created: old.GetCreated(), CreatedUnixMs: old.GetCreatedUnixMs(), ChangedUnixMs: old.GetChangedUnixMs(),
@@ -259,6 +259,12 @@ func (a *applier) commitIdentity(old, next Identity) {
 	// stay valid after it is linked to another person's account.
 	if next.Disabled && !old.GetDisabled() || old.GetAccount() != nil && !isSameAccount(old.Account, next.Account) {
 		next.SessionsEnded = now
+	}
+	if !isSameAccount(old.GetAccount(), next.Account) {
+		a.endSubject(old.GetAccount())
+	}
+	if a.level() >= 6 && old.Identity == nil && next.Account != nil && next.Disabled {
+		a.cluster.KeyEnded = now // The person may have sessions of roles.
 	}
 	a.replaceIdentity(old.Identity, next)
 	a.addAuditRow(row)

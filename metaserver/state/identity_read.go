@@ -32,7 +32,7 @@ func IdentityByID(r Reader, id string) (Identity, error) {
 	if err == nil && !found {
 		err = protocol.Errorf(protocol.NotFound, "there is no %s with the id %s", identities.KindName(identities.KindOfID(id)), protocol.Quote(id))
 	}
-	return Identity{row.Info, row.SealedSecret, row.DisabledByOwner}, err
+	return Identity{row.Info, row.SealedSecret, row.DisabledByOwner, row.EndedSubjects}, err
 }
 
 // FindIdentity finds an identity by its name, ignoring case. It returns NotFound if there is none. An empty owner is

@@ -172,7 +172,7 @@ func (a *applier) hasActorEnded(actor *pb.Actor, begun protocol.Version) bool {
 	if key := (&record.Key{}); actor.Key != "" && a.load(keyClientKey(actor.Key), key) && (key.Inactive || isSession && isLater(lastLossOfKey(key))) {
 		return true
 	}
-	if isSession && isLater(a.cluster.SessionsEnded) {
+	if isSession && (isLater(a.cluster.SessionsEnded) || a.hasPersonEnded(actor, begun)) {
 		return true
 	}
 	return a.anySourceOfRights(slices.Clone(actor.Ids), func(x *pb.Identity) bool {

@@ -76,6 +76,8 @@ type Identity struct {
 	// DisabledByOwner is set if a holder of the grant "identity" has disabled this identity, and no operator has
 	// confirmed that.
 	DisabledByOwner bool
+	// endedSubjects lists the people of a provider who have lost their user (identity_person.go).
+	endedSubjects []byte
 }
 
 // references returns the ids of the rows that x refers to.
@@ -122,7 +124,7 @@ func indexKeys(x *pb.Identity) (keys [][]byte) {
 func (a *applier) loadIdentity(id string) Identity {
 	row := &record.Identity{}
 	a.load(keyIdentityRow(id), row)
-	return Identity{row.Info, row.SealedSecret, row.DisabledByOwner}
+	return Identity{row.Info, row.SealedSecret, row.DisabledByOwner, row.EndedSubjects}
 }
 
 // indexedID returns the id at a key of the index, or "".
@@ -154,7 +156,9 @@ func (a *applier) replaceIdentity(old *pb.Identity, next Identity) {
 		a.countForOwner(old.Owner, -1, 0)
 		return
 	}
-	a.store(keyIdentityRow(next.Id), &record.Identity{Info: next.Identity, SealedSecret: next.SealedSecret, DisabledByOwner: next.DisabledByOwner})
+	a.store(keyIdentityRow(next.Id), &record.Identity{
+		Info: next.Identity, SealedSecret: next.SealedSecret, DisabledByOwner: next.DisabledByOwner, EndedSubjects: next.endedSubjects,
+	})
 	if old == nil {
 		a.countForOwner(next.Owner, 1, 0)
 	}

@@ -73,11 +73,10 @@ func (a *applier) signIn(q *record.SignIn) *record.Result {
 	return a.identityResult(next.Id, changed)
 }
 
-// keepMirrored returns those of a provider's groups that a local group mirrors, sorted.
 func (a *applier) keepMirrored(providerID string, groups []string) []string {
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(groups))), func(group string) bool {
-		return a.indexedID(keyByMirror(providerID, group)) == ""
-	})
+	kept, err := KeepMirrored(a, providerID, groups)
+	a.noteError(err)
+	return kept
 }
 
 func (a *applier) hasEnabledMirror(account *pb.Account) bool {

@@ -167,6 +167,7 @@ func (a *applier) addKey(id string, row *record.Key, keepMs uint64, kind pb.Audi
 	made := VersionToPB(a.takeVersion())
 	row.Version, row.Created, row.CreatedUnixMs = made, made, a.nowUnixMs
 	a.setKeyEnd(row, keepMs)
+	a.noteMakers(id, row)
 	a.store(keyClientKey(id), row)
 	a.indexUserKey(id, row, 1)
 	if a.level() >= 3 && CheckNotRevoked(a, id) != nil {
@@ -209,6 +210,7 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })
 	}
 	row.Sealed, row.Version, row.RightsKeptSince = q.Sealed, VersionToPB(a.takeVersion()), nil
+	a.noteMakers(q.Id, row)
 	a.cluster.KeyEnded = row.Version
 	a.store(key, row)
 	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_ROTATED, q.Id, row)

@@ -105,6 +105,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	if len(q.Sealed) > 0 {
 		kind = pb.AuditKind_AUDIT_KIND_KEY_IMPORTED
 		row.Sealed, row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = q.Sealed, nil, 0, 0
+		a.noteMakers(q.Id, row)
 	}
 	a.cluster.KeyEnded = row.Version
 	a.store(keyClientKey(q.Id), row)
