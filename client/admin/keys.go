@@ -104,6 +104,28 @@ func (a *Client) KeysAfter(ctx context.Context, id string) iter.Seq2[*pb.KeyInfo
 	}
 }
 
+// KeysMadeBy returns the unexpired keys that the user with this id has created, imported or rotated for others, also by
+// way of such a key. The user may be deleted. unknown counts the other keys whose maker is not recorded.
+func (a *Client) KeysMadeBy(ctx context.Context, userID string) (keys []*pb.KeyInfo, unknown int, err error) {
+	if userID == "" {
+		return nil, 0, protocol.Errorf(protocol.InvalidArgument, "the id of the user must not be empty")
+	}
+	for q := (&pb.KeyListRequest{MadeBy: userID}); ; q.After = keys[len(keys)-1].GetId() {
+		resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
+		if err != nil {
+			return nil, 0, err
+		}
+		if resp.UnknownMakers == nil { // The response has the keys of everybody.
+			return nil, 0, protocol.Errorf(protocol.Unsupported, "a leader of release 0.5 or earlier cannot list the keys that a user has made; upgrade all metaservers")
+		}
+		keys = append(keys, resp.GetKeys()...)
+		unknown += int(resp.GetUnknownMakers())
+		if !resp.GetMore() || len(resp.GetKeys()) == 0 {
+			return keys, unknown, nil
+		}
+	}
+}
+
 func (a *Client) listKeys(ctx context.Context, path string, q *pb.KeyListRequest, yield func(*pb.KeyInfo, error) bool) {
 	for {
 		resp, err := call[pb.KeyListAnswer](ctx, a, path, q)

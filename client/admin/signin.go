@@ -23,6 +23,7 @@ func (a *Client) BeginSignIn(ctx context.Context, q *pb.SignInBeginRequest) (str
 }
 
 // FinishSignIn exchanges the code that a browser has brought back for the person's temporary credentials. A code works once.
+// With q.Renewal, it asks the provider about that person again.
 func (a *Client) FinishSignIn(ctx context.Context, q *pb.SignInFinishRequest) (*pb.SignInFinishAnswer, error) {
 	return call[pb.SignInFinishAnswer](ctx, a, protocol.PathSignInFinish, q)
 }

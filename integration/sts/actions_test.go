@@ -153,7 +153,7 @@ func testWebIdentity(w *world) {
 		w.expect(what, w.webIdentity("deploy", c[0]), c[1])
 	}
 	w.expect("an unknown role", w.webIdentity("none", token), "AccessDenied")
-	w.expect("its own rights", w.webIdentity("self", token), "ValidationError")
+	w.expect("its own rights", w.webIdentity("self", token), "AccessDenied")
 
 	_, down := w.newProvider("down")
 	token = down.Token(oidctest.Claims{"sub": "repo:shop", "aud": "ashlar"})

@@ -1,5 +1,6 @@
 // Package oidctest is an OpenID Connect provider in the process of a test. It serves discovery, its keys and the
-// authorization code flow with PKCE, over HTTPS on loopback. It asks nobody for a password: the test says who signs in.
+// authorization code flow with PKCE and refresh tokens, over HTTPS on loopback.
+// It asks nobody for a password: the test says who signs in.
 package oidctest
 
 import (
@@ -61,6 +62,10 @@ type Issuer struct {
 	codes    map[string]grant
 	replaced map[string]http.HandlerFunc
 	requests map[string]int
+	// people has the present claims of each subject that has signed in, and refreshes the subject of each unused refresh token.
+	people    map[any]Claims
+	refreshes map[string]any
+	omitted   []string
 }
 
 // grant is the state behind an authorization code.
@@ -75,6 +80,7 @@ func Start(t testing.TB) *Issuer { return StartAt(t, "127.0.0.1") }
 // StartAt is Start at an IP address of a network that the test has made.
 func StartAt(t testing.TB, ip string) *Issuer {
 	i := &Issuer{t: t, subjects: map[string]any{}, codes: map[string]grant{}, replaced: map[string]http.HandlerFunc{}, requests: map[string]int{}}
+	i.people, i.refreshes = map[any]Claims{}, map[string]any{}
 	i.Rotate()
 	listener, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
 	i.must(err)
@@ -155,6 +161,20 @@ func (i *Issuer) SignInAs(claims Claims) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.person = claims
+}
+
+// Change replaces the claims that a subject gets for a refresh token. With nil, the subject is disabled.
+func (i *Issuer) Change(subject string, claims Claims) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.people[subject] = claims
+}
+
+// Omit says which fields the token endpoint leaves out from now on, such as refresh_token.
+func (i *Issuer) Omit(fields ...string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.omitted = fields
 }
 
 // SetUserInfo says which claims UserInfo has beside sub.
@@ -247,6 +267,7 @@ func (i *Issuer) authorize(w http.ResponseWriter, r *http.Request) {
 	} else {
 		claims := Claims{"aud": ClientID, "nonce": q.Get("nonce")}
 		maps.Copy(claims, i.person)
+		i.people[claims["sub"]] = i.person
 		back.Set("code", rand.Text())
 		i.codes[back.Get("code")] = grant{claims, q.Get("code_challenge"), q.Get("redirect_uri")}
 	}
@@ -262,24 +283,46 @@ func (i *Issuer) redeem(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusUnauthorized, "invalid_client")
 		return
 	}
-	code, accessToken := r.PostFormValue("code"), rand.Text()
-	i.mu.Lock()
-	g, found := i.codes[code]
-	delete(i.codes, code)
-	i.subjects[accessToken] = g.claims["sub"]
-	i.mu.Unlock()
-	if !found || g.redirect != r.PostFormValue("redirect_uri") || g.challenge != oauth2.S256ChallengeFromVerifier(r.PostFormValue("code_verifier")) {
+	claims := i.takeGrant(r)
+	if claims == nil {
 		refuse(http.StatusBadRequest, "invalid_grant")
 		return
 	}
-	_ = json.NewEncoder(w).Encode(Claims{"access_token": accessToken, "token_type": "Bearer", "id_token": i.Token(g.claims)})
+	accessToken, refreshToken := rand.Text(), rand.Text()
+	response := Claims{"access_token": accessToken, "refresh_token": refreshToken, "token_type": "Bearer", "id_token": i.Token(claims)}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.subjects[accessToken], i.refreshes[refreshToken] = claims["sub"], claims["sub"]
+	for _, field := range i.omitted {
+		delete(response, field)
+	}
+	_ = json.NewEncoder(w).Encode(response)
+}
+
+// takeGrant uses up a code or a refresh token, and returns its claims, or nil.
+func (i *Issuer) takeGrant(r *http.Request) Claims {
+	code, refreshToken := r.PostFormValue("code"), r.PostFormValue("refresh_token")
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if subject, found := i.refreshes[refreshToken]; found && i.people[subject] != nil {
+		delete(i.refreshes, refreshToken)
+		claims := Claims{"aud": ClientID, "sub": subject}
+		maps.Copy(claims, i.people[subject])
+		return claims
+	}
+	g, found := i.codes[code]
+	delete(i.codes, code)
+	if !found || g.redirect != r.PostFormValue("redirect_uri") || g.challenge != oauth2.S256ChallengeFromVerifier(r.PostFormValue("code_verifier")) {
+		return nil
+	}
+	return g.claims
 }
 
 func (i *Issuer) describe(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	accessToken, isBearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if !isBearer || i.subjects[accessToken] == nil {
+	if !isBearer || i.people[i.subjects[accessToken]] == nil {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}

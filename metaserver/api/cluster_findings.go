@@ -42,7 +42,7 @@ func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.Findings
 	return ans, err
 }
 
-// listFindings returns the cluster's health problems. It reuses the cached check of the IAM roles' trust policies if
+// listFindings returns the cluster's health problems. It reuses the cached check of the identities if
 // that is younger than rolesAge.
 func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge time.Duration) (*pb.FindingsAnswer, error) {
 	status, err := a.status(ctx, &pb.ClusterStatusRequest{Level: q.GetLevel()})
@@ -140,9 +140,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	if facts.WellKnownKeys, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, findWellKnown); err != nil {
 		return nil, err
 	}
-	if facts.OpenRoles, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, rolesAge, a.checkRoles); err != nil {
+	faults, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, rolesAge, a.checkIdentities)
+	if err != nil {
 		return nil, err
 	}
+	faults.addTo(&facts)
 	if facts.Exports, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
 		func(r state.Reader, _ struct{}) ([]*pb.LastExport, error) { return LastExports(r) }); err != nil {
 		return nil, err

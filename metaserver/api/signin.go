@@ -23,7 +23,7 @@ import (
 )
 
 // This file signs people in to the console. The console talks to the browser, and the leader to the provider, so the
-// client secret and the ID token never leave the leader.
+// client secret and the ID token never leave the leader. The console gets the refresh token only encrypted.
 
 const (
 	// signInSession is the STS session name used for console sign-ins.
@@ -98,6 +98,9 @@ func (a *API) signInBegin(ctx context.Context, q *pb.SignInBeginRequest) (*pb.Si
 // signInFinish can be retried only after Busy, because an authorization code is single-use. After a lost response, the
 // person signs in again.
 func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.SignInFinishAnswer, error) {
+	if len(q.GetRenewal()) > 0 {
+		return a.renewSignIn(ctx, q)
+	}
 	provider, at, err := a.findSignInProvider(ctx, q.GetOwner(), q.GetProvider())
 	if err != nil {
 		return nil, err
@@ -109,15 +112,7 @@ func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.
 		if who, err = a.redeemCode(ctx, provider, q); err != nil {
 			return nil, err
 		}
-		groups, err := a.limitGroups(ctx, provider, who.Claims[groupsClaim])
-		if err != nil {
-			return nil, err
-		}
-		return a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
-			ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: groups,
-			NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))),
-			Names:     chooseUserNames(provider.Identity, who), Verified: at,
-		}}})
+		return a.proposeSignIn(ctx, provider, at, who)
 	})
 	switch {
 	case err != nil:
@@ -137,39 +132,81 @@ func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	return &pb.SignInFinishAnswer{
+	ans := &pb.SignInFinishAnswer{
 		KeyId: key.ID, Secret: key.SecretText(), Token: string(key.Token), EndsUnixMs: ends.UnixMilli(), Owner: user.Owner, User: user.Name,
-	}, nil
+	}
+	return ans, a.addRenewal(ans, provider, user.Id, who)
 }
 
-// limitGroups drops the provider's groups that no local group mirrors, if there are more than a token could hold.
-// UserInfo may list thousands.
-func (a *API) limitGroups(ctx context.Context, provider state.Identity, groups []string) ([]string, error) {
-	if len(groups) <= state.MaxClaimedGroups && len(strings.Join(groups, "")) <= oidc.MaxToken {
-		return groups, nil
+// person compares a verified token with the user of its subject.
+type person struct {
+	// user has no Identity before the first sign-in.
+	user state.Identity
+	// groups are the token's groups that have a mirror. UserInfo may list thousands of others.
+	groups []string
+	// isAdmitted is set if one of the user's mirrored groups is enabled.
+	isAdmitted bool
+}
+
+func (p person) hasOtherGroups() bool {
+	return !slices.Equal(p.groups, p.user.GetAccount().GetClaimedGroups())
+}
+
+func findPerson(r state.Reader, provider state.Identity, who *oidc.Identity) (p person, err error) {
+	if p.user, _, err = state.FindPerson(r, provider, who.Subject); err != nil {
+		return p, err
 	}
-	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, slices.Sorted(slices.Values(groups)), func(r state.Reader, sorted []string) (mirrored []string, err error) {
-		err = visitIdentities(r, &pb.IdentityListRequest{Kind: identities.Group, Owner: provider.Owner}, func(group *pb.Identity) {
-			if _, found := slices.BinarySearch(sorted, group.GetMirror().GetGroup()); found && group.GetMirror().GetProviderId() == provider.Id {
-				mirrored = append(mirrored, group.Mirror.Group)
-			}
-		})
-		return mirrored, err
+	if p.groups, err = state.KeepMirrored(r, provider.Id, who.Claims[oidc.GroupsClaim(provider.GetProvider())]); err != nil {
+		return p, err
+	}
+	enabled, err := state.GroupsOf(r, p.user)
+	p.isAdmitted = slices.ContainsFunc(enabled, func(g state.Identity) bool { return g.Mirror != nil })
+	return p, err
+}
+
+func (a *API) readPerson(ctx context.Context, provider state.Identity, who *oidc.Identity) (person, error) {
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, who, func(r state.Reader, who *oidc.Identity) (person, error) {
+		return findPerson(r, provider, who)
 	})
 }
 
-func (a *API) redeemCode(ctx context.Context, provider state.Identity, q *pb.SignInFinishRequest) (*oidc.Identity, error) {
-	p, secret := provider.GetProvider(), ""
-	if len(provider.SealedSecret) > 0 {
-		sealer, err := a.cfg.Sealer()
-		if err == nil {
-			secret, err = sealer.OpenClientSecret(p.GetIssuer(), p.GetClientId(), provider.SealedSecret)
-		}
-		if err != nil {
-			return nil, err
-		}
+// proposeSignIn gives the user of a verified token its groups, and creates it if needed. The provider was read at the
+// version verified.
+func (a *API) proposeSignIn(ctx context.Context, provider state.Identity, verified *pb.Version, who *oidc.Identity) (*record.Result, error) {
+	p, err := a.readPerson(ctx, provider, who)
+	if err != nil {
+		return nil, err
 	}
-	return a.oidc.Redeem(ctx, p, oidc.Attempt{RedirectURL: q.GetRedirectUrl(), Nonce: q.GetNonce(), Verifier: q.GetVerifier()}, secret, q.GetCode())
+	return a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
+		ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: p.groups,
+		NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))),
+		Names:     chooseUserNames(provider.Identity, who), Verified: verified,
+	}}})
+}
+
+// openClientSecret returns "" for a public client.
+func (a *API) openClientSecret(provider state.Identity) (string, error) {
+	if len(provider.SealedSecret) == 0 {
+		return "", nil
+	}
+	sealer, err := a.cfg.Sealer()
+	if err != nil {
+		return "", err
+	}
+	return sealer.OpenClientSecret(provider.Provider.GetIssuer(), provider.Provider.GetClientId(), provider.SealedSecret)
+}
+
+func (a *API) redeemCode(ctx context.Context, provider state.Identity, q *pb.SignInFinishRequest) (*oidc.Identity, error) {
+	secret, err := a.openClientSecret(provider)
+	if err != nil {
+		return nil, err
+	}
+	attempt := oidc.Attempt{RedirectURL: q.GetRedirectUrl(), Nonce: q.GetNonce(), Verifier: q.GetVerifier()}
+	who, err := a.oidc.Redeem(ctx, provider.GetProvider(), attempt, secret, q.GetCode())
+	if err == nil && q.GetMaxAgeMs() > 0 {
+		err = a.oidc.CheckAuthentication(who, time.Duration(min(q.MaxAgeMs, protocol.MaxKeyKeepMs))*time.Millisecond)
+	}
+	return who, err
 }
 
 // chooseUserNames returns candidate names for a new user, who gets the first free one. A name never links a sign-in to

@@ -35,7 +35,9 @@ var sessionName = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
 // sessionRequest holds the parameters of an STS request.
 type sessionRequest struct {
 	// role is the role to assume, or nil for a session with the caller's own permissions.
-	role             *access.ARN
+	role *access.ARN
+	// account is the account in RoleArn, also for role/self.
+	account          string
 	name, externalID string
 	// seconds is the requested session duration; 0 selects the default.
 	seconds  int
@@ -63,6 +65,7 @@ func parseSessionRequest(p awsquery.Params, known []string) (q *sessionRequest, 
 			return nil, awsquery.Invalid("RoleArn must have the form arn:aws:iam::ACCOUNT:role/NAME, not %.200q; for the caller's own rights, leave it out or name arn:aws:iam::ashlar:role/%s",
 				text, access.SelfRole)
 		}
+		q.account = role.Account
 		if role.Name != access.SelfRole {
 			q.role = &role
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,21 +17,19 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// assumeWithWebIdentity issues a role session for a JWT that the role's trust policy accepts. Verifying the JWT may
-// need a request to the provider, during which no view is open. So the role is authorized in a second read.
+// assumeWithWebIdentity issues a session of a role whose trust policy accepts the JWT, or of the JWT's user. Verifying
+// the JWT may need a request to the provider, during which no view is open. So the session is authorized in a second read.
 func (a *API) assumeWithWebIdentity(ctx context.Context, c *stsCall, q *sessionRequest, ans *pb.QueryAnswer) (any, error) {
-	if err := c.params.Require("RoleArn", "WebIdentityToken"); err != nil {
+	if err := c.params.Require("WebIdentityToken"); err != nil {
 		return nil, err
-	}
-	if q.role == nil {
-		return nil, awsquery.Invalid("a web identity has no rights of its own; name a role in RoleArn")
 	}
 	token := strings.TrimSpace(c.params["WebIdentityToken"]) // files end with a line end
 	issuer, err := oidc.IssuerOf(token)
 	if err != nil {
 		return nil, refuseJWT(err)
 	}
-	provider, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, *q.role, func(r state.Reader, role access.ARN) (state.Identity, error) {
+	account := access.ARN{Account: cmp.Or(q.account, protocol.DefaultOwner)}
+	provider, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, account, func(r state.Reader, role access.ARN) (state.Identity, error) {
 		return findProviderOf(r, role, issuer)
 	})
 	if err != nil {
@@ -41,9 +40,17 @@ func (a *API) assumeWithWebIdentity(ctx context.Context, c *stsCall, q *sessionR
 		return nil, refuseJWT(err)
 	}
 	ans.Session, ans.Subject = q.name, who.Subject
+	if q.role == nil {
+		if err := a.followToken(ctx, provider, who); err != nil {
+			return nil, err
+		}
+	}
 	plan, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *sessionRequest) (*sessionPlan, error) {
 		if err := checkProviderKept(r, provider); err != nil {
 			return nil, err
+		}
+		if q.role == nil {
+			return planOwnWebSession(r, q, provider, who)
 		}
 		return c.planWebSession(r, q, provider, who)
 	})
@@ -52,6 +59,9 @@ func (a *API) assumeWithWebIdentity(ctx context.Context, c *stsCall, q *sessionR
 	}
 	result, err := a.issue(ctx, plan)
 	ans.KeyId, ans.Parent, ans.Owner = result.Credentials.AccessKeyID, "role/"+plan.principal.Actor.Role, plan.principal.Owner
+	if q.role == nil {
+		ans.Parent = "user/" + plan.principal.Actor.User
+	}
 	result.SubjectFromWebIdentityToken, result.Audience, result.Provider = who.Subject, who.Audience, issuer
 	return result, err
 }
@@ -64,7 +74,8 @@ func findProviderOf(r state.Reader, role access.ARN, issuer string) (provider st
 	}
 	if protocol.KindOf(err) == protocol.NotFound || err == nil && provider.GetDisabled() {
 		err = awsquery.Errorf(http.StatusBadRequest, "InvalidIdentityToken",
-			"the role's owner has no enabled provider with the issuer %.200q; `ashlar provider list` shows them", issuer)
+			"the role's owner has no enabled provider with the issuer %.200q; `ashlar provider list` shows them. Without RoleArn, the owner is ashlar; for another, name arn:aws:iam::OWNER:role/self",
+			issuer)
 	}
 	return provider, err
 }
@@ -102,6 +113,14 @@ func (c *stsCall) planWebSession(r state.Reader, q *sessionRequest, provider sta
 		}
 	}
 	plan := &sessionPlan{}
+	switch user, _, err := state.FindPerson(r, provider, who.Subject); {
+	case err != nil:
+		return nil, err
+	case user.GetDisabled():
+		return nil, refuseDisabledUser(user)
+	case user.Identity != nil:
+		plan.Parents = []string{user.Id}
+	}
 	plan.takeRole(row)
 	plan.Provider, plan.Subject, plan.Claims = provider.GetId(), who.Subject, who.Pick(provider.GetProvider().GetClaims())
 	return plan, plan.complete(r, q, int(row.GetMaxSessionSeconds()))

@@ -87,6 +87,12 @@ type Facts struct {
 	WellKnownKeys []string
 	// OpenRoles are the roles whose trust policies accept tokens of unrelated third parties.
 	OpenRoles []string
+	// RolesWithoutProvider trust an issuer that no provider of their owner has.
+	RolesWithoutProvider []string
+	// AdminGroupsWithoutPath have the grant admin or identity, and mirror a group of Keycloak by its bare name.
+	AdminGroupsWithoutPath []string
+	// KeysOfFormerUsers are the ids of the keys that disabled or deleted users have made for others.
+	KeysOfFormerUsers []string
 	// Releases lists the reachable servers by the software release that they report.
 	Releases map[string][]string
 	// Adopting are the buckets whose settings migration is unfinished.

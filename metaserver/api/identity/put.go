@@ -40,7 +40,11 @@ func (v *Verbs) Put(ctx context.Context, q *pb.IdentityPutRequest) (*pb.Identity
 				return err
 			}
 		}
-		return v.checkPut(m, r, q, put, state.Identity{Identity: ans.Identity, SealedSecret: old.SealedSecret, DisabledByOwner: old.DisabledByOwner})
+		err = v.checkPut(m, r, q, put, state.Identity{Identity: ans.Identity, SealedSecret: old.SealedSecret, DisabledByOwner: old.DisabledByOwner})
+		if err == nil {
+			ans.Warnings, err = warnOfChange(r, old.Identity, put.Identity)
+		}
+		return err
 	})
 	if err != nil {
 		return nil, err

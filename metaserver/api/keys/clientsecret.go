@@ -30,3 +30,17 @@ func (s *Sealer) OpenClientSecret(issuer, clientID string, sealed []byte) (strin
 	return "", protocol.Errorf(protocol.PreconditionFailed,
 		"the client secret of the provider %s was stored for another issuer or client ID, or with a different ashlar-secrets.key; an operator must store it again", issuer)
 }
+
+func renewalContext(issuer, clientID string) []byte {
+	return append([]byte("renewal\x00"), clientContext(issuer, clientID)...)
+}
+
+// SealRenewal encrypts a provider's tokens for the console, which keeps them in memory.
+func (s *Sealer) SealRenewal(issuer, clientID string, plain []byte) []byte {
+	return s.aead.Seal(nil, nil, plain, renewalContext(issuer, clientID))
+}
+
+// OpenRenewal decrypts what SealRenewal has returned for the same issuer and client id.
+func (s *Sealer) OpenRenewal(issuer, clientID string, sealed []byte) ([]byte, error) {
+	return s.aead.Open(nil, nil, sealed, renewalContext(issuer, clientID))
+}

@@ -197,9 +197,13 @@ func (v *Verbs) list(ctx context.Context, q *pb.KeyListRequest, filter keyFilter
 	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) (err error) {
 		ans.Version = state.VersionToPB(state.PresentVersion(cluster))
 		found := make([]state.ClientKey, 1)
-		if q.GetId() != "" {
+		switch {
+		case q.GetId() != "":
 			found[0], err = state.FindKeyIf(r, q.GetId(), filter.matches)
-		} else {
+		case q.GetMadeBy() != "" && filter.userID == "":
+			ans.UnknownMakers = new(uint32)
+			found, ans.More, *ans.UnknownMakers, err = state.ListKeysMadeBy(r, q.MadeBy, q.GetAfter(), limit, now, filter.matches)
+		default:
 			found, ans.More, err = filter.page(r, q.GetAfter(), limit)
 		}
 		ans.Keys = make([]*pb.KeyInfo, len(found))

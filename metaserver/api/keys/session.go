@@ -8,8 +8,8 @@ import (
 // Session is the content of an STS session token. Sessions are not stored: each request reads the permissions from the
 // rows that the token names.
 type Session struct {
-	// ID is the access key id of the session's credentials. Name and Subject are for display: the name that the client
-	// chose, and the "sub" claim of the JWT that started the session.
+	// ID is the access key id of the session's credentials. Name is the name that the client chose. Subject is the
+	// "sub" claim of the JWT that started the session, which ends with that person's user.
 	ID, Name, Subject string
 	// The session has the rights of Role if that is set, else of User, else of Key. These are ids, and belong to Owner.
 	// Key is also set if the key only created the session.

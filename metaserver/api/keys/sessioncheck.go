@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"crypto/sha256"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -137,6 +138,28 @@ func (v *Verbs) checkParents(r state.Reader, cluster *record.Cluster, s *Session
 		if s.Issued.Less(state.VersionFromPB(row.GetSessionsEnded())) || s.Issued.Less(state.VersionFromPB(row.GetCreated())) {
 			return sessionEnded("the sessions of %s were revoked", protocol.Quote(row.GetName()))
 		}
+		if row.GetProvider() != nil && s.Subject != "" {
+			if err := s.checkPerson(r, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkPerson fails if the user of the session's subject is disabled, or has lost its sessions. It adds that user to
+// the parents, because a token does not name a user that was created later.
+func (s *Session) checkPerson(r state.Reader, provider state.Identity) error {
+	user, ended, err := state.FindPerson(r, provider, s.Subject)
+	switch {
+	case err != nil:
+		return err
+	case user.GetDisabled():
+		return explainEnd(state.CheckEnabled(r, user))
+	case s.Issued.Less(ended):
+		return sessionEnded("the sessions of its user were revoked")
+	case user.Identity != nil && !slices.Contains(s.Parents, user.Id):
+		s.Parents = append(slices.Clip(s.Parents), user.Id)
 	}
 	return nil
 }

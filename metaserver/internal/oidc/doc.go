@@ -1,5 +1,5 @@
-// Package oidc talks to OpenID Connect providers for the leader. It verifies their tokens (JWTs), and redeems the codes
-// of sign-ins to the console. It decides no rights.
+// Package oidc talks to OpenID Connect providers for the leader. It verifies their tokens (JWTs), redeems the codes of
+// sign-ins to the console, and renews those sign-ins. It decides no rights.
 //
 // Invariants:
 //

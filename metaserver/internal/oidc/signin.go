@@ -22,8 +22,18 @@ const minVerifier, maxVerifier = 43, 128
 // and at the end.
 type Attempt struct{ RedirectURL, Nonce, Verifier string }
 
+func (a Attempt) check() error {
+	if a.RedirectURL == "" || a.Nonce == "" || len(a.Verifier) < minVerifier || len(a.Verifier) > maxVerifier {
+		return refuse("a sign-in needs a redirect URL, a nonce, and a verifier of %d to %d characters", minVerifier, maxVerifier)
+	}
+	return nil
+}
+
 // Begin returns the address at which a browser signs in, with the authorization code flow.
 func (ps *Providers) Begin(ctx context.Context, p *pb.Provider, a Attempt, state string) (string, error) {
+	if err := a.check(); err != nil {
+		return "", err
+	}
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	client, _, err := ps.find(p).describeClient(ctx, p, a, "")
@@ -36,10 +46,20 @@ func (ps *Providers) Begin(ctx context.Context, p *pb.Provider, a Attempt, state
 // Redeem exchanges the code that the browser has brought back for an ID token, and verifies that. secret is empty for
 // a public client. After Busy, the same call can be made again.
 func (ps *Providers) Redeem(ctx context.Context, p *pb.Provider, a Attempt, secret, code string) (*Identity, error) {
+	if err := a.check(); err != nil {
+		return nil, err
+	}
+	return ps.runOnce(ctx, p, fmt.Sprintf("%q %q %q", a, secret, code), func(ctx context.Context) (*Identity, error) {
+		return ps.redeem(ctx, p, a, secret, code)
+	})
+}
+
+// runOnce runs an exchange that uses up a code or a refresh token. A retry of the same request gets its result.
+func (ps *Providers) runOnce(ctx context.Context, p *pb.Provider, request string, exchange func(context.Context) (*Identity, error)) (*Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	r, key := ps.find(p), sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", p.String(), a, secret, code))
-	who, err := r.redemptions.run(ctx, key, func(ctx context.Context) (*Identity, error) { return ps.redeem(ctx, p, a, secret, code) })
+	r := ps.find(p)
+	who, err := r.redemptions.run(ctx, sha256.Sum256(fmt.Appendf(nil, "%q %s", p.String(), request)), exchange)
 	if errors.Is(err, errPending) {
 		err = r.unreachable(err)
 	}
@@ -53,14 +73,7 @@ func (ps *Providers) redeem(ctx context.Context, p *pb.Provider, a Attempt, secr
 		return nil, err
 	}
 	ctx = gooidc.ClientContext(ctx, r.client)
-	tokens, err := client.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
-	// A provider may offer both client authentication styles, and allow each client only one. This refusal does not use
-	// up the code.
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode == "invalid_client" &&
-		client.Endpoint.AuthStyle == oauth2.AuthStyleInHeader && slices.Contains(e.AuthMethods, "client_secret_post") {
-		client.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-		tokens, err = client.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
-	}
+	tokens, err := requestTokens(client, e, func() (*oauth2.Token, error) { return client.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier)) })
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return nil, r.explainRefusal(refusal)
 	}
@@ -83,13 +96,24 @@ func (ps *Providers) redeem(ctx context.Context, p *pb.Provider, a Attempt, secr
 	if err := r.completeClaims(ctx, p, who, e.UserInfo, tokens.AccessToken); err != nil {
 		return nil, err
 	}
+	ps.keepTokens(who, tokens)
 	return who, who.checkMail(append([]string{GroupsClaim(p)}, p.GetClaims()...))
 }
 
-func (r *remote) describeClient(ctx context.Context, p *pb.Provider, a Attempt, secret string) (_ *oauth2.Config, e endpoints, err error) {
-	if a.RedirectURL == "" || a.Nonce == "" || len(a.Verifier) < minVerifier || len(a.Verifier) > maxVerifier {
-		return nil, e, refuse("a sign-in needs a redirect URL, a nonce, and a verifier of %d to %d characters", minVerifier, maxVerifier)
+// requestTokens calls request, which sends a request to the token endpoint as client.
+func requestTokens(client *oauth2.Config, e endpoints, request func() (*oauth2.Token, error)) (*oauth2.Token, error) {
+	tokens, err := request()
+	// A provider may offer both client authentication styles, and allow each client only one. This refusal does not use
+	// up the code.
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode == "invalid_client" &&
+		client.Endpoint.AuthStyle == oauth2.AuthStyleInHeader && slices.Contains(e.AuthMethods, "client_secret_post") {
+		client.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+		tokens, err = request()
 	}
+	return tokens, err
+}
+
+func (r *remote) describeClient(ctx context.Context, p *pb.Provider, a Attempt, secret string) (_ *oauth2.Config, e endpoints, err error) {
 	r.keys.prefetch() // while the person signs in
 	e, _, err = r.endpoints.get(ctx)
 	if err != nil {

@@ -27,6 +27,9 @@ const (
 	maxSubject = 255
 	// maxClaimName bounds the full dotted name of a nested JWT claim. Claims with longer names are dropped.
 	maxClaimName = 256
+	// partyPrefix marks an audience that names the client to which a token was issued: the claim azp. Keycloak's access
+	// tokens have the same aud for all clients.
+	partyPrefix = "azp:"
 )
 
 // The causes that callers tell apart. Busy asks for a retry, and any other error means that the token is not valid.
@@ -42,6 +45,14 @@ type Identity struct {
 	// Claims has every claim as text. A list gives several values, and the member b of an object a has the name a.b.
 	// The values of an object are the names of the objects in it, which is how Zitadel lists roles.
 	Claims map[string][]string
+	// Tokens is set after a sign-in or a renewal.
+	Tokens Tokens
+}
+
+// Date returns a claim such as iat as a time, and whether the token has it.
+func (who *Identity) Date(claim string) (time.Time, bool) {
+	seconds, err := strconv.ParseFloat(strings.Join(who.Claims[claim], ","), 64)
+	return time.Unix(int64(seconds), 0), err == nil
 }
 
 // Pick returns the claims with these names.
@@ -111,10 +122,20 @@ func (ps *Providers) verify(ctx context.Context, p *pb.Provider, token string, a
 	if err != nil {
 		return nil, err
 	}
-	listed, now := slices.IndexFunc(audiences, claims.Audience.Contains), ps.now()
+	all, err := flattenClaims(payload)
+	if err != nil {
+		return nil, err
+	}
+	now := ps.now()
+	listed := slices.IndexFunc(audiences, func(audience string) bool {
+		return claims.Audience.Contains(audience) || len(all["azp"]) == 1 && audience == partyPrefix+all["azp"][0]
+	})
 	switch dates := claims.ValidateWithLeeway(jwt.Expected{Time: now}, Leeway); {
 	case claims.Issuer != p.GetIssuer():
 		return nil, refuse("the token is from the issuer %s, not from %s", protocol.Quote(claims.Issuer), protocol.Quote(p.GetIssuer()))
+	case listed < 0 && len(all["azp"]) == 1 && !claims.Audience.Contains(all["azp"][0]):
+		return nil, refuse("the token is for the audience %s, which the provider does not list; send an ID token, or add the audience %s to accept all tokens of this client",
+			protocol.Quote(strings.Join(claims.Audience, ", ")), protocol.Quote(partyPrefix+all["azp"][0]))
 	case listed < 0:
 		return nil, refuse("the token is for the audience %s, which the provider does not list; ask for a token with another audience, or add this one",
 			protocol.Quote(strings.Join(claims.Audience, ", ")))
@@ -125,9 +146,7 @@ func (ps *Providers) verify(ctx context.Context, p *pb.Provider, token string, a
 	case dates != nil:
 		return nil, refuse("the token is not valid yet; the leader's clock says %s, so compare it with the provider's", stamp(now))
 	}
-	who := &Identity{Subject: claims.Subject, Audience: audiences[listed]}
-	who.Claims, err = flattenClaims(payload)
-	return who, err
+	return &Identity{Subject: claims.Subject, Audience: audiences[listed], Claims: all}, nil
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
