@@ -195,6 +195,9 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, c *admin.Cl
 			return nil
 		}
 	}
+	for _, warning := range tried.GetWarnings() {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s %s: %s", subject.Kind, w.name, warning))
+	}
 	for _, d := range differences {
 		change := subject
 		change.Setting, change.Old, change.New = d.Setting, d.Old, d.New

@@ -14,7 +14,7 @@ import (
 // accept-, force-, ignore- or bypass- are treated the same without being listed.
 var confirming = []string{
 	"yes", "force", "format", "replace", "replace-running-cluster", "version-id", "all-versions",
-	"all", "lock", "delete", "overwrite", "forget", "start-over", "rejoin", "at", "snapshots",
+	"all", "lock", "delete", "overwrite", "forget", "start-over", "rejoin", "at", "snapshots", "revoke-keys",
 	"encryption", "plain", "without-secrets", "of-generation", "allow-unencrypted", "accept-wider-access", "no-policy", "break-lock",
 }
 

@@ -33,8 +33,8 @@ var (
 		Hint: "One name in each line.",
 	}, func(x *pb.Identity) *[]string { return &x.Groups })
 	attach = list(Field{
-		Name: "attach", Undo: "detach", Label: "attached policies", Usage: "attach this named or built-in `policy`, such as readonly", ignoresCase: true,
-		Hint: "One name in each line, such as `readonly` or `readwrite`.",
+		Name: "attach", Undo: "detach", Label: "attached policies", Usage: "attach this named or built-in `policy`, such as readwrite", ignoresCase: true,
+		Hint: "One name in each line, such as `AmazonS3ReadOnlyAccess` or `readwrite`.",
 	}, func(x *pb.Identity) *[]string { return &x.Attached })
 	trust = word(Field{
 		Name: "trust", Label: "trust policy", Usage: "`file` with the policy that says who may assume the role",
@@ -47,9 +47,9 @@ var (
 		Hint: "The issuer URL, exactly as in the `iss` claim of the provider's tokens.",
 	}, func(x *pb.Identity) *string { return &providerOf(x).Issuer })
 	audiences = list(Field{
-		Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud",
+		Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud; azp:CLIENT accepts those issued to that client",
 		warn: literal.WarnOfWord,
-		Hint: "The accepted values of the claim `aud`, one in each line.",
+		Hint: "The accepted values of the claim `aud`, one in each line. `azp:CLIENT` accepts the tokens that were issued to that client.",
 	}, func(x *pb.Identity) *[]string { return &providerOf(x).Audiences })
 	ca = file(Field{
 		Name: "ca", Label: "CA certificates", Usage: "`file` with the CA certificates for the provider's endpoints, in PEM (default: the system's)",

@@ -96,13 +96,12 @@ func (k *Kind) Find(ctx context.Context, c *admin.Client, owner, name string) (*
 }
 
 // Create makes an identity. It fails with PreconditionFailed if the name is taken.
-func (k *Kind) Create(ctx context.Context, c *admin.Client, owner, name string, values []Value) (*pb.Identity, error) {
+func (k *Kind) Create(ctx context.Context, c *admin.Client, owner, name string, values []Value) (*pb.IdentityPutAnswer, error) {
 	if f := k.FindMissing(values); f != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "a %s needs its %s", k.Name(), f.Label)
 	}
 	q, _ := Edit(&pb.Identity{Kind: k.Kind, Owner: owner, Name: name}, values)
-	resp, err := c.PutIdentity(ctx, q)
-	return resp.GetIdentity(), err
+	return c.PutIdentity(ctx, q)
 }
 
 // FindMissing returns a field that a new identity needs and values lack, or nil.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func UserCommand(a *app.App) *cobra.Command {
 		short: "Create and change users, whose keys have their rights", name: "ann",
 		long: "It has no password: `ashlar key create --user` gives it a key. A person who signs in to the console\n" +
 			"at a provider becomes a user without a command.\n\n" + rightsHelp,
-		create: []string{"--group staff", "--allow all:home/ann/ --attach readonly"},
+		create: []string{"--group staff", "--allow all:home/ann/ --attach reports"},
 		set:    []string{"--group finance --leave staff", "--disabled"},
 	})
 }
@@ -55,7 +56,7 @@ func GroupCommand(a *app.App) *cobra.Command {
 		long: "`ashlar user set NAME --group GROUP` adds a member. With --mirror, the members are those who had a\n" +
 			"provider's group at their last sign-in. Only such a group may have the grant admin, which applies only\n" +
 			"in the console.\n\n" + rightsHelp,
-		create: []string{"--allow read,list:docs", "--mirror company:employees --attach readwrite"},
+		create: []string{"--allow read,list:docs", "--mirror company:/employees --attach readwrite"},
 		set:    []string{"--attach reports --detach readonly"},
 	})
 }
@@ -137,13 +138,14 @@ func (k identityCommands) createCommand() *cobra.Command {
 			return protocol.Errorf(protocol.InvalidArgument, "a %s needs its %s; give it with --%s", k.Name(), f.Label, f.Flag())
 		}
 		return cmdutil.WithAdmin(cmd.Context(), k.a, func(ctx context.Context, c *admin.Client) error {
-			x, err := k.Create(ctx, c, owner, args[0], values)
+			resp, err := k.Create(ctx, c, owner, args[0], values)
 			if protocol.KindOf(err) == protocol.PreconditionFailed {
 				return app.WithHint(err, fmt.Sprintf("`ashlar %s set` changes one that exists", k.Name()))
 			} else if err != nil {
 				return err
 			}
-			return k.print(ctx, shownIdentity{Identity: report.IdentityOf(x)}, x)
+			cmdutil.PrintWarnings(k.a, resp.GetWarnings())
+			return k.print(ctx, shownIdentity{Identity: report.IdentityOf(resp.GetIdentity())}, resp.GetIdentity())
 		})
 	})
 }
@@ -157,52 +159,79 @@ func (k identityCommands) setCommand() *cobra.Command {
 			"seconds.",
 	}
 	flags := bindIdentityFlags(cmd, k.Kind, true)
+	d := &dismissal{a: k.a}
+	if k.Kind == identitysetting.Users {
+		d.bind(cmd, "with --disabled: also revoke the keys that the user has made for others")
+	}
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
 		values, err := flags.parse(k.a)
 		if err != nil {
 			return err
 		}
+		disables, _ := cmd.Flags().GetBool("disabled") // Policies have no such flag.
+		if d.revokes && !disables {
+			return protocol.Errorf(protocol.InvalidArgument, "--revoke-keys needs --disabled; for a user who stays, use `ashlar session revoke user/NAME --revoke-keys`")
+		}
 		if len(values) == 0 {
 			return protocol.Errorf(protocol.InvalidArgument, "nothing to change; `ashlar %s set --help` lists the settings", k.Name())
 		}
 		return cmdutil.WithAdmin(cmd.Context(), k.a, func(ctx context.Context, c *admin.Client) (err error) {
+			var resp *pb.IdentityPutAnswer
+			var shown shownIdentity
 			for range maxSetTries {
-				if err = k.set(ctx, c, owner, args[0], values); protocol.KindOf(err) != protocol.Changed {
+				if resp, shown.Changes, err = k.set(ctx, c, owner, args[0], values); protocol.KindOf(err) != protocol.Changed {
 					break
 				}
 			}
-			return err
+			if err != nil {
+				return err
+			}
+			k.printChanges(resp, shown.Changes)
+			if disables {
+				shown.leftKeys, err = d.run(ctx, c, resp.GetIdentity())
+			}
+			shown.Identity = report.IdentityOf(resp.GetIdentity())
+			return cmp.Or(err, printIfJSON(k.a, shown))
 		})
 	})
 }
 
-func (k identityCommands) set(ctx context.Context, c *admin.Client, owner, name string, values []identitysetting.Value) error {
+func (k identityCommands) set(
+	ctx context.Context, c *admin.Client, owner, name string, values []identitysetting.Value,
+) (*pb.IdentityPutAnswer, []identitysetting.Change, error) {
 	x, err := k.find(ctx, c, owner, name)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	for _, v := range values {
 		if item := v.FindAbsent(x); item != "" {
-			return protocol.Errorf(protocol.NotFound, "--%s: %s is not among the %s of the %s, which are: %s; nothing was changed",
+			return nil, nil, protocol.Errorf(protocol.NotFound, "--%s: %s is not among the %s of the %s, which are: %s; nothing was changed",
 				v.Field.Undo, protocol.Quote(item), v.Field.Label, k.Name(), v.Field.Describe(x))
 		}
 	}
 	q, changes := identitysetting.Edit(x, values)
 	resp, err := c.PutIdentity(ctx, q)
-	if err != nil {
-		return err
-	}
-	if k.a.Screen.JSON {
-		return k.a.Screen.PrintJSON(shownIdentity{Identity: report.IdentityOf(resp.GetIdentity()), Changes: changes})
-	}
-	if !resp.GetChanged() {
+	return resp, changes, err
+}
+
+func (k identityCommands) printChanges(resp *pb.IdentityPutAnswer, changes []identitysetting.Change) {
+	switch {
+	case k.a.Screen.JSON:
+	case !resp.GetChanged():
 		k.a.Screen.Printf("nothing to change\n")
+	default:
+		for _, change := range changes {
+			k.a.Screen.Printf("%s: %s -> %s\n", text.SafeName(change.Setting), text.SafeName(change.Old), text.SafeName(change.New))
+		}
+	}
+	cmdutil.PrintWarnings(k.a, resp.GetWarnings())
+}
+
+func printIfJSON(a *app.App, document any) error {
+	if !a.Screen.JSON {
 		return nil
 	}
-	for _, change := range changes {
-		k.a.Screen.Printf("%s: %s -> %s\n", text.SafeName(change.Setting), text.SafeName(change.Old), text.SafeName(change.New))
-	}
-	return nil
+	return a.Screen.PrintJSON(document)
 }
 
 func (k identityCommands) deleteCommand() *cobra.Command {
@@ -211,22 +240,29 @@ func (k identityCommands) deleteCommand() *cobra.Command {
 		Long: fmt.Sprintf("delete removes a %s permanently. %s\n\nA new %[1]s with the same name inherits nothing from it, but policies that name it match the new one.",
 			k.Name(), k.Deleting),
 	}
+	d := &dismissal{a: k.a, isFinal: true}
+	if k.Kind == identitysetting.Users {
+		d.bind(cmd, "also revoke the keys that the user has made for others")
+	}
 	return runForOwner(k.a, cmd, func(owner string, args []string) error {
-		return cmdutil.WithAdmin(cmd.Context(), k.a, func(ctx context.Context, c *admin.Client) error {
+		return cmdutil.WithClient(cmd, k.a, func(cluster *client.Client) error {
+			ctx, c := cmd.Context(), admin.New(cluster)
 			x, err := k.find(ctx, c, owner, args[0])
 			if err != nil {
 				return err
 			}
+			warnings := identitysetting.WarnOfDeletion(ctx, cluster, x)
 			switch err = c.DeleteIdentity(ctx, &pb.IdentityDeleteRequest{Identity: identities.Ref(x)}); {
 			case protocol.KindOf(err) == protocol.Conflict:
 				return app.WithHint(err, fmt.Sprintf("`ashlar %s show %s` lists what uses it", k.Name(), text.QuoteIfNeeded(x.GetName())))
 			case err != nil:
 				return err
-			case k.a.Screen.JSON:
-				return k.a.Screen.PrintJSON(report.IdentityOf(x))
+			case !k.a.Screen.JSON:
+				k.a.Screen.Notef("deleted %s %s", k.Name(), text.SafeName(x.GetName()))
 			}
-			k.a.Screen.Notef("deleted %s %s", k.Name(), text.SafeName(x.GetName()))
-			return nil
+			cmdutil.PrintWarnings(k.a, warnings)
+			left, err := d.run(ctx, c, x)
+			return cmp.Or(err, printIfJSON(k.a, shownIdentity{Identity: report.IdentityOf(x), leftKeys: left}))
 		})
 	})
 }

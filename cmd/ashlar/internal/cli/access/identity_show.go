@@ -19,13 +19,14 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// shownIdentity is the JSON of create, show and set.
+// shownIdentity is the JSON of create, show, set and delete.
 type shownIdentity struct {
 	report.Identity
 	// UsedBy lists the identities that refer to this one, in the form user/ann.
 	UsedBy  []string                 `json:"used_by,omitempty"`
 	Keys    []report.Key             `json:"keys,omitempty"`
 	Changes []identitysetting.Change `json:"changes,omitempty"`
+	leftKeys
 }
 
 func (k identityCommands) listCommand() *cobra.Command {

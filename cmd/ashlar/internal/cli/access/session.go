@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -37,10 +38,14 @@ func sessionRevokeCommand(a *app.App) *cobra.Command {
 		Long: "revoke invalidates existing STS sessions. Afterwards no write is accepted with their credentials. NAME\n" +
 			"is user/NAME, role/NAME or provider/NAME, or the name alone if only one of them has it.\n\n" +
 			"Keys stay valid, and new sessions can begin. To prevent that, use `ashlar user set NAME --disabled`, or the\n" +
-			"same for a role or a provider. The sessions of a key end when it is rotated or revoked.",
+			"same for a role or a provider. The sessions of a key end when it is rotated or revoked.\n\n" +
+			"For a user, it also ends the sessions of roles that the person has assumed with a provider's token, and it\n" +
+			"lists the user's keys and those that the user has made for others.",
 		Example: "  ashlar session revoke role/ci\n  ashlar session revoke --all",
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "revoke all STS sessions of the cluster, of all owners")
+	d := &dismissal{a: a, withOwn: true}
+	d.bind(cmd, "also revoke the user's keys, and those that the user has made for others")
 	return runForOwner(a, cmd, func(owner string, args []string) error {
 		switch {
 		case all == (len(args) > 0):
@@ -48,23 +53,30 @@ func sessionRevokeCommand(a *app.App) *cobra.Command {
 		case all && owner != "":
 			return protocol.Errorf(protocol.InvalidArgument, "--all ends the sessions of all owners; leave out --owner, or name a user, a role or a provider")
 		}
-		return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
+		return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) (err error) {
+			var x *pb.Identity
 			q, whose := &pb.SessionsRevokeRequest{All: all}, "all"
 			if !all {
-				x, err := findSessionHolder(ctx, c, owner, args[0])
+				x, err = findSessionHolder(ctx, c, owner, args[0])
 				if err != nil {
 					return err
 				}
 				q.Identity, whose = identities.Ref(x), identities.KindName(x.GetKind())+"/"+x.GetName()
 			}
+			if d.revokes && x.GetKind() != identities.User {
+				return protocol.Errorf(protocol.InvalidArgument, "--revoke-keys is only for a user; nothing was revoked")
+			}
 			switch err := c.RevokeSessions(ctx, q); {
 			case err != nil:
 				return err
-			case a.Screen.JSON:
-				return a.Screen.PrintJSON(map[string]string{"revoked": whose})
+			case !a.Screen.JSON:
+				a.Screen.Notef("revoked sessions: %s", text.SafeName(whose))
 			}
-			a.Screen.Notef("revoked sessions: %s", text.SafeName(whose))
-			return nil
+			left, err := d.run(ctx, c, x)
+			return cmp.Or(err, printIfJSON(a, struct {
+				Revoked string `json:"revoked"`
+				leftKeys
+			}{whose, left}))
 		})
 	})
 }

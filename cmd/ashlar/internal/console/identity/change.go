@@ -72,11 +72,12 @@ func (p pages) create(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	x, err := p.Create(r.Context(), r.Admin, owner, strings.TrimSpace(r.PostFormValue("name")), values)
+	resp, err := p.Create(r.Context(), r.Admin, owner, strings.TrimSpace(r.PostFormValue("name")), values)
 	if err != nil {
 		return err
 	}
-	return r.Done(linkTo(x).URL, describeDone("Created", x, values))
+	warn(r, resp.GetWarnings())
+	return r.Done(linkTo(resp.GetIdentity()).URL, describeDone("Created", resp.GetIdentity(), values))
 }
 
 func (p pages) edit(r *web.Request) error {
@@ -93,7 +94,12 @@ func (p pages) edit(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Done(linkTo(resp.GetIdentity()).URL, describeDone("Saved", resp.GetIdentity(), values))
+	warn(r, resp.GetWarnings())
+	next := linkTo(resp.GetIdentity()).URL
+	if resp.GetIdentity().GetDisabled() && !x.GetDisabled() {
+		next = offerMadeKeys(r, x, next)
+	}
+	return r.Done(next, describeDone("Saved", resp.GetIdentity(), values))
 }
 
 // readUnchanged refuses a stale form, which could restore rights that were removed in the meantime.
@@ -116,7 +122,8 @@ func (p pages) delete(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Done(p.path(), describeDone("Deleted", x, nil))
+	warn(r, identitysetting.WarnOfDeletion(r.Context(), r.Direct, x))
+	return r.Done(offerMadeKeys(r, x, p.path()), describeDone("Deleted", x, nil))
 }
 
 func (p pages) revokeSessions(r *web.Request) error {
@@ -127,7 +134,17 @@ func (p pages) revokeSessions(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Done(linkTo(x).URL, describeDone("Revoked the sessions of", x, nil))
+	return r.Done(offerMadeKeys(r, x, linkTo(x).URL), describeDone("Revoked the sessions of", x, nil))
+}
+
+func warn(r *web.Request, warnings []string) {
+	var sentences []string
+	for _, warning := range warnings {
+		sentences = append(sentences, web.Sentence(warning))
+	}
+	if len(sentences) > 0 {
+		r.Alert(strings.Join(sentences, " "))
+	}
 }
 
 func describeDone(verb string, x *pb.Identity, values []identitysetting.Value) string {

@@ -39,6 +39,9 @@ func Section() web.Section {
 			section.Routes = append(section.Routes, web.Route{Pattern: "POST " + p.path() + "/revoke", Handle: p.revokeSessions, Operator: true})
 		}
 	}
+	section.Routes = append(section.Routes,
+		web.Route{Pattern: "GET " + madeKeysPath, Handle: showMadeKeys, Operator: true},
+		web.Route{Pattern: "POST " + madeKeysPath, Handle: revokeMadeKeys, Operator: true})
 	return section
 }
 

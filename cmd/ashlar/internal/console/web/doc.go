@@ -11,6 +11,8 @@
 //
 //   - Every page requires a browser session, which is valid no longer than its access key: the key is checked with the
 //     cluster on every request.
+//   - A person who has signed in at a provider grants access only after the provider has confirmed the sign-in, and does
+//     nothing after its tokens have expired unless it renews them (renew.go).
 //   - GET changes nothing, and other methods are served only for requests from the console's own pages. The one
 //     exception is the OIDC callback, which only the browser that began the sign-in can complete.
 //   - Scripts and styles come only from the embedded assets. Stored bytes are served only after [Request.Sandbox].

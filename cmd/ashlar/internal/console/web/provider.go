@@ -28,6 +28,8 @@ const (
 	AttemptLifetime = 15 * time.Minute
 	// maxNext limits the length of the URL to return to after an OIDC sign-in, because it is stored in a cookie.
 	maxNext = 1024
+	// signedOutLifetime is the longest that browsers keep a cookie.
+	signedOutLifetime = 400 * 24 * time.Hour
 )
 
 // attempt is an OIDC sign-in in progress. It is stored only in the browser's cookie, so unauthenticated clients use no
@@ -58,7 +60,25 @@ func (s *Server) newProviderCookie(r *http.Request, suffix, value string) *http.
 	return c
 }
 
-const attemptSuffix = "-attempt"
+const attemptSuffix, signedOutSuffix = "-attempt", "-signed-out"
+
+// noteSignOut makes the browser's next sign-in at a provider ask who is there. The provider's own session outlasts
+// ours, and would let the next person at this browser in with one click.
+func (s *Server) noteSignOut(r *Request) {
+	c := s.newProviderCookie(r.Request, signedOutSuffix, strconv.FormatInt(s.cfg.Now().Unix(), 10))
+	c.MaxAge = int(signedOutLifetime.Seconds())
+	http.SetCookie(r.W, c)
+}
+
+// sinceSignOut returns how long ago the browser has signed out, or 0 if it has not.
+func (s *Server) sinceSignOut(r *Request) time.Duration {
+	c, err := r.Cookie(s.newProviderCookie(r.Request, signedOutSuffix, "").Name)
+	if err != nil {
+		return 0
+	}
+	at, _ := strconv.ParseInt(c.Value, 10, 64)
+	return max(s.cfg.Now().Sub(time.Unix(at, 0)), time.Second)
+}
 
 // listProviders returns a sign-in link for each OIDC provider. isSilent means that the cluster did not respond. The
 // list is simply empty if the console lacks operator rights or the cluster has no providers.
@@ -111,6 +131,9 @@ func (s *Server) beginAtProvider(r *Request) error {
 	if err != nil {
 		return hideCluster(err)
 	}
+	if s.sinceSignOut(r) > 0 {
+		address += "&prompt=login&max_age=0"
+	}
 	cookie := s.newProviderCookie(r.Request, attemptSuffix, a.cookie)
 	cookie.MaxAge = int(AttemptLifetime.Seconds())
 	http.SetCookie(r.W, cookie)
@@ -152,6 +175,7 @@ func (s *Server) finishAtProvider(r *Request) error {
 	}
 	resp, err := admin.New(s.cfg.Client).FinishSignIn(r.Context(), &pb.SignInFinishRequest{
 		Owner: a.owner, Provider: a.provider, RedirectUrl: a.redirectURL(), Code: r.FormValue("code"), Nonce: a.derive("nonce"), Verifier: a.derive("verifier"),
+		MaxAgeMs: uint64(s.sinceSignOut(r).Milliseconds()),
 	})
 	if err != nil {
 		s.cfg.Logger.Info("a sign-in to the console has failed", "from", from, "provider", a.provider, "err", err)
@@ -171,6 +195,12 @@ func (s *Server) finishAtProvider(r *Request) error {
 		return err
 	}
 	in.person = Person{User: resp.GetUser(), Owner: resp.GetOwner()}
+	in.renewal = newRenewal(a, resp, s.cfg.Now())
+	if s.sinceSignOut(r) > 0 {
+		used := s.newProviderCookie(r.Request, signedOutSuffix, "")
+		used.MaxAge = -1
+		http.SetCookie(r.W, used)
+	}
 	http.SetCookie(r.W, s.newProviderCookie(r.Request, "", s.admit(r, in)))
 	http.Redirect(r.W, r.Request, next, http.StatusSeeOther)
 	return nil

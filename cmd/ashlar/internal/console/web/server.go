@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"html/template"
 	"io/fs"
 	"log/slog"
@@ -49,6 +50,8 @@ type Route struct {
 	// Operator restricts the route to cluster administrators. The metaservers would refuse other users too; this check
 	// gives them an explanation.
 	Operator bool
+	// GrantsNothing marks a change that gives nobody access. Before any other, the provider of the sign-in is asked.
+	GrantsNothing bool
 	// Stream marks a route for uploads or downloads. Its requests time out only if they stall, and their body is not
 	// parsed as a form.
 	Stream bool
@@ -236,8 +239,15 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		if in == nil {
 			return r.askForSignIn(false)
 		}
-		err := in.check(r.Context(), s.cfg.CheckTimeout)
-		if protocol.KindOf(err) == protocol.Unauthorized {
+		err := s.askProvider(r, in, route)
+		hasEnded := errors.Is(err, errSignInEnded)
+		if err == nil {
+			err = in.check(r.Context(), s.cfg.CheckTimeout)
+		} else if !hasEnded {
+			r.signIn, r.Who = in, Identity{Operator: in.isOperator.Load(), Person: in.person} // The error page offers to sign out.
+			return err
+		}
+		if hasEnded || protocol.KindOf(err) == protocol.Unauthorized {
 			s.signIns.end(in)
 			return r.askForSignIn(true)
 		}

@@ -153,8 +153,12 @@ func hideServers(err error) error {
 }
 
 func (s *Server) signOut(r *Request) error {
-	if in := s.signIns.find(readCookie(r.Request), s.cfg.Now()); in != nil {
+	in := s.signIns.find(readCookie(r.Request), s.cfg.Now())
+	if in != nil {
 		s.signIns.end(in)
+	}
+	if in == nil || in.renewal != nil { // One that has ended may have been at a provider.
+		s.noteSignOut(r)
 	}
 	ended := newCookie(r.Request, "")
 	ended.MaxAge = -1

@@ -33,9 +33,10 @@ func digestOf(token string) digest { return sha256.Sum256([]byte(token)) }
 type signIn struct {
 	client *client.Client
 	key    access.Key
-	// person is set if the user signed in through OIDC. In that case key is a temporary credential that no other
+	// person and renewal are set if the user signed in through OIDC. In that case key is a temporary credential that no other
 	// process holds.
-	person Person
+	person  Person
+	renewal *renewal
 	// ownsClient is false if client is Config.Client.
 	ownsClient bool
 	// life is canceled when the browser session ends.

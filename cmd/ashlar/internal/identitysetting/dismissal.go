@@ -1,0 +1,51 @@
+package identitysetting
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// WarnOfDeletion says what the deletion of x will not end.
+func WarnOfDeletion(ctx context.Context, c *client.Client, x *pb.Identity) (warnings []string) {
+	if x.GetAccount() == nil {
+		return nil
+	}
+	provider := x.Account.GetProvider()
+	warnings = append(warnings, fmt.Sprintf("while the provider %s admits this person, they can sign in and assume roles again; remove them there too", provider))
+	if status, err := c.Status(ctx); err != nil || status.GetFeatureLevel() < 6 {
+		warnings = append(warnings, fmt.Sprintf(
+			"below feature level 6, sessions of roles that began before the person's first sign-in or before the upgrade are valid until they expire; `ashlar session revoke %s --owner %s` ends them",
+			text.QuoteIfNeeded("provider/"+provider), text.QuoteIfNeeded(x.GetOwner())))
+	}
+	return warnings
+}
+
+// WarnOfUnknownMakers explains the count that [admin.Client.KeysMadeBy] returns.
+func WarnOfUnknownMakers(count int) []string {
+	if count == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the user may have made other keys: the maker of %d is not recorded, because that needs feature level 6 and the key's own cluster; check `ashlar key list`", count)}
+}
+
+// RevokeKeys revokes keys, and returns those that are still valid. It keeps the key with the id inUse, without which the
+// caller could not go on.
+func RevokeKeys(ctx context.Context, c *admin.Client, keys []*pb.KeyInfo, inUse string) (left []*pb.KeyInfo, err error) {
+	for i, key := range keys {
+		if key.GetId() == inUse {
+			left = append(left, key)
+		} else if err := c.RevokeKey(ctx, key.GetId()); err != nil && protocol.KindOf(err) != protocol.NotFound {
+			return append(left, keys[i:]...), err
+		}
+	}
+	if len(left) > 0 {
+		err = protocol.Errorf(protocol.PreconditionFailed, "the key %s is still valid, because you are using it; the others are revoked. Rotate or revoke it", inUse)
+	}
+	return left, err
+}
