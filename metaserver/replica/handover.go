@@ -15,7 +15,7 @@ import (
 // A leader hands leadership to a healthier member when
 //
 //   - its disk is full, or short of space while the others are a quorum with enough (room.go);
-//   - new connections between it and most others fail (reach.go);
+//   - new connections between it and others fail (reach.go);
 //   - its disk is slow: every write waits for the leader's own sync, and raft's heartbeats
 //     go on meanwhile, so nobody else would act;
 //   - clients cannot reach it (ReportRefusal).
@@ -110,6 +110,10 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 			r.transferTo(best.server, failed.why)
 			return
 		}
+	}
+	if partial := r.watcher.reach.partial.Load(); partial.isLasting() && partial.lead == lead {
+		r.transferTo(partial.better, partial.why)
+		return
 	}
 	suitable := []link.Readiness{link.Ready}
 	if own.Level == link.None {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -20,6 +21,10 @@ import (
 //
 //   - After one failed check, the member is not given leadership.
 //   - After cutOffChecks in a row, it hands leadership over, and lets the others go first in elections.
+//
+// If only the link between the leader and one follower is broken, that follower's machine cannot serve. So the leader also
+// hands over to a voter that has reached all others during cutOffChecks checks in which the leader has not. There is no
+// such voter if the follower is down, or broken towards everybody.
 //
 // If a fault affects all members, they report that before their leader acts, and it stays. None of this bears on safety.
 const (
@@ -36,8 +41,12 @@ type reach struct {
 	// checking is held during a check, and permanently after Close. It guards began.
 	checking sync.Mutex
 	began    time.Time
-	// failed is nil if the last check has succeeded.
+	// failed is nil if the last check has found a quorum.
 	failed atomic.Pointer[failedChecks]
+	// partial is set on a leader whose last check has missed a voter, while another member reaches all.
+	partial atomic.Pointer[failedChecks]
+	// reachesAll is set if the last check has missed no voter.
+	reachesAll atomic.Bool
 }
 
 // failedChecks counts the checks that have failed in a row, and describes the last one.
@@ -46,9 +55,20 @@ type failedChecks struct {
 	why   string
 	// lead is this member's leadership when the check began.
 	lead Leadership
+	// better is a voter that reaches all others, if one is known.
+	better raft.Server
 }
 
 func (f *failedChecks) isLasting() bool { return f != nil && f.count >= cutOffChecks }
+
+// followedBy returns the series with one more failed check.
+func (f *failedChecks) followedBy(next failedChecks) *failedChecks {
+	next.count = 1
+	if f != nil {
+		next.count += f.count
+	}
+	return &next
+}
 
 // watchReach starts a check if one is due.
 func (r *Replica) watchReach() {
@@ -68,51 +88,63 @@ func (r *Replica) watchReach() {
 }
 
 func (r *Replica) updateReach() {
-	w := &r.watcher.reach
-	before, lead := w.failed.Load(), *r.lead.now.Load()
-	err := r.checkReach()
-	if err == nil {
-		if before.isLasting() {
-			r.cfg.Logger.Info("this member and a quorum can connect to each other again")
-		}
-		w.failed.Store(nil)
-		return
-	}
-	now := &failedChecks{count: 1, why: err.Error() + "; check the firewalls and routes between these machines", lead: lead}
-	if before != nil {
-		now.count += before.count
-	}
-	if now.count == cutOffChecks {
-		r.cfg.Logger.Warn("this member and most others cannot connect to each other, so it avoids leadership", "why", now.why)
-	}
-	w.failed.Store(now)
-}
-
-// checkReach returns an error if this member is a voter that is cut off. Voters in its own process need no check.
-func (r *Replica) checkReach() error {
-	voters := votersOf(r.servers())
+	w, voters := &r.watcher.reach, votersOf(r.servers())
+	check := failedChecks{lead: *r.lead.now.Load()}
 	remote := slices.DeleteFunc(slices.Clone(voters), func(s raft.Server) bool {
 		return string(s.ID) == r.id || r.cfg.elector.runs(string(s.ID))
 	})
-	missing := len(voters)/2 + 1 - (len(voters) - len(remote))
-	if missing <= 0 || !hasServer(voters, r.id) {
-		return nil
+	if !hasServer(voters, r.id) {
+		remote = nil
 	}
-	results := make([]error, len(remote))
+	reached, err := r.checkLinks(remote)
+	w.reachesAll.Store(err == nil && len(remote) > 0)
+	var failed, partial *failedChecks
+	if err != nil {
+		check.why = err.Error() + "; check the firewalls and routes between these machines"
+		check.better = r.findBetterConnected(reached)
+		if missed := len(remote) - len(reached); len(voters)-missed <= len(voters)/2 {
+			failed = w.failed.Load().followedBy(check)
+		}
+		if check.better.ID != "" {
+			partial = w.partial.Load().followedBy(check)
+		}
+	}
+	w.partial.Store(partial)
+	switch before := w.failed.Swap(failed); {
+	case failed.isLasting() && !before.isLasting():
+		r.cfg.Logger.Warn("this member and most others cannot connect to each other, so it avoids leadership", "why", check.why)
+	case before.isLasting() && failed == nil:
+		r.cfg.Logger.Info("this member and a quorum can connect to each other again")
+	}
+}
+
+// checkLinks returns the members with which new connections work in both directions, and the first error of the others.
+func (r *Replica) checkLinks(members []raft.Server) (reached []raft.Server, err error) {
+	results := make([]error, len(members))
 	var checks sync.WaitGroup
-	for i, s := range remote {
+	for i, s := range members {
 		checks.Go(func() { results[i] = r.layer.CheckBothWays(context.Background(), string(s.ID)) })
 	}
 	checks.Wait()
-	for _, err := range results {
-		if err == nil {
-			missing--
+	for i, s := range members {
+		if results[i] == nil {
+			reached = append(reached, s)
 		}
 	}
-	if missing <= 0 {
-		return nil
+	return reached, cmp.Or(results...)
+}
+
+// findBetterConnected returns, on a leader, one of the voters that reaches all others and is fit to lead. Otherwise it
+// returns the zero Server.
+func (r *Replica) findBetterConnected(voters []raft.Server) raft.Server {
+	if now := r.watcher.room.now.Load(); now != nil {
+		for _, s := range voters {
+			if n := now.others[string(s.ID)]; n.ReachesAll && n.missed == 0 && n.Level == link.Enough && n.Sync < slowSync {
+				return s
+			}
+		}
 	}
-	return cmp.Or(results...)
+	return raft.Server{}
 }
 
 // yieldsElection reports whether this member should leave an election to the others for now.

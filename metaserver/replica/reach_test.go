@@ -121,6 +121,15 @@ func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 	}
 }
 
+func TestOneBrokenLinkMovesTheLeadToTheThirdMember(t *testing.T) {
+	t.Parallel()
+	g := newGroupWithPorts(t)
+	g.net.cut("m0", "m1")
+	wait.Until(t, "the member that reaches both leads", func() bool { return g.leader().name == "m2" })
+	g.put("key", "value")
+	g.checkSameState()
+}
+
 // Its Raft port works, so its log is as good as any.
 func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
 	t.Parallel()

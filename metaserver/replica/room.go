@@ -218,6 +218,7 @@ func (r *Replica) updateRoom(s space) {
 	said.Sync = r.logs.SyncTime()
 	said.Note, _ = r.LastHandover()
 	said.Readiness = r.readiness()
+	said.ReachesAll = r.watcher.reach.reachesAll.Load()
 	now.syncs = map[string]time.Duration{r.id: said.Sync}
 	now.notes = map[string]string{r.id: said.Note}
 	r.layer.SetRoom(said)

@@ -45,8 +45,9 @@ const (
 	maxRoomText = 1024
 	// askAgain is the byte that requests another disk status report (Room) on the same connection.
 	askAgain = 1
-	// onlyShort is explained at Room.
-	onlyShort Readiness = 0x80
+	// These bits are explained at Room.
+	reachesAll Readiness = 0x40
+	onlyShort  Readiness = 0x80
 	// roomIdle is the idle timeout of a connection for disk status reports, at both ends.
 	roomIdle = time.Minute
 )
@@ -71,9 +72,15 @@ type Room struct {
 	Note string
 	// Readiness tells a leader whether to hand over to this member.
 	Readiness Readiness
+	// ReachesAll is set if new connections work between this member and every other voter. It is sent as a bit in the
+	// readiness, and only with Ready or Resting. Earlier releases then take both for Ready, and still keep their own cooldown.
+	ReachesAll bool
 }
 
 func (r Room) append(b []byte) []byte {
+	if r.ReachesAll && r.Readiness <= Resting {
+		r.Readiness |= reachesAll
+	}
 	if r.Level == Short {
 		r.Level = None
 		r.Readiness |= onlyShort
@@ -131,8 +138,9 @@ func readRoom(from io.Reader) (r Room, err error) {
 	r.Readiness = Readiness(readiness[0])
 	if r.Readiness&onlyShort != 0 {
 		r.Level = Short
-		r.Readiness &^= onlyShort
 	}
+	r.ReachesAll = r.Readiness&reachesAll != 0
+	r.Readiness &^= onlyShort | reachesAll
 	return r, nil
 }
 
