@@ -33,7 +33,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 	cluster := s.store.Cluster()
 	response := &pb.BlockserverStatus{
 		Zone: s.cfg.Zone, HighestSeen: pbversion.To(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(),
-		MakesPieces: true, ParityFormat: parity.RawFormat, Release: release.Name(),
+		MakesPieces: true, ParityFormat: parity.RawFormat, Release: release.Name(), SupportedLevel: release.FeatureLevel,
 		FreeSlots: uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
 	}
 	if !cluster.IsZero() {

@@ -38,7 +38,7 @@ func (s *Server) self() admin.Member {
 		ClientAddress: s.ports.client.advertise,
 		RaftAddress:   s.ports.raft.advertise,
 		AdminAddress:  s.ports.admin.advertise,
-		FeatureLevel:  s.identity.Format,
+		FeatureLevel:  s.announcedLevel.Load(),
 		Machine:       s.cfg.Machine,
 	}
 }
@@ -71,10 +71,15 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 // while it could not be reached.
 func (s *Server) announce(ctx context.Context) {
 	said := time.Now()
+	var saidFormat time.Time
 	for lonely, soon := 0, announceSoon; ; {
 		if err := s.cfg.refusePlainState(s.replica); err != nil {
 			s.fail(err)
 			return
+		}
+		if err := s.followUpgrade(); err != nil && ctx.Err() == nil && time.Since(saidFormat) > sayEvery {
+			saidFormat = time.Now()
+			s.cfg.Logger.Warn("cannot record the new feature level in the data folder, so the upgrade waits; will try again", "error", err)
 		}
 		pause, asked, err := soon, false, error(nil)
 		switch {

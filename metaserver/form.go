@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -68,7 +69,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 				return identity{}, err
 			}
 		}
-		id = identity{Format: identityFormat, Cluster: cluster, Server: draw.ID(), Join: cfg.Join}
+		id = identity{Format: featurelevel.Automatic, Cluster: cluster, Server: draw.ID(), Join: cfg.Join}
 	case cfg.RestoreFrom != "":
 		if err := cfg.checkRestoreGeneration(); err != nil {
 			return identity{}, err
@@ -77,7 +78,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 		if err != nil {
 			return identity{}, err
 		}
-		id = identity{Format: identityFormat, Cluster: backup.Cluster, Server: draw.ID(), Restored: true}
+		id = identity{Format: max(backup.Level, featurelevel.Automatic), Cluster: backup.Cluster, Server: draw.ID(), Restored: true}
 	default:
 		return identity{}, protocol.Errorf(protocol.InvalidArgument,
 			"%s is empty: start the first metaserver of a cluster with --bootstrap, every other one with --join and the admin address of one that runs", cfg.Dir)
@@ -162,7 +163,7 @@ func (s *Server) makeAutomatic(ctx context.Context) error {
 
 // joinGroup asks the leader once to make this server a member.
 func (s *Server) joinGroup(ctx context.Context) error {
-	err := s.askLeader(ctx, func(addr string) error { return s.admin.Join(ctx, addr, s.member()) })
+	err := s.askLeader(ctx, func(addr string) error { return s.joinAtLevel(ctx, addr) })
 	if err != nil {
 		s.cfg.Logger.Info("not a member yet; retrying", "error", err)
 	}

@@ -20,8 +20,8 @@ import (
 // identity as a JSON object.
 const identityFile = "ashlar-meta.json"
 
-// identityFormat is the format of the identity file. It is also the highest feature level
-// that the folder's server may announce (state.FeatureLevel). A build reads the formats up
+// identityFormat is the highest format of the identity file. A folder's format is also the feature level
+// that its server announces (level.go). A build reads the formats up
 // to its own and refuses higher ones. So when a server has announced a level, no older
 // build can open its folder: it would apply the log wrongly.
 const identityFormat = state.FeatureLevel
@@ -152,14 +152,13 @@ func (id identity) save(dir string) error {
 	return nil
 }
 
-// raiseFormat changes the identity file of an older release to the current format, durably.
-// The server announces the feature level of that format only afterwards.
-func (id identity) raiseFormat(dir string) (identity, error) {
-	if id.Format == identityFormat {
+// raiseFormat raises the format of the identity file durably. It never lowers it.
+func (id identity) raiseFormat(dir string, format uint32) (identity, error) {
+	if id.Format >= format {
 		return id, nil
 	}
 	raised := id
-	raised.Format = identityFormat
+	raised.Format = format
 	if err := raised.save(dir); err != nil {
 		return id, err
 	}

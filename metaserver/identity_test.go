@@ -67,13 +67,16 @@ func TestRaiseFormat(t *testing.T) {
 	if err != nil || old.Format != 1 {
 		t.Fatalf("a folder of the first release: %+v, %v", old, err)
 	}
-	raised, err := old.raiseFormat(dir)
+	raised, err := old.raiseFormat(dir, identityFormat)
 	if err != nil || raised.Format != identityFormat {
 		t.Fatalf("%+v, %v", raised, err)
 	}
 	again, err := loadIdentity(dir)
 	if err != nil || again.Format != identityFormat || again.Server != old.Server || !again.Formed {
 		t.Errorf("loaded %+v, %v", again, err)
+	}
+	if kept, err := again.raiseFormat(dir, 2); err != nil || kept.Format != identityFormat {
+		t.Errorf("the format fell: %+v, %v", kept, err)
 	}
 	later := again
 	later.Format++
@@ -83,7 +86,7 @@ func TestRaiseFormat(t *testing.T) {
 	if _, err := loadIdentity(dir); protocol.KindOf(err) != protocol.Unsupported {
 		t.Errorf("the folder of a later release: %v", err)
 	}
-	if kept, err := old.raiseFormat(filepath.Join(dir, identityFile)); err == nil || kept.Format != 1 {
+	if kept, err := old.raiseFormat(filepath.Join(dir, identityFile), identityFormat); err == nil || kept.Format != 1 {
 		t.Errorf("a folder that cannot be written keeps its level: %+v, %v", kept, err)
 	}
 }

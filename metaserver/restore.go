@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -66,6 +67,11 @@ func (s *Server) restore(rc replica.Config) error {
 	}
 	if err := os.RemoveAll(rc.Dir); err != nil {
 		return protocol.Errorf(protocol.Disk, "restore: %w", err)
+	}
+	// The earlier try may have had a backup of another feature level.
+	s.identity.Format = max(backup.Level, featurelevel.Automatic)
+	if err := s.identity.save(s.cfg.Dir); err != nil {
+		return err
 	}
 	return s.cfg.backup.read(func(r io.Reader) error { return replica.Restore(rc, io.LimitReader(r, backup.Size)) })
 }

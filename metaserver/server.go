@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -26,7 +27,9 @@ import (
 // Server is a running metaserver.
 type Server struct {
 	cfg      Config
-	identity identity // changed only by finishForming
+	identity identity // changed only by finishForming and raiseFormat
+	// announcedLevel is identity.Format, for other goroutines.
+	announcedLevel atomic.Uint32
 	// authority is the cluster's own CA; nil if it has none. making is locked while a CA is created.
 	authority *credentials.Keeper
 	making    sync.Mutex
@@ -108,13 +111,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		p.close()
 		return nil, err
 	}
-	raised, err := s.identity.raiseFormat(cfg.Dir)
-	if err != nil {
-		cfg.Logger.Warn("this server announces the feature level of the previous release until it is restarted with a writable folder", "error", err)
+	if err := s.raiseFormat(featurelevel.Automatic); err != nil {
+		cfg.Logger.Warn("this server announces the feature level of an earlier release until its folder is writable", "error", err)
 	}
-	// Update only Format: the replica is already running, and may read the server id in s.identity concurrently
-	// (failAsRemoved).
-	s.identity.Format = raised.Format
 	s.wire()
 	s.nodes.replacesLeader.Store(cfg.ReplaceRunningCluster && s.isRestoring())
 	s.startBackground()

@@ -34,7 +34,7 @@ func (s *Server) wire() {
 	})
 	s.dispatcher = dispatch.New(dispatch.Config{
 		Log: s.replica, Ping: s.ping, Agreed: s.replica.MajorityDigest, Diverged: s.replica.FailWith,
-		Members: func() []string { return s.group().Members }, Nodes: &s.nodes,
+		Members: func() []string { return s.group().Members }, SupportedLevel: s.askSupportedLevel, Nodes: &s.nodes,
 		Registry: s.registry, Logger: s.cfg.Logger, Timing: s.cfg.Timing, Now: s.cfg.now,
 		TellFirstLock: s.tellFirstLock, OpenToken: s.openToken, MakesBackups: s.cfg.BackupEvery > 0 && s.cfg.Beside != nil,
 	})
@@ -70,7 +70,7 @@ func (s *Server) wire() {
 		Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys,
 		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
-		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, BackupEvery: s.cfg.BackupEvery,
+		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 	})
 	s.api.Mount(s.client)

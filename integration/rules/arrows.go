@@ -143,7 +143,10 @@ var rooms = []room{
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
 	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/..."}},
-	{"metaserver/dispatch", []string{"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/..."}},
+	{
+		"metaserver/dispatch",
+		[]string{"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...", "metaserver/internal/upgrade"},
+	},
 	{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/dispatch/...", "metaserver/api/...",
@@ -152,6 +155,7 @@ var rooms = []room{
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
 	{"metaserver/internal/iam", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"metaserver/internal/upgrade", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
 	{"metaserver/internal/suffrage", nil},
 	{

@@ -7,6 +7,12 @@ import "sync/atomic"
 // Number is the version that this source has, or will have when it is tagged. deploy/package/build reads this line.
 const Number = "0.6.0"
 
+// Previous is the release that servers can go back to until the upgrade is finalized.
+const Previous = "0.5"
+
+// FeatureLevel is state.FeatureLevel for blockservers, which must not import that package.
+const FeatureLevel = 6
+
 var commit atomic.Pointer[string]
 
 // SetCommit records the Git commit that the binary was built from. The main program calls it if the commit is known.

@@ -110,6 +110,8 @@ type Config struct {
 	Clock func(ctx context.Context, role Role, addr string) (now time.Time, device uint64, err error)
 	// Release asks the metaserver at addr which release it runs. If it is nil, releases are not compared.
 	Release func(ctx context.Context, addr string) (string, error)
+	// PlanUpgrade is [dispatch.Dispatcher.PlanUpgrade]. If it is nil, an upgrade cannot be held or finalized.
+	PlanUpgrade func(ctx context.Context, to pb.Upgrade_State) (*record.Command, error)
 	// Device identifies the disk that holds this server's data folder (package device), or is 0 if unknown.
 	Device uint64
 	// Webhooks, if it is set, sends events while this server leads.

@@ -34,6 +34,7 @@ func (a *API) memberList(ctx context.Context, q *pb.MemberListRequest) (*pb.Memb
 		return nil, err
 	}
 	ans := &pb.MemberListAnswer{Members: known.GetMembers(), AnsweredBy: a.cfg.Self, Device: a.cfg.Device, Release: release.Name()}
+	ans.SupportedLevel = state.FeatureLevel
 	group := a.cfg.Group()
 	for _, id := range group.Members {
 		if !slices.ContainsFunc(ans.Members, func(m *pb.MetaMember) bool { return m.GetId() == id }) {

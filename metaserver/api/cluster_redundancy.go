@@ -42,7 +42,11 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 	}
 	// This server has already applied the command, so a local read sees the change, even if leadership has since been
 	// lost.
-	return read(ctx, a, pb.Level_LEVEL_STALE, nil, cluster.GetSettings(), describeRedundancyChange)
+	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, cluster.GetSettings(), describeRedundancyChange)
+	if err == nil && q.GetUpgrade() != pb.Upgrade_UNKNOWN {
+		ans.Upgrade, err = a.setUpgrade(ctx, q.GetUpgrade())
+	}
+	return ans, err
 }
 
 func (a *API) setBlockSize(ctx context.Context, size uint32) error {

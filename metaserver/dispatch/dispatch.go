@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
+	"github.com/ashlar/ashlar/metaserver/internal/upgrade"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -164,6 +165,9 @@ type Config struct {
 	// Members returns the ids of the Raft group's members, all of which must support a feature level before it is
 	// enabled. If Members is nil, the members recorded in the metadata are used.
 	Members func() []string
+	// SupportedLevel asks the metaserver with this id and client address for the highest feature level of its build. If it
+	// is nil, no upgrade is finalized automatically, and none waits for a server's release.
+	SupportedLevel func(ctx context.Context, id, addr string) (uint32, error)
 	// Nodes is the client that sends work to blockservers and lists their block files. If it is nil, the leader does
 	// neither.
 	Nodes    Nodes
@@ -229,6 +233,8 @@ type leading struct {
 	repairs atomic.Uint64
 	// copiesRefused is the error with which the log rejects steps of prefix copies and moves; nil if it accepts them.
 	copiesRefused atomic.Pointer[protocol.Error]
+	// survey has the servers that the upgrade waited for when they were last asked.
+	survey atomic.Pointer[upgrade.Survey]
 }
 
 // New returns a Dispatcher. It does nothing before Run.

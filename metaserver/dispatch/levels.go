@@ -3,25 +3,30 @@ package dispatch
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// raiseLevelWhenReady raises the feature level to what every member of the group announces. It
-// returns when the level of this build is in force.
+// raiseLevelWhenReady raises the feature level to what every member of the group announces. Members announce the level
+// of this build only when the upgrade is being finalized (package upgrade). It returns when that level is in force.
 func (l *leading) raiseLevelWhenReady(ctx context.Context) {
 	waitsFor := ""
 	for {
 		done, behind, err := l.raiseLevel(ctx)
-		l.logFailure(ctx, "feature level", err)
+		// These kinds mean that the settings, a member or the record of the upgrade have changed meanwhile.
+		if kind := protocol.KindOf(err); kind != protocol.Changed && kind != protocol.PreconditionFailed {
+			l.logFailure(ctx, "feature level", err)
+		}
 		if done {
 			return
 		}
 		if behind != "" && behind != waitsFor {
 			l.cfg.Logger.Info("the feature level rises once every metaserver runs this release: upgrade the one named here, or remove it if it is gone",
-				"level", state.FeatureLevel, "metaserver", behind)
+				"level", featurelevel.Automatic, "metaserver", behind)
 		}
 		waitsFor = behind
 		if !sleep.For(ctx, l.cfg.Timing.LevelTick) {
@@ -30,34 +35,43 @@ func (l *leading) raiseLevelWhenReady(ctx context.Context) {
 	}
 }
 
-// raiseLevel proposes a higher feature level if every member is ready for one. done means
-// that the level of this build is in force. behind is a member that is not ready for it.
+// raiseLevel takes the next step towards the level of this build. done means that none is left. behind is a member that
+// keeps the cluster below featurelevel.Automatic.
 func (l *leading) raiseLevel(ctx context.Context) (done bool, behind string, err error) {
+	var v upgradeView
 	var raise *record.Command
-	err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
-		cluster, err := state.ClusterRow(r)
-		if err != nil {
-			return err
+	err = l.readUnlessRolledBack(ctx, func(r state.Reader) (err error) {
+		if err = v.read(r); err == nil {
+			raise, behind, err = state.PlanLevelRaise(r, l.members())
 		}
-		done = cluster.GetSettings().GetFeatureLevel() >= state.FeatureLevel
-		var members []string
-		if l.cfg.Members != nil {
-			members = l.cfg.Members()
-		}
-		raise, behind, err = state.PlanLevelRaise(r, members)
 		return err
 	})
-	if err != nil || raise == nil {
-		return done && err == nil, behind, err
+	if v.Level() >= featurelevel.Automatic {
+		behind = ""
 	}
-	_, err = l.propose(ctx, raise)
-	switch protocol.KindOf(err) {
-	case 0:
-		level := raise.GetPutSettings().Settings.FeatureLevel
+	level := raise.GetPutSettings().GetSettings().GetFeatureLevel()
+	switch {
+	case err != nil || v.Cluster.GetSettings() == nil:
+		return false, "", err
+	case v.State() == pb.Upgrade_FINALIZED:
+		if cmd := v.PlanDelete(); cmd != nil {
+			_, err = l.propose(ctx, cmd)
+		}
+		return err == nil, "", err
+	case raise == nil:
+		return false, behind, l.countWeek(ctx, v)
+	case level > featurelevel.Automatic && len(l.surveyServers(ctx, v, l.askNodeLevel).Outdated) > 0:
+		return false, "", nil // A blockserver has gone back since the finalization began.
+	}
+	if _, err = l.propose(ctx, raise); err == nil {
 		l.cfg.Logger.Info("the feature level rose", "level", level)
-		return level == state.FeatureLevel, behind, nil
-	case protocol.Changed, protocol.PreconditionFailed:
-		return false, "", nil // the settings, or a member, changed meanwhile: look again
 	}
 	return false, "", err
+}
+
+func (l *leading) members() []string {
+	if l.cfg.Members == nil {
+		return nil
+	}
+	return l.cfg.Members()
 }

@@ -78,6 +78,8 @@ type Sighting struct {
 	ParityFormat uint32
 	// Release is the software release that the node reports.
 	Release string
+	// supportedLevel is the highest feature level of that release.
+	supportedLevel uint32
 	// Scrub says how far the working disks are verified; nil if the node has not reported
 	// it.
 	Scrub *pb.Scrub
@@ -101,6 +103,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces, s.ParityFormat, s.Release = !st.GetMakesPieces(), st.GetParityFormat(), st.GetRelease()
+	s.supportedLevel = st.GetSupportedLevel()
 	s.updateEncryption(st)
 	for _, d := range st.GetDisks() {
 		if d.GetShared() {

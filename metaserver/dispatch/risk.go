@@ -215,6 +215,9 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 	if l == nil && level == pb.Level_LEVEL_LINEARIZABLE {
 		return protocol.Errorf(protocol.NotLeader, "only the leader counts the blocks at risk")
 	}
+	if err := d.describeUpgrade(ctx, l, s); err != nil {
+		return err
+	}
 	for _, n := range s.GetNodes() {
 		seen := l.observed(protocol.NodeID(n.GetNode()))
 		seen.Describe(n)

@@ -54,9 +54,7 @@ func (l *leading) proposeTick(ctx context.Context) error {
 		if next, some := l.schedules.timeToNextDue(elapsed); some {
 			wait, waits = min(wait, next), true
 		}
-		// The log accumulates elapsed time for a Raft term only from the term's first command, so a new leader ticks at
-		// once.
-		due = waits && (cluster.LedTerm != l.term || isTickDue(milliseconds(wait), milliseconds(elapsed-int64(cluster.ElapsedMs))))
+		due = waits && l.needsTick(cluster, wait)
 		return err
 	})
 	if err != nil || !due {
@@ -64,6 +62,12 @@ func (l *leading) proposeTick(ctx context.Context) error {
 	}
 	_, err = l.propose(ctx, &record.Command{Body: &record.Command_Tick{Tick: &record.Tick{}}})
 	return err
+}
+
+// needsTick reports whether a Tick is due for a deadline that is waitMs away. The log accumulates elapsed time for a
+// Raft term only from the term's first command, so a new leader ticks at once.
+func (l *leading) needsTick(c *record.Cluster, waitMs int64) bool {
+	return c.LedTerm != l.term || isTickDue(milliseconds(waitMs), milliseconds(l.elapsed(c)-int64(c.ElapsedMs)))
 }
 
 // elapsed returns the time in milliseconds that the log would have counted if this leader

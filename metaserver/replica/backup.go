@@ -56,6 +56,8 @@ type CheckedBackup struct {
 	Size int64
 	// Secrets are those of the cluster; nil if the backup has none.
 	Secrets *sealed.Secrets
+	// Level is the feature level of the metadata; 0 for level 1.
+	Level uint32
 }
 
 // CheckBackup reads a backup to its end. It returns Corrupt if any byte differs from what was written.
@@ -64,7 +66,7 @@ func CheckBackup(r io.Reader) (b CheckedBackup, err error) {
 	if err != nil {
 		return b, err
 	}
-	b.Cluster, b.Size = h.Cluster, size
+	b.Cluster, b.Size, b.Level = h.Cluster, size, h.Level
 	b.Secrets, err = sealed.Read(h.Cluster, rest)
 	return b, err
 }

@@ -24,6 +24,8 @@ type Status struct {
 	Redundancy   uint32 `json:"redundancy"`
 	Quorum       uint32 `json:"quorum"`
 	FeatureLevel uint32 `json:"feature_level"`
+	// Upgrade is absent if the responding metaserver runs a release before 0.5.
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// AutoRedundancy and AutoQuorum say that the replication factor, or the write quorum, adapts to the nodes.
 	// QuorumZones is how many zones a write quorum must span; 0 means that zones do not count.
 	AutoRedundancy bool   `json:"auto_redundancy"`
@@ -250,6 +252,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
 	out.Scrub, out.Coding, out.Encryption = SumScrubs(s.GetNodes()), codingOf(s), encryptionOf(s)
+	out.Upgrade = UpgradeOf(s)
 	out.NewBucketsCode = NewBucketsCode(s.GetNewBuckets())
 	out.CodeWarning, out.CopiesWarning = DescribeUnfitCode(s.GetNewBuckets(), s), describeFewNodes(s, int(s.GetRedundancy()))
 	for _, m := range s.GetMembers() {

@@ -15,7 +15,7 @@ func Command(a *app.App) *cobra.Command {
 			"holds names, references, and what may be deleted. The blocks themselves are on the blockservers.",
 	}
 	cmd.AddCommand(
-		clusterSetCommand(a), clusterEncryptCommand(a), clusterBackupCommand(a), clusterDrillCommand(a),
+		clusterSetCommand(a), clusterEncryptCommand(a), clusterBackupCommand(a), clusterDrillCommand(a), clusterUpgradeCommand(a),
 		clusterRecoveryKeyCommand(a), clusterStartGenerationCommand(a), clusterBreakGlassCommand(a), clusterMakeAuthorityCommand(a),
 	)
 	return cmd

@@ -189,6 +189,9 @@ func printStatus(a *app.App, s report.Status) error {
 	if s.Scrub != nil {
 		rows = append(rows, []string{"scrub", s.Scrub.Summary(time.Now())})
 	}
+	if s.Upgrade != nil {
+		rows = append(rows, []string{"upgrade", s.Upgrade.Text()})
+	}
 	if len(s.Paused) > 0 {
 		rows = append(rows, []string{"paused", strings.Join(s.Paused, ", ") + "; see ashlar gc status"})
 	}

@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// finalizeWait is how long finalize waits for the new feature level, which usually takes a few seconds.
+	finalizeWait = time.Minute
+	finalizePoll = 250 * time.Millisecond
+)
+
+func clusterUpgradeCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Finalize an upgrade, or keep the way back open",
+		Long: "Until an upgrade is finalized, every server can go back to the previous release, and features that\n" +
+			"need a new format are off. It is finalized by a command, or once all servers have run the new\n" +
+			"release for a week. `ashlar status` says whether going back is still possible.",
+	}
+	add := func(name string, to pb.Upgrade_State, short, long string) {
+		cmd.AddCommand(&cobra.Command{
+			Use: name, Short: short, Long: long, Example: "  ashlar cluster upgrade " + name, Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return setUpgrade(cmd.Context(), a, c, to) })
+			},
+		})
+	}
+	add("finalize", pb.Upgrade_FINALIZING, "Turn on the features of the new release, and give up the way back",
+		"finalize raises the cluster's feature level, even if the upgrade is held. Afterwards, the servers\n"+
+			"cannot go back to the previous release. Every metaserver and blockserver must run the new release\n"+
+			"and respond; otherwise nothing changes.")
+	add("hold", pb.Upgrade_HELD, "Keep the upgrade from being finalized automatically",
+		"hold keeps the way back open until you run finalize or resume. The hold survives restarts, and\n"+
+			"going back and upgrading again.")
+	add("resume", pb.Upgrade_PENDING, "End the hold, so that the upgrade is finalized in a week",
+		"resume ends a hold. A new week begins as soon as all servers run the new release.")
+	return cmd
+}
+
+func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade_State) error {
+	ans, err := admin.New(c).SetRedundancy(ctx, &pb.ClusterSetRequest{Upgrade: to})
+	if err != nil && protocol.KindOf(err) != protocol.NotFound {
+		return err
+	}
+	if ans.GetUpgrade() == nil {
+		return protocol.Errorf(protocol.Unsupported,
+			"nothing was changed, because the leader runs an earlier release; upgrade all servers and run this again. Nothing is finalized automatically until a week after that")
+	}
+	status := &pb.ClusterStatus{Upgrade: ans.GetUpgrade()}
+	if to == pb.Upgrade_FINALIZING {
+		if status, err = awaitFinalized(ctx, c); err != nil {
+			return err
+		}
+	}
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(report.UpgradeOf(status))
+	}
+	a.Screen.Printf("%s\n", report.UpgradeOf(status).Text())
+	return nil
+}
+
+func awaitFinalized(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, finalizeWait)
+	defer cancel()
+	obstacle := ""
+	for {
+		if status, err := c.Status(ctx); status.GetUpgrade().GetState() == pb.Upgrade_FINALIZED {
+			return status, nil
+		} else if err == nil {
+			obstacle = status.GetUpgrade().GetObstacle()
+		}
+		if !sleep.For(ctx, finalizePoll) {
+			return nil, protocol.Errorf(protocol.Unavailable, "the finalization has begun and continues by itself, but is not complete: %s",
+				cmp.Or(obstacle, "`ashlar status` shows what it waits for"))
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package report
+
+import (
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Upgrade says whether the servers can go back to the previous release.
+type Upgrade struct {
+	// State is "pending", "held", "finalizing" or "finalized".
+	State           string `json:"state"`
+	CanGoBack       bool   `json:"can_go_back"`
+	PreviousRelease string `json:"previous_release"`
+	// FinalizesInSeconds is what is left of the week after which a pending upgrade is finalized. It is absent if the week
+	// has not begun.
+	FinalizesInSeconds *uint64 `json:"finalizes_in_seconds,omitempty"`
+	// Obstacle says what prevents the finalization now.
+	Obstacle string `json:"obstacle,omitempty"`
+}
+
+// UpgradeOf returns the state of the upgrade; nil if the responding metaserver is older than the previous release.
+func UpgradeOf(s *pb.ClusterStatus) *Upgrade {
+	u := s.GetUpgrade()
+	if u == nil && s.GetFeatureLevel() < featurelevel.Automatic {
+		return nil
+	}
+	if u == nil {
+		u = &pb.Upgrade{
+			State: pb.Upgrade_PENDING, PreviousRelease: release.Previous,
+			Obstacle: "an earlier release still runs on metaserver " + ShortID(s.GetAnsweredBy()) + ", which cannot report a hold",
+		}
+	}
+	out := &Upgrade{
+		State: strings.ToLower(u.GetState().String()), PreviousRelease: u.GetPreviousRelease(), Obstacle: u.GetObstacle(),
+		CanGoBack: u.GetState() == pb.Upgrade_PENDING || u.GetState() == pb.Upgrade_HELD,
+	}
+	if u.LeftMs != nil {
+		out.FinalizesInSeconds = new(u.GetLeftMs() / 1000)
+	}
+	return out
+}
+
+// Text describes the upgrade in one line.
+func (u *Upgrade) Text() string {
+	state, verb := u.State, "cannot"
+	if u.CanGoBack {
+		verb = "can"
+	}
+	if left := u.FinalizesInSeconds; left != nil && *left > 0 {
+		state = "will be finalized in " + text.Age(time.Duration(*left)*time.Second)
+	} else if state == "pending" {
+		state = "not finalized"
+	}
+	line := state + "; the servers " + verb + " go back to release " + u.PreviousRelease
+	if u.Obstacle != "" {
+		line += "; " + u.Obstacle
+	}
+	return line
+}

@@ -1,0 +1,206 @@
+package dispatch_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/metaserver/table"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	upgradeTick = 5 * time.Minute
+	upgradeWeek = 7 * 24 * time.Hour
+)
+
+// upgradeBed has the metaservers a and b, and one blockserver, at the level of the previous release.
+type upgradeBed struct {
+	*bed
+	d    *dispatch.Dispatcher
+	stop func()
+	// trouble is "old" or "down", by the address of a server. All others run this release.
+	trouble sync.Map
+}
+
+func runUpgradeBed(t *testing.T, name string, test func(*upgradeBed)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			rows := table.NewMemory()
+			m, err := state.Open(rows)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Automatic, 1), stop: func() {}}
+			b.announce("a", featurelevel.Automatic)
+			b.announce("b", featurelevel.Automatic)
+			b.changeLeader()
+			test(b)
+		})
+	})
+}
+
+func (b *upgradeBed) announce(id string, level uint32) {
+	b.mustApply(&record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
+		Id: id, ClientAddress: id + ":1", RaftAddress: id + ":2", AdminAddress: id + ":3", FeatureLevel: level,
+	}}}})
+}
+
+func (b *upgradeBed) supportedLevel(_ context.Context, _, addr string) (uint32, error) {
+	switch trouble, _ := b.trouble.Load(addr); trouble {
+	case "old":
+		return 0, nil
+	case "down":
+		return 0, protocol.Errorf(protocol.Unavailable, "down")
+	}
+	return release.FeatureLevel, nil
+}
+
+func (b *upgradeBed) changeLeader() {
+	b.stop()
+	b.d = dispatch.New(dispatch.Config{
+		Log: b, Registry: prometheus.NewRegistry(), SupportedLevel: b.supportedLevel,
+		Ping: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
+			level, err := b.supportedLevel(ctx, "", addr)
+			return &pb.BlockserverStatus{Node: 1, Incarnation: 1, Registered: true, SupportedLevel: level}, err
+		},
+		Timing: dispatch.Timing{
+			LevelTick: upgradeTick, PingEvery: 2 * upgradeTick, TrashTick: upgradeWeek, SessionIdle: upgradeWeek,
+			UnreferenceTick: upgradeWeek, DigestTick: upgradeWeek, RoundTick: upgradeWeek,
+		},
+	})
+	b.stop = b.runDispatcher(b.d, 1)
+	synctest.Wait()
+}
+
+// expectAfter lets time pass, and returns the status, which must have the wanted state.
+func (b *upgradeBed) expectAfter(d time.Duration, want pb.Upgrade_State) *pb.Upgrade {
+	b.t.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	s := &pb.ClusterStatus{}
+	if err := b.d.DescribeCluster(b.t.Context(), pb.Level_LEVEL_STALE, s); err != nil || s.GetUpgrade().GetState() != want {
+		b.t.Fatalf("the upgrade is %v, not %v: %v", s.GetUpgrade(), want, err)
+	}
+	return s.GetUpgrade()
+}
+
+func (b *upgradeBed) expectNewWeek() {
+	b.t.Helper()
+	u := b.expectAfter(time.Hour, pb.Upgrade_PENDING)
+	if u.GetLeftMs() < uint64((upgradeWeek - time.Hour).Milliseconds()) {
+		b.t.Fatalf("no new week has begun: %v", u)
+	}
+}
+
+func (b *upgradeBed) plan(to pb.Upgrade_State) *record.Command {
+	b.t.Helper()
+	cmd, err := b.d.PlanUpgrade(b.t.Context(), to)
+	if err != nil || cmd == nil {
+		b.t.Fatalf("%v: %v, %v", to, cmd, err)
+	}
+	return cmd
+}
+
+func (b *upgradeBed) expectRefusal(to pb.Upgrade_State, part string) {
+	b.t.Helper()
+	if _, err := b.d.PlanUpgrade(b.t.Context(), to); protocol.KindOf(err) != protocol.PreconditionFailed || !strings.Contains(err.Error(), part) {
+		b.t.Fatalf("%v is not refused with %q: %v", to, part, err)
+	}
+}
+
+func TestBlockserversReportThisLevel(t *testing.T) {
+	if release.FeatureLevel != state.FeatureLevel {
+		t.Errorf("release.FeatureLevel is %d, and state.FeatureLevel %d", release.FeatureLevel, state.FeatureLevel)
+	}
+}
+
+func TestUpgradeWeek(t *testing.T) {
+	runUpgradeBed(t, "outlasts leaders and outages", func(b *upgradeBed) {
+		b.expectAfter(upgradeWeek/2, pb.Upgrade_PENDING)
+		b.trouble.Store("b:1", "down")
+		b.changeLeader()
+		b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
+		b.trouble.Clear()
+		b.expectAfter(upgradeWeek/2-4*time.Hour, pb.Upgrade_PENDING)
+		b.trouble.Store(nodeAddress(1), "down")
+		b.expectAfter(5*time.Hour, pb.Upgrade_PENDING)
+		b.trouble.Clear()
+		b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
+	})
+	for _, server := range []string{"b:1", nodeAddress(1)} {
+		runUpgradeBed(t, "begins again after "+server+" went back", func(b *upgradeBed) {
+			b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
+			for _, trouble := range []string{"old", "down"} {
+				b.trouble.Store(server, trouble)
+				b.expectRefusal(pb.Upgrade_FINALIZING, server)
+				if u := b.expectAfter(time.Hour, pb.Upgrade_PENDING); u.LeftMs != nil || !strings.Contains(u.GetObstacle(), server) {
+					b.t.Fatalf("while it is %s: %v", trouble, u)
+				}
+			}
+			b.trouble.Clear()
+			b.expectNewWeek()
+		})
+	}
+	runUpgradeBed(t, "begins again after all went back", func(b *upgradeBed) {
+		b.expectNewWeek()
+		b.stop()
+		time.Sleep(2 * upgradeWeek)
+		b.changeLeader()
+		b.expectNewWeek()
+	})
+	runUpgradeBed(t, "is held", func(b *upgradeBed) {
+		b.expectNewWeek()
+		b.mustApply(b.plan(pb.Upgrade_HELD))
+		b.changeLeader()
+		b.expectAfter(upgradeWeek+time.Hour, pb.Upgrade_HELD)
+		b.mustApply(b.plan(pb.Upgrade_PENDING))
+		b.expectNewWeek()
+	})
+}
+
+func TestFinalization(t *testing.T) {
+	runUpgradeBed(t, "waits for every server", func(b *upgradeBed) {
+		b.mustApply(b.plan(pb.Upgrade_FINALIZING))
+		b.expectRefusal(pb.Upgrade_HELD, "can no longer go back")
+		b.announce("a", state.FeatureLevel)
+		b.changeLeader()
+		if u := b.expectAfter(time.Hour, pb.Upgrade_FINALIZING); !strings.Contains(u.GetObstacle(), "b:1") {
+			b.t.Fatalf("b is not named: %v", u)
+		}
+		b.trouble.Store(nodeAddress(1), "old")
+		b.announce("b", state.FeatureLevel)
+		b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
+		b.trouble.Clear()
+		b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
+		if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
+			b.t.Fatalf("the record is left: %v, %v", row.GetCounters(), err)
+		}
+	})
+	runUpgradeBed(t, "loses to an earlier hold", func(b *upgradeBed) {
+		finalize := b.plan(pb.Upgrade_FINALIZING)
+		b.mustApply(b.plan(pb.Upgrade_HELD))
+		if r, err := b.Propose(b.t.Context(), finalize); err != nil || protocol.Kind(r.GetKind()) != protocol.PreconditionFailed {
+			b.t.Fatalf("%v, %v", r, err)
+		}
+		b.expectAfter(time.Hour, pb.Upgrade_HELD)
+	})
+	for before, after := range map[pb.Upgrade_State]pb.Upgrade_State{pb.Upgrade_FINALIZING: pb.Upgrade_PENDING, pb.Upgrade_HELD: pb.Upgrade_HELD} {
+		runUpgradeBed(t, "a recovery while "+before.String(), func(b *upgradeBed) {
+			b.mustApply(b.plan(before))
+			b.mustApply(&record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2}}})
+			b.expectAfter(time.Hour, after)
+		})
+	}
+}

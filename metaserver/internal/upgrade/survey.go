@@ -1,0 +1,58 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+)
+
+// maxNamed bounds the servers that one message names.
+const maxNamed = 3
+
+// Survey names the servers that run an earlier release, and those that do not say which one they run.
+type Survey struct{ Outdated, Silent []string }
+
+// Add records the highest feature level that a server supports.
+func (s *Survey) Add(server string, level uint32, responds bool) {
+	switch {
+	case !responds:
+		s.Silent = append(s.Silent, server)
+	case level < state.FeatureLevel:
+		s.Outdated = append(s.Outdated, server)
+	}
+}
+
+// Obstacle says what keeps the upgrade from being finalized, and what to do; "" if nothing does.
+func (p Progress) Obstacle(s Survey) string {
+	switch {
+	case len(s.Outdated) > 0:
+		return "an earlier release still runs on " + nameSome(s.Outdated) + "; upgrade every server"
+	case len(s.Silent) > 0:
+		return "there is no response from " + nameSome(s.Silent) + "; start every server, or remove those that will not return"
+	}
+	var unmarked []string
+	for _, m := range p.Members {
+		if m.GetFeatureLevel() < p.LevelToAnnounce(m.GetId()) {
+			unmarked = append(unmarked, NameMetaserver(m.GetId(), m.GetClientAddress()))
+		}
+	}
+	if len(unmarked) > 0 {
+		return "the new feature level is not yet announced by " + nameSome(unmarked) + "; if this lasts, see the log there"
+	}
+	return ""
+}
+
+// NameMetaserver names a metaserver in a Survey.
+func NameMetaserver(id, address string) string {
+	return fmt.Sprintf("metaserver %.12s (%s)", id, address)
+}
+
+func nameSome(servers []string) string {
+	servers = slices.Sorted(slices.Values(servers))
+	if more := len(servers) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(servers[:maxNamed], ", "), more)
+	}
+	return strings.Join(servers, ", ")
+}
