@@ -19,7 +19,7 @@ const (
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e"}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", "a44fbc3a"}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The folders of an `ashlar server` with one thing of each kind that feature level 3 keeps.
 A SET with a file root.key, a key made for it alone, is encrypted and also has what level 4 keeps.
+A SET with a file has-level5 also has what level 5 keeps.
 
 server.py make BINARY SET   stores them, and writes SET/server.tar.zst and SET/server.json
 server.py check BINARY SET  opens them, and compares all that clients see with server.json
@@ -14,6 +15,7 @@ mode, binary, folder = sys.argv[1], os.path.realpath(sys.argv[2]), os.path.realp
 PORT, DISKS = 18700, ["data/d1", "data/d2", "data/d3", "data/d4"]
 ROOT, READER = ("released", "a-secret-for-this-check-only"), ("reader", "another-secret-for-this-check")
 LEVEL4 = os.path.exists(f"{folder}/root.key")
+LEVEL5 = os.path.exists(f"{folder}/has-level5")
 OWN_KEY = dict(SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
 work = tempfile.TemporaryDirectory()
 os.chdir(work.name)
@@ -141,8 +143,20 @@ def survey_level4():
         "user": [refused(client(who).get_object, Bucket=b, Key="tuesday") for who in (user, session) for b in ("dumps", "forked")]}
 
 
+def make_level5():
+    ashlar("bucket", "create", "packed", "--compression", "better")
+    s3.put_object(Bucket="packed", Key="rows", Body=b"".join(b"row %d of an indexed block\n" % n for n in range(40000)))
+    ashlar("limit", "set", "--owner", "finance", "--quota", "2TiB", "--requests", "2000")
+
+
+def survey_level5():
+    return {
+        "range": s3.get_object(Bucket="packed", Key="rows", Range="bytes=700000-700099")["Body"].read().decode(),
+        "limit": [word in ashlar("limit", "list", "-o", "json") for word in ("finance", str(2 << 40))]}
+
+
 def survey():
-    seen = survey_level4() if LEVEL4 else {}
+    seen = (survey_level4() if LEVEL4 else {}) | (survey_level5() if LEVEL5 else {})
     for bucket in ("versions", "locked", "plain", "plain-monday", "coded") + ("born", "dumps", "forked", "www") * LEVEL4:
         page = s3.list_object_versions(Bucket=bucket)
         for v in page.get("Versions", []):
@@ -180,6 +194,8 @@ try:
         make()
     if mode == "make" and LEVEL4:
         make_level4()
+    if mode == "make" and LEVEL5:
+        make_level5()
     seen = survey()
     s3.put_object(Bucket="coded", Key="new", Body=os.urandom(40000)) if mode == "check" else None
 finally:

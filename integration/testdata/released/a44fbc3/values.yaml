@@ -1,0 +1,121 @@
+image:
+  # Required. Build the image, push it to your registry, and name it here.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Each pod is one machine of the cluster. Three survive the loss of one. You can raise the number at any time.
+# Before you lower it, drain the nodes of the last pods with `ashlar node drain`.
+replicas: 3
+
+# The volumes of each pod. Kubernetes cannot change these values later. Volumes stay after `helm uninstall`.
+disks:
+  count: 1
+  size: 100Gi
+  # Default: that of the Kubernetes cluster. Local disks are best, because Ashlar replicates the data itself.
+  storageClass: ""
+
+secrets:
+  # A Secret with the keys cluster-secret (32 characters or more), access-key and secret-key.
+  # Without one, the chart generates a Secret, and keeps it across upgrades and uninstalls.
+  # Tools that only render the chart, such as Argo CD, cannot keep it: name your own there.
+  existingSecret: ""
+  # The first S3 key. Default: random.
+  accessKey: ""
+  secretKey: ""
+
+encryption:
+  # A Secret whose key root-key is from `ashlar root-key new`. Set it at the installation: only new volumes are encrypted.
+  # The chart never generates this Secret. Keep a copy outside of Kubernetes, and run `ashlar cluster recovery-key`.
+  rootKeySecret: ""
+  # For a rotation: that Secret also has the previous key, as old-root-key.
+  rotate: false
+  # Declares that the storage class encrypts the volumes.
+  disksAreEncrypted: false
+
+# Buckets to create.
+buckets: []
+
+# Buckets, their settings and keys, in the format of `ashlar apply`. Each pod applies them when it starts.
+setup: {}
+
+s3:
+  # The public URL, such as that of an Ingress. Shared links and printed settings use it.
+  url: ""
+  # Let clients read public objects without a key.
+  allowPublic: false
+  # Accept plain HTTP beside HTTPS, on the same port.
+  allowHttp: true
+  # A Secret of the type kubernetes.io/tls for HTTPS. Default: a certificate from Ashlar's own CA.
+  tlsSecret: ""
+  # The name that clients use. Default: that of the Service.
+  domain: ""
+  # Address ranges of an ingress controller, whose forwarded headers count.
+  trustedProxies: []
+  service:
+    type: ClusterIP
+    port: 7480
+    annotations: {}
+
+console:
+  # The public URL of the console, for sign-in links and single sign-on.
+  url: ""
+
+websites:
+  # Serve the websites of buckets on the port 8080 of the S3 Service. It also lets S3 clients read public objects without a key.
+  enabled: false
+  # Websites are at BUCKET.DOMAIN, or at the name of their bucket. Default: s3.domain.
+  domain: ""
+  # Their public URL behind an Ingress, as in https://BUCKET.example.net. It sets the domain.
+  url: ""
+  # Host names that are never a website, such as that of the console.
+  exclude: []
+
+monitoring:
+  # For the Prometheus Operator: a Secret whose key ashlar.pem is from `ashlar login --role metrics --save`.
+  # With it, the chart makes a ScrapeConfig and a PrometheusRule.
+  loginSecret: ""
+  # Labels by which your Prometheus selects these two.
+  labels: {}
+  # A ConfigMap with the dashboard, which Grafana's sidecar loads.
+  dashboard: false
+
+# required: no two pods on one Kubernetes node. preferred: they may share one, and then fail together.
+antiAffinity: required
+topologyKey: kubernetes.io/hostname
+
+# Lets a drain of Kubernetes nodes evict one pod at a time.
+podDisruptionBudget: true
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 512Mi
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  # Otherwise each start would visit every block file, and open private keys to the group.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# More flags of `ashlar server`, and more variables, such as the secrets that `setup` names.
+extraArgs: []
+extraEnv: []
+
+clusterDomain: cluster.local
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+priorityClassName: ""
