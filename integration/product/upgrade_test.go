@@ -25,6 +25,9 @@ func (w *world) writeAndUpgrade() {
 		h.start()
 	}
 	w.await(func() string {
+		if r := s.ask("cluster", "upgrade", "finalize"); r.exit != 0 {
+			return r.String()
+		}
 		if now, want := s.featureLevel(), w.standby.featureLevel(); now != want {
 			return fmt.Sprintf("the feature level has gone from %d to %d, want %d", before, now, want)
 		}

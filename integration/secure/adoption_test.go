@@ -22,8 +22,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/tier"
-	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -226,9 +226,9 @@ func TestAdoptBesideReleasedGateway(t *testing.T) {
 			checkLevel2(t, ctx, c, old, upgraded)
 		}
 	}
-	wait.Within(t, ctx, "today's feature level", func() bool {
+	wait.Within(t, ctx, "the feature level to rise", func() bool {
 		status, err := sdk.Status(ctx)
-		return err == nil && status.GetFeatureLevel() == state.FeatureLevel
+		return err == nil && status.GetFeatureLevel() == featurelevel.Automatic
 	})
 	closed := endClosing()
 	checkSharedBuckets(t, ctx, sdk, old, upgraded)

@@ -20,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -70,7 +71,7 @@ func TestUpgrade(t *testing.T) {
 	end()
 	read(t, ctx, client.Config{Endpoints: c.Endpoints()}, before)
 
-	for m, cause := range map[*cluster.Member]string{c.Meta[0]: fmt.Sprintf("ashlar-meta.json has format %d; this build knows 1", state.FeatureLevel), c.Block[0]: "has format 4; this program reads format 1"} {
+	for m, cause := range map[*cluster.Member]string{c.Meta[0]: fmt.Sprintf("ashlar-meta.json has format %d; this build knows 1", featurelevel.Automatic), c.Block[0]: "has format 4; this program reads format 1"} {
 		if err := m.Stop(); err != nil {
 			t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
 		}
@@ -105,7 +106,12 @@ func followUpgradePage(t *testing.T, released string) {
 			return err == nil && strings.Contains(out, part) == wanted
 		})
 	}
-	awaitNote("runs an earlier release", true)
+	oldNodes := "or earlier on blockserver"
+	if released == cluster.SecondRelease {
+		awaitNote("runs an earlier release", true)
+	} else {
+		oldNodes = "an earlier release still runs on blockserver"
+	}
 	page.follow("Back up the metadata")
 	end := load(t, p.ctx, p.config("app", allEndpoints))
 	// upgrade types the page's commands for its example on another host.
@@ -128,7 +134,7 @@ func followUpgradePage(t *testing.T, released string) {
 	for _, name := range append(slices.DeleteFunc(slices.Clone(metaHosts), func(name string) bool { return name == leader }), leader) {
 		upgrade("Upgrade the metaservers", "host2", name)
 	}
-	awaitNote("or earlier on blockserver", true)
+	awaitNote(oldNodes, true)
 	for _, name := range blockHosts {
 		p.awaitNode("the number of the node", p.host(name).address, func(n *pb.BlockNode) bool {
 			p.words["NODE"] = fmt.Sprint(n.GetNode())
@@ -137,6 +143,9 @@ func followUpgradePage(t *testing.T, released string) {
 		upgrade("Upgrade the blockservers", "host4", name)
 	}
 	p.awaitWhole()
+	awaitNote("ashlar cluster upgrade finalize", true)
+	page.follow("Hold the upgrade")
+	page.follow("Finalize the upgrade")
 	end()
 	p.await("today's feature level", func() bool { return p.status().GetFeatureLevel() == state.FeatureLevel })
 	awaitNote("finish the upgrade", false)

@@ -92,6 +92,8 @@ func TestDoctorNamesAnOlderMachine(t *testing.T) {
 	})
 	upgrade(two)
 	awaitNoFinding(one, "mixed-releases")
+	awaitFinding(one, "feature-level")
+	awaitPrinted(one, "finalized", "cluster", "upgrade", "finalize")
 	awaitNoFinding(one, "feature-level")
 }
 

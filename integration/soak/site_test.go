@@ -161,6 +161,7 @@ func (s *site) upgrade() {
 
 func (s *site) encrypt() {
 	wait.Until(s.t, "today's feature level", func() bool {
+		_, _ = s.hosts[0].Try("cluster", "upgrade", "finalize") // It is refused until all servers respond.
 		text, _ := s.hosts[0].Try("status", "-o", "json")
 		return strings.Contains(strings.ReplaceAll(text, " ", ""), fmt.Sprint(`"feature_level":`, state.FeatureLevel))
 	})
