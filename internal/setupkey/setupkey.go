@@ -1,17 +1,31 @@
 // Package setupkey derives the id of an access key that a setup file declares by name only. The CLI generates such ids,
-// and metaservers recognize them.
+// and metaservers recognize them. It also has the names of a server's first key.
 package setupkey
 
 import (
 	"crypto/sha256"
+	"fmt"
+	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
+
+// FirstName is the name of the key that a server is started with. The key gets ReplacedName when the server is started with
+// another one, and metaservers report it until it is revoked or renamed.
+const FirstName, ReplacedName = "first key", "replaced first key"
 
 // DeriveID returns the id of the access key with this name. All machines derive the same id, so only one of them
 // creates the key, and after a revocation the key's tombstone prevents them from creating it again.
 func DeriveID(cluster protocol.ID, name string) string {
 	sum := sha256.Sum256([]byte("ashlar setup key 1\x00" + cluster.String() + name))
 	return access.MakeID([10]byte(sum[:]))
+}
+
+// AdviseOnReplaced says what to do about a key that has ReplacedName.
+func AdviseOnReplaced(id string) string {
+	if strings.ContainsAny(id, "$&;|<>()*?[]{}#~!`\\") { // An id has no quotes.
+		id = "'" + id + "'"
+	}
+	return fmt.Sprintf("revoke it with `ashlar key revoke %s`, or keep it with `ashlar key set %[1]s --name NAME`", id)
 }

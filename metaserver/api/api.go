@@ -126,6 +126,8 @@ type Config struct {
 	Now func() time.Time
 	// RequireKeys rejects clients that present only a certificate with the role "client", without an access key.
 	RequireKeys bool
+	// MinIOAccess applies MinIO's rules of access to all requests. Above all, ACLs then allow nothing.
+	MinIOAccess bool
 	// Sealer returns the holder of the key that encrypts the secrets of access keys and protects access to blocks. nil
 	// selects the sealer of a cluster without TLS.
 	Sealer func() (*keys.Sealer, error)
@@ -161,7 +163,9 @@ type API struct {
 	clocks  clocks
 	secrets secretsCheck
 	roles   rolesCheck
-	joins   joins
+
+	replacedKeys replacedKeys
+	joins        joins
 	// identities handles the requests that manage users and roles, and also those for access keys.
 	identities *identity.Verbs
 	minio      *minioadmin.Server

@@ -140,6 +140,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	if facts.WellKnownKeys, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, findWellKnown); err != nil {
 		return nil, err
 	}
+	if facts.ReplacedKeys, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.findReplacedKeys); err != nil {
+		return nil, err
+	}
 	faults, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, rolesAge, a.checkIdentities)
 	if err != nil {
 		return nil, err

@@ -85,6 +85,8 @@ type Facts struct {
 	LostSecrets map[state.SecretKind]LostSecrets
 	// WellKnownKeys are the ids of the keys that have MinIO's default credentials.
 	WellKnownKeys []string
+	// ReplacedKeys are the ids of valid keys that were a server's first key before it was given another.
+	ReplacedKeys []string
 	// OpenRoles are the roles whose trust policies accept tokens of unrelated third parties.
 	OpenRoles []string
 	// RolesWithoutProvider trust an issuer that no provider of their owner has.
@@ -184,6 +186,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeRoles()
 	j.judgeSecrets()
 	j.judgeWellKnownKeys()
+	j.judgeReplacedKeys()
 	j.judgeBreakGlass()
 	j.judgeSchedules()
 	j.judgeEncryption()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -56,5 +57,11 @@ func (j *judge) judgeWellKnownKeys() {
 		j.add(warning, "default-credentials",
 			"with `ashlar minio`, set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, and restart; otherwise run `ashlar key rotate ID`",
 			"anybody can sign in with MinIO's well-known default credentials, as %s", strings.Join(j.WellKnownKeys, " or "))
+	}
+}
+
+func (j *judge) judgeReplacedKeys() {
+	for _, id := range j.ReplacedKeys {
+		j.add(warning, "replaced-first-key", setupkey.AdviseOnReplaced(id), "the server was given a new first key, but the former one, %s, still works", id)
 	}
 }

@@ -21,6 +21,9 @@ const maxEntries = 1000
 
 // Setup is the desired state of a cluster.
 type Setup struct {
+	// firstKey is the id of the key that a server is started with, or "".
+	firstKey string
+
 	cluster  []wanted[*cluster]
 	buckets  []wantedBucket
 	keys     []wantedKey

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -17,9 +18,6 @@ const (
 	AccessKeyVariable = "ASHLAR_SERVER_ACCESS_KEY"
 	SecretKeyVariable = "ASHLAR_SERVER_SECRET_KEY"
 )
-
-// firstKeyName is the name of the key that a server is started with.
-const firstKeyName = "first key"
 
 // FirstKeyGrants returns the grants of a server's first key. As the root key of other stores does, it lets an S3 client use
 // and configure all buckets.
@@ -70,7 +68,8 @@ func Load(from Sources) (s *Setup, err error) {
 	if err != nil || key.ID == "" {
 		return s, err
 	}
-	first := wantedKey{name: firstKeyName, id: key.ID, secret: access.ImportedSecret(key.SecretText()), grants: FirstKeyGrants(), onlyNew: true}
+	s.firstKey = key.ID
+	first := wantedKey{name: setupkey.FirstName, id: key.ID, secret: access.ImportedSecret(key.SecretText()), grants: FirstKeyGrants(), onlyNew: true}
 	if at := slices.IndexFunc(s.keys, func(k wantedKey) bool { return k.id == first.id }); at < 0 {
 		s.keys = append(s.keys, first)
 	} else if k := &s.keys[at]; k.secret == "" {

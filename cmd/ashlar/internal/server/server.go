@@ -210,7 +210,21 @@ func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
 	for _, warning := range done.Warnings {
 		s.logger.Warn(warning)
 	}
+	if err == nil {
+		s.warnOfReplacedKeys(ctx, c)
+	}
 	return err
+}
+
+// warnOfReplacedKeys does not stop the start, because a store that cannot write must still serve.
+func (s *runningServer) warnOfReplacedKeys(ctx context.Context, c *client.Client) {
+	warnings, err := s.cfg.Setup.MarkReplacedKeys(ctx, c)
+	for _, warning := range warnings {
+		s.logger.Warn(warning)
+	}
+	if err != nil {
+		s.logger.Warn("`ashlar doctor` may miss a replaced first key until the next start; check `ashlar key list`", "error", err)
+	}
 }
 
 func (s *runningServer) announce(ctx context.Context) error {

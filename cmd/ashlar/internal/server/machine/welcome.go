@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/metaserver"
 	metaadmin "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
@@ -90,7 +91,7 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 }
 
 func (m *Machine) createKey(ctx context.Context) (id, secret string, err error) {
-	made, err := admin.New(m.client).CreateKey(ctx, &pb.KeyCreateRequest{Name: "first key", Grants: apply.FirstKeyGrants()})
+	made, err := admin.New(m.client).CreateKey(ctx, &pb.KeyCreateRequest{Name: setupkey.FirstName, Grants: apply.FirstKeyGrants()})
 	return made.GetKey().GetId(), made.GetSecret(), err
 }
 

@@ -1,0 +1,46 @@
+package server
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+func TestReplacedFirstKey(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	plain := m.Env
+	expectFinding := func(ids ...string) {
+		t.Helper()
+		out, _ := m.Try("doctor", "-o", "json")
+		if out == "" || strings.Count(out, "replaced-first-key") != len(ids) {
+			t.Fatalf("want findings for %q:\n%s", ids, out)
+		}
+		for _, id := range ids {
+			advice := "ashlar key revoke " + id
+			expect(t, out, advice)
+			wait.Until(t, "the log says "+advice, func() bool { return strings.Contains(m.Log(), advice) })
+		}
+	}
+	restartWith := func(id string) {
+		m.Stop()
+		m.Env = append(slices.Clone(plain), "ASHLAR_SERVER_ACCESS_KEY="+id, "ASHLAR_SERVER_SECRET_KEY=the-long-secret-of-"+id)
+		m.Start("data")
+	}
+	printed := m.Start("data").AccessKey
+	expectFinding()
+	restartWith("one")
+	expectFinding(printed)
+	m.Run("key", "set", printed, "--name", "backups")
+	expectFinding()
+	restartWith("two")
+	expectFinding("one")
+	restartWith("one")
+	expectFinding("two")
+	m.Run("key", "revoke", "two")
+	expectFinding()
+}
