@@ -118,6 +118,8 @@ type Config struct {
 	Insecure bool
 	// RequireKeys rejects clients without an access key (package access). It requires that all connections use TLS.
 	RequireKeys bool
+	// MinIOAccess applies MinIO's rules of access to all requests. Above all, ACLs then allow nothing.
+	MinIOAccess bool
 	Logger      *slog.Logger
 
 	// Concurrency bounds the requests of clients in progress, and ConnsPerAddress the connections of one

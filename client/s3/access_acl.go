@@ -172,6 +172,9 @@ func (q *request) readACL(ownerID string) (client.ACL, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q.ignoresACLs() {
+		return orPrivate(nil, ownerID), checkIgnoredACL(q.http.Header, wanted)
+	}
 	if name := q.http.Header.Get(aclHeader); name != "" || !sent {
 		if name == "" || sent {
 			return nil, refuse("InvalidRequest", "send either the header x-amz-acl or a body, not both")
@@ -248,7 +251,8 @@ func refusePublic() error {
 // checkPublic refuses an ACL for everybody unless the gateway has AllowPublic, because the ACL would have no effect.
 func (q *request) checkPublic(acl client.ACL) error {
 	if !q.gateway.cfg.AllowPublic && slices.ContainsFunc(acl, func(g client.ACLEntry) bool { return g.Grantee == protocol.Everybody }) {
-		return refusePublic()
+		return refuse("AccessDenied",
+			"this gateway gives nobody access without a key; start it with --allow-public to apply public ACLs, or with --minio-access to ignore them")
 	}
 	return nil
 }

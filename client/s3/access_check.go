@@ -211,7 +211,7 @@ func (q *request) checkOwnACLs(bucketName, name string, n need) error {
 
 // isGranted reports whether the list allows permission to the caller.
 func (q *request) isGranted(acl client.ACL, permission string, rules accessRules) bool {
-	if permission == "" || rules.enforced {
+	if permission == "" || rules.enforced || q.ignoresACLs() {
 		return false
 	}
 	for _, g := range acl {

@@ -112,7 +112,7 @@ func (q *request) delegateToClient(h http.Header) error {
 			d.delegation.Verbs |= access.Special
 		}
 	}
-	if err := d.change(func(to *access.Delegation) { to.Facts = q.collectFacts(h) }); err != nil {
+	if err := d.change(func(to *access.Delegation) { to.Facts = q.factsOfMinIO(q.collectFacts(h)) }); err != nil {
 		return err
 	}
 	q.delegate, *q.http = d, *q.http.WithContext(client.ForDelegate(q.ctx(), d)) // q.http is a copy already

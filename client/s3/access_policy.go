@@ -85,7 +85,7 @@ func (q *request) getPolicyStatus() error {
 	if err != nil {
 		return err
 	}
-	public := isPublic(acl)
+	public := isPublic(acl) && !q.gateway.cfg.MinIOAccess
 	if s, found := b.Setting(policySetting); found {
 		policy, err := access.ParseBucketPolicy(s.Value, q.bucket)
 		if err != nil {

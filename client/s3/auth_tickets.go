@@ -67,6 +67,8 @@ type ticketOfKey struct {
 	actor  actor
 	// limitSubjects names the key, user and owner whose rate limits apply.
 	limitSubjects []string
+	// minioAccess is set if MinIO's rules of access apply to the key.
+	minioAccess bool
 	// given is when the gateway requested the delegation token, and fresh is how long further requests may reuse it.
 	given time.Time
 	fresh time.Duration
@@ -191,7 +193,7 @@ func (k *tickets) ask(ctx context.Context, s *signature, first access.Ticket) (*
 	t := &ticketOfKey{
 		ticket: access.Ticket(ans.GetTicket()), signingKey: ans.GetSigningKey(), owner: ans.GetOwner(), grants: grantsFromWire(ans.GetGrants()),
 		actor: actor{ans.GetParent(), ans.GetSession(), ans.GetSubject()}, given: now, fresh: keyMemory,
-		limitSubjects: ans.GetLimitSubjects(),
+		limitSubjects: ans.GetLimitSubjects(), minioAccess: ans.GetMinioAccess(),
 	}
 	if left := ans.GetSessionLeftMs(); left > 0 { // The ticket outlasts its session, but only for requests that have begun.
 		t.fresh = min(keyMemory, time.Duration(left)*time.Millisecond)

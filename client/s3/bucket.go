@@ -48,7 +48,7 @@ func (q *request) readNewBucket() (change client.BucketChange, err error) {
 	if err != nil {
 		return change, err
 	}
-	acl, err := cannedACL(q.http.Header.Get(aclHeader), q.caller(), q.caller())
+	acl, err := cannedACL(q.askedACL(), q.caller(), q.caller())
 	if err != nil {
 		return change, err
 	}

@@ -60,6 +60,9 @@ type Config struct {
 	KeepUploads time.Duration
 	// AllowPublic lets bucket policies and access control lists give access to everybody, without a key.
 	AllowPublic bool
+	// MinIOAccess applies MinIO's rules of access. Above all, the ACL of a new object or bucket is accepted and dropped,
+	// and stored ACLs allow nothing.
+	MinIOAccess bool
 	// CORSOrigins are the origins whose pages may send any request to buckets without CORS rules. Each may contain one *.
 	CORSOrigins []string
 	// NoSignatureV2 refuses Signature Version 2, which signs less of a request than version 4, with HMAC-SHA1.

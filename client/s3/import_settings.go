@@ -17,11 +17,13 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // settingReaders has the S3 subresource of each setting that carry.Import copies, and the function that converts the
@@ -208,7 +210,12 @@ func (s bucketSetting[T]) convert(_ *bucketImport, text []byte) ([]byte, error) 
 	return value, asInvalid(err)
 }
 
-func (b *bucketImport) convertPolicy(text []byte) ([]byte, error) {
+func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
+	if b.store.IsMinIO() {
+		if text, err = miniopolicy.MarkBucketPolicy(text); err != nil {
+			return nil, err
+		}
+	}
 	policy, err := access.ParseBucketPolicy(text, b.place.Into)
 	if err == nil && policy.IsPublic() {
 		if b.lacksBlock {
@@ -324,8 +331,11 @@ func (s importedSetting) hash(value []byte) string {
 	if len(value) == 0 {
 		return ""
 	}
-	var policy any
+	var policy map[string]any
 	if s.BucketProperty == carry.Policy && json.Unmarshal(value, &policy) == nil {
+		if policy["Id"] == miniopolicy.Imported { // An earlier release has imported the same policy without it.
+			delete(policy, "Id")
+		}
 		sortLists(policy)
 		value, _ = json.Marshal(policy) // It was JSON.
 	}
@@ -379,6 +389,14 @@ func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) erro
 			"MinIO allows browser requests from all origins by default, without CORS rules; if web pages use this bucket, start Ashlar with --cors-origins '*', or set rules with PutBucketCors")
 	}
 	there, here, last := s.hash(s.value), s.hash(value), b.memory.Brought[s.Name]
+	if s.BucketProperty == carry.PublicAccessBlock && there == "" && b.store.IsMinIO() {
+		// MinIO has no such setting, but behaves as with this one. It is set once, and only if it affects nothing else.
+		if here != "" || last != "" || b.memory.Shared || !b.writes() {
+			return nil
+		}
+		s.value, _ = (&pb.PublicAccessBlock{IgnorePublicAcls: true}).MarshalVT() // It cannot fail.
+		there = s.hash(s.value)
+	}
 	switch {
 	case there == here:
 	case there == "" && last == "": // It was added here.

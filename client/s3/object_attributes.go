@@ -37,7 +37,7 @@ func (q *request) readAttributes() (at attributes, err error) {
 	if writer != bucketOwner {
 		at.owner = writer
 	}
-	name := first(q.http.Header, aclHeader)
+	name := q.askedACL()
 	if passes, err := q.passesToBucketOwner(at.owner, name); passes || err != nil {
 		at.owner = ""
 		return at, err
@@ -107,6 +107,9 @@ func (q *request) storeOptions(at attributes, metadata map[string]string) []clie
 // begun before the bucket's migration.
 func (q *request) readUploadAttributes(upload client.Object) (attributes, error) {
 	o, err := q.gateway.old.WithAttributes(q.ctx(), upload)
+	if q.ignoresACLs() {
+		o.ACL = nil
+	}
 	return attributes{tags: o.Tags, acl: o.ACL, owner: o.Owner}, err
 }
 

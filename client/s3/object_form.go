@@ -69,7 +69,7 @@ func (q *request) postForm() error {
 	if err := q.limitSigned(); err != nil {
 		return err
 	}
-	h, err := headersOfForm(fields)
+	h, err := q.headersOfForm(fields)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ var formOnly = map[string]bool{
 }
 
 // headersOfForm turns the fields into the headers of an equivalent PUT.
-func headersOfForm(fields map[string]string) (http.Header, error) {
+func (q *request) headersOfForm(fields map[string]string) (http.Header, error) {
 	h := http.Header{}
 	for name, value := range fields {
 		switch {
@@ -211,7 +211,7 @@ func headersOfForm(fields map[string]string) (http.Header, error) {
 			h.Set(name, value)
 		}
 	}
-	return h, refuseHeaders(h, formUpload.headers)
+	return h, q.refuseHeaders(h, formUpload.headers)
 }
 
 // limitedFile reads the file of a form. It fails if the file is larger or smaller than the policy says.

@@ -61,7 +61,7 @@ func (q *request) route() error {
 	if q.operation, known = operationAt[at]; !known {
 		return notImplemented(strings.TrimSuffix(at.method+" of "+withArticle[level]+" with ?"+at.sub, " with ?"))
 	}
-	if err := refuseHeaders(q.http.Header, q.operation.headers); err != nil {
+	if err := q.refuseHeaders(q.http.Header, q.operation.headers); err != nil {
 		return err
 	}
 	if q.bucket == "" {

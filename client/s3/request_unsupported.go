@@ -69,7 +69,7 @@ var promises = []promise{
 	{prefix: copySource + "-"},
 	{prefix: "X-Amz-Rename-Source"},
 	{prefix: "X-Amz-Write-Offset-Bytes"},
-	{prefix: "X-Amz-Grant-"},
+	{prefix: grantHeaders},
 	{prefix: "X-Amz-Bucket-Namespace", kept: []string{"global"}},
 	{prefix: storageClassHeader, kept: []string{standardClass, reducedClass}},
 	// No object has annotations, so copying them and excluding them give the same result.
@@ -83,9 +83,9 @@ var (
 )
 
 // refuseHeaders responds with NotImplemented to a header that asks for a guarantee, unless the operation supports it.
-func refuseHeaders(h http.Header, served []string) error {
+func (q *request) refuseHeaders(h http.Header, served []string) error {
 	for name := range h {
-		if !strings.HasPrefix(name, "X-Amz-") {
+		if !strings.HasPrefix(name, "X-Amz-") || q.ignoresHeader(name) {
 			continue
 		}
 		at := slices.IndexFunc(promises, func(p promise) bool { return strings.HasPrefix(name, p.prefix) })

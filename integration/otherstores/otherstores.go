@@ -75,7 +75,8 @@ func choosePorts(t *testing.T, count int) (ports []string) {
 	return ports
 }
 
-func findProgram(t *testing.T, name string) string {
+// FindProgram returns the path of a program such as mc.
+func FindProgram(t *testing.T, name string) string {
 	for _, dir := range append(filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")), "") {
 		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
 			return path
@@ -89,7 +90,7 @@ func findProgram(t *testing.T, name string) string {
 }
 
 func start(t *testing.T, home, program string, args ...string) {
-	server := exec.Command(findProgram(t, program), args...)
+	server := exec.Command(FindProgram(t, program), args...)
 	server.Env = []string{
 		"HOME=" + home, "AWS_EC2_METADATA_DISABLED=true",
 		"MINIO_ROOT_USER=" + KeyID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",

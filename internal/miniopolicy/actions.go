@@ -175,7 +175,8 @@ func (t *translator) nameActions(s *statement, p part) {
 	for _, a := range p.actions {
 		isImplied := (a == access.GetObjectAttributes || a == access.GetObjectVersionAttributes) && has(access.GetObject) ||
 			(a == access.HeadBucket || a == access.ListenBucketNotification) && has(access.ListBucket)
-		if !isImplied {
+		// Decide wants an implied action named, as MinIO does.
+		if !isImplied || !t.denies() && a != access.HeadBucket && t.names(strings.TrimPrefix(a.String(), "s3:")) {
 			s.Action = append(s.Action, a.String())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -222,6 +223,9 @@ func (d *decider) evaluate(q access.Request, rules *access.Bucket, object *acces
 	}
 	if d.encryption != nil && storesObject(q.Action) {
 		q.Facts = slices.Concat(q.Facts, d.encryption)
+	}
+	if d.followsMinIO(rules.Policy) {
+		return miniopolicy.Decide(&c.Principal, q, rules, object)
 	}
 	return access.Decide(&c.Principal, q, rules, object)
 }

@@ -52,6 +52,7 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 		}
 	}
 	ans.IsOperator = sender.IsOperator()
+	ans.MinioAccess = ans.MinioAccess || a.cfg.MinIOAccess
 	return ans, nil
 }
 

@@ -127,7 +127,7 @@ func (d *decider) requireOrMissing(r access.Request) error {
 	switch found, err := state.FindReadable(d.view, d.cluster, r.Bucket, r.Name, r.VersionID); {
 	case err != nil:
 		return err
-	case found == nil && d.evaluate(access.Request{Action: access.ListBucket, Bucket: r.Bucket, Name: r.Name}, rules, nil).Allowed:
+	case found == nil && d.mayLearnOfMissing(r, rules):
 		return nil
 	case found != nil && found.Area == state.AreaCurrent && r.VersionID != "":
 		r.VersionID = ""

@@ -267,5 +267,6 @@ func (d *decider) sees(viewer *access.Principal, b *pb.BucketInfo) bool {
 	if b.GetState() != pb.BucketState_BUCKET_STATE_CREATED && c.via == nil && c.Owner == protocol.DefaultOwner && !c.IsUserOrRole() {
 		owner = c.Owner
 	}
-	return viewer.Sees(b.GetBucket(), owner) && (c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))
+	return viewer.Sees(b.GetBucket(), owner) && !d.isHiddenInMinIO(b.GetBucket()) &&
+		(c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))
 }

@@ -54,7 +54,7 @@ func itself(name string) string { return name }
 // seesName reports whether the caller's own permissions let it see a bucket's name.
 func (d *decider) seesName(bucket string) (bool, error) {
 	rules, err := d.rulesOf(bucket)
-	return err == nil && d.caller.Sees(bucket, rules.Owner), err
+	return err == nil && d.caller.Sees(bucket, rules.Owner) && !d.isHiddenInMinIO(bucket), err
 }
 
 // listBucketNames serves the older form of the list of buckets.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -152,6 +153,7 @@ func (v *Verbs) resolveIdentity(r state.Reader, cluster *record.Cluster, row sta
 		h.Actor.Role = row.GetName()
 	} else {
 		h.Actor.User = row.GetName()
+		h.Actor.IsFromMinIO = row.GetDescription() == miniopolicy.Imported
 	}
 	if inConsole && known.mirrorsAdmin {
 		h.Grants = access.Grants{{Verbs: access.Admin}}

@@ -71,6 +71,7 @@ func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.Key
 	for _, g := range signer.Grants { // users and sessions have none that hold by themselves
 		ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
 	}
+	ans.MinioAccess = signer.Actor != nil && signer.Actor.IsFromMinIO
 	actor := signer.Describe()
 	ans.Parent, ans.Session, ans.Subject = actor.GetParent(), actor.GetSession(), actor.GetSubject()
 	ans.LimitSubjects, err = v.LimitSubjects(ctx, signer.Holder)

@@ -69,15 +69,13 @@ type minioPrincipal struct {
 	differs              []difference
 }
 
-// difference has a pattern of calls that only MinIO allows, or with isWider only Ashlar, and what the import says of them.
+// difference has a pattern of calls that only MinIO allows, and what the import says of them.
 type difference struct {
 	calls, named string
-	isWider      bool
 }
 
 // These are differences of several principals.
 var (
-	ofAttributes = difference{calls: `\?attributes`, named: "s3:GetObject includes an object's attributes", isWider: true}
 	ofCopies     = difference{calls: `x-amz-copy-source`, named: "copying an object with its tags"}
 	ofLegalHolds = difference{calls: `x-amz-object-lock-legal-hold`, named: "an upload with a legal hold"}
 	ofACLs       = difference{calls: `^GET /app-logs/a/file\?acl`, named: "allows less about the ACLs of objects"}
@@ -85,17 +83,16 @@ var (
 
 // The policies are in testdata/minio-policies.
 var minioPrincipals = []minioPrincipal{
-	{id: "reader", policies: "readonly", differs: []difference{ofAttributes}},
+	{id: "reader", policies: "readonly"},
 	{id: "writer", policies: "writeonly", differs: []difference{ofLegalHolds}},
 	{id: "everything", policies: "readwrite"},
 	{id: "operator", policies: "consoleAdmin"},
 	{id: "observer", policies: "diagnostics"},
 	{id: "alice", policies: "home"},
-	{id: "bob", policies: "home finance-read", differs: []difference{ofAttributes, ofCopies}},
+	{id: "bob", policies: "home finance-read", differs: []difference{ofCopies}},
 	{id: "carol", policies: "readwrite no-purge"},
 	{id: "dave", policies: "teams", differs: []difference{ofACLs}},
 	{id: "erin", policies: "tagged", differs: []difference{
-		ofAttributes,
 		{calls: `^PUT \S+{secret}\?tagging`, named: "both the old and the new tags"},
 		{calls: `copy-source=/finance/audit/file x-amz-tagging-directive`, named: "also when it is copied"},
 	}},
@@ -103,11 +100,10 @@ var minioPrincipals = []minioPrincipal{
 	{id: "grace", policies: "readwrite hidden", differs: []difference{{calls: `^GET /(\?|finance\?versions)`, named: "policy hidden: statement 1 denies"}}},
 	{id: "heidi", policies: "until", differs: []difference{
 		{calls: `^(GET|HEAD) /finance/`, named: "date or time are not supported"},
-		{calls: `^(GET|HEAD) /people/alice/file.missing`, named: "that an object is missing", isWider: true},
 	}},
 	{id: "ivan", policies: "all-but-finance"},
 	{id: "judy", policies: "basic", differs: []difference{
-		ofAttributes, ofCopies, ofLegalHolds,
+		ofCopies, ofLegalHolds,
 		{calls: `x-amz-object-lock-mode`, named: "the days of a retention also in an upload"},
 		{calls: `retention x-amz-bypass`, named: "shortening a retention"},
 	}},
@@ -196,7 +192,7 @@ func TestIdentitiesOfMinIO(plain *testing.T) {
 				there, errThere := stores[0].allows(t.Context(), call, p.key())
 				here, errHere := stores[1].allows(t.Context(), call, p.key())
 				i := slices.IndexFunc(p.differs, func(d difference) bool {
-					return d.isWider == here && regexp.MustCompile(d.calls).MatchString(string(call))
+					return !here && regexp.MustCompile(d.calls).MatchString(string(call))
 				})
 				switch err := cmp.Or(errThere, errHere); {
 				case err != nil:

@@ -11,7 +11,7 @@ import (
 func (p *plan) warnOfLimits() {
 	for _, one := range [][2]string{
 		{miniopolicy.NoSnapshots, "snapshots and point-in-time reads, which MinIO lacks"},
-		{miniopolicy.NoUploadACLs, "uploads with an ACL such as public-read, which MinIO ignores"},
+		{miniopolicy.NoUploadACLs, "ACLs through Ashlar's own API, while those of S3 uploads are ignored as in MinIO"},
 	} {
 		if slices.ContainsFunc(p.users, func(x *item) bool {
 			return slices.ContainsFunc(x.want.InlinePolicies, func(inline *pb.InlinePolicy) bool { return inline.Name == one[0] })

@@ -24,12 +24,10 @@ const parallel = 16
 
 // Differences lists the differences between MinIO's and Ashlar's authorization that no policy can remove.
 var Differences = []string{
-	"a bucket's policy also applies to users, not only to anonymous requests",
-	"the ACL that comes with an upload takes effect, or the upload is refused",
-	"the list of buckets includes every bucket that a user's policies cover, and may be empty",
-	"a listing without a prefix and one with the empty prefix are the same",
-	"s3:GetObject includes an object's attributes, and s3:ListBucket a bucket's events",
-	"s3:ListBucket is enough to be told that an object is missing",
+	"a Deny in a bucket's policy also applies to users, not only to anonymous requests",
+	"a bucket's policy must name the actions for versions and ACLs",
+	"a listing without a prefix must also be allowed with the empty prefix",
+	"s3:GetObjectAttributes counts only in a statement that also allows s3:GetObject",
 	"copying an object with its tags needs s3:GetObjectTagging",
 	"an upload with a legal hold needs s3:PutObjectLegalHold, and shortening a retention both s3:PutObjectRetention and s3:BypassGovernanceRetention",
 }

@@ -29,7 +29,16 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 	if line.Bitnami {
 		defaultID, defaultSecret = "minio", "miniosecret"
 	} else if (id == "") != (secret == "") {
-		return refuse("set both MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or neither")
+		return refuse("set both MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or neither; the Docker secrets access_key and secret_key count as these")
+	}
+	switch {
+	case secret != "":
+	case v.envFile != "" && !v.envFileHasValues:
+		return refuse("MINIO_CONFIG_ENV_FILE: %s is empty or sets no MINIO_* variable, so root would get MinIO's well-known default credentials; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD in it", v.envFile)
+	case v.envFile != "":
+		s.warn("MINIO_CONFIG_ENV_FILE: %s sets no MINIO_ROOT_PASSWORD, so the default credentials apply", v.envFile)
+	case v.empty["MINIO_ROOT_PASSWORD"] || v.empty["MINIO_SECRET_KEY"]:
+		s.warn("the variable with root's password is set but empty, so the default credentials apply; check the environment file that should fill it")
 	}
 	s.root = rootUser{cmp.Or(id, defaultID), cmp.Or(secret, defaultSecret), secret == ""}
 	if _, err := access.NewKey(s.root.id, s.root.secret); err != nil {

@@ -35,6 +35,9 @@ type CommandLine struct {
 	Address, ConsoleAddress, CertsDir, ConfigDir string
 	// Bitnami is set if no subcommand was given, as in Bitnami's MinIO image. That image's defaults then apply.
 	Bitnami bool
+
+	// root replaces / in tests.
+	root string
 }
 
 // Start describes the equivalent start of `ashlar server`.
@@ -45,6 +48,8 @@ type Start struct {
 	// RootKey encrypts the disks, unless it is nil.
 	RootKey  *atrest.RootKey
 	Warnings []string
+	// PresetFiles are the files that were read because MinIO's image reads them.
+	PresetFiles []string
 
 	root    rootUser
 	buckets []defaultBucket
@@ -58,11 +63,11 @@ type Start struct {
 // Translate converts MinIO's command line and environment (as from os.Environ) into settings for `ashlar server`. It
 // returns InvalidArgument if Ashlar cannot honor them safely.
 func Translate(line CommandLine, environ []string) (*Start, error) {
-	v, err := readVariables(environ)
+	v, err := readVariables(line, environ)
 	if err != nil {
 		return nil, err
 	}
-	s := &Start{Flags: map[string]string{"allow-public": "true"}, seen: map[string]bool{}}
+	s := &Start{Flags: map[string]string{"allow-public": "true", "minio-access": "true"}, seen: map[string]bool{}}
 	for _, step := range []func(CommandLine, *variables) error{
 		s.findDisks, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity, s.readDefaultBuckets,
 	} {
@@ -70,6 +75,7 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 			return nil, cmp.Or(v.err, err)
 		}
 	}
+	s.reportPresets(v)
 	return s, s.reportUnused(v)
 }
 
@@ -169,6 +175,10 @@ func exists(path string) bool {
 
 // readEncryption uses MinIO's static key as the root key. Both are 32 bytes in Base64.
 func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
+	source, undo := "MINIO_KMS_SECRET_KEY", "unset the variable"
+	if path := v.unused[source+"_FILE"]; path != "" {
+		source, undo = "the key in "+path, "set MINIO_KMS_SECRET_KEY_FILE to an empty value to stay unencrypted"
+	}
 	value := v.take("MINIO_KMS_SECRET_KEY")
 	if value == "" {
 		return nil
@@ -176,10 +186,11 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 	v.take("MINIO_KMS_AUTO_ENCRYPTION") // Every object is encrypted.
 	_, key, _ := strings.Cut(value, ":")
 	if s.RootKey, err = atrest.ParseRootKey([]byte(key)); err != nil {
-		return refuse("MINIO_KMS_SECRET_KEY must have the form NAME:KEY, with a key of 32 bytes in Base64")
+		return refuse("%s must have the form NAME:KEY, with a key of 32 bytes in Base64", source)
 	}
 	if len(s.unencrypted) > 0 {
-		return refuse("MINIO_KMS_SECRET_KEY asks for encryption, but the store in %s was created without it; unset the variable, or start on an empty folder and copy the buckets with `ashlar import`", s.unencrypted[0])
+		return refuse("%s asks for encryption, but the store in %s was created without it; %s, or start on an empty folder and copy the buckets with `ashlar import`",
+			source, s.unencrypted[0], undo)
 	}
 	return nil
 }

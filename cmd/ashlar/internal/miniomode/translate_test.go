@@ -11,10 +11,18 @@ import (
 func keepNames(names ...string) ([]string, error) { return names, nil }
 
 func TestTranslate(t *testing.T) {
-	t.Chdir(t.TempDir())
+	top := t.TempDir()
+	t.Chdir(top)
+	const inherited = "MINIO_ACCESS_KEY_FILE=access_key MINIO_SECRET_KEY_FILE=secret_key MINIO_ROOT_USER_FILE=access_key " +
+		"MINIO_ROOT_PASSWORD_FILE=secret_key MINIO_KMS_SECRET_KEY_FILE=kms_master_key MINIO_CONFIG_ENV_FILE=config.env "
+	const ann = "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=password "
 	for path, content := range map[string]string{
 		"old/.minio.sys/format.json": "", "tls/.minio/certs/public.crt": "", "half/.minio/certs/private.key": "",
 		"password": "from-a-file\n", "env": "# comment\nexport MINIO_REGION=\"north\"\n",
+		"swarm/run/secrets/access_key": "swarm\n", "swarm/run/secrets/secret_key": "from-a-secret\n",
+		"swarm/run/secrets/kms_master_key": "name:" + strings.Repeat("A", 43) + "=\n",
+		"blank/run/secrets/kms_master_key": "", "one/run/secrets/secret_key": "from-a-secret",
+		"mounted/config.env": strings.ReplaceAll(ann, " ", "\n"), "empty/config.env": "# comment\nMINIO_ROOT_PASSWORD=\n",
 	} {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
@@ -24,10 +32,10 @@ func TestTranslate(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		folders, environ, want, never string
-		isRefused                     bool
+		root, folders, environ, want, never string
+		isRefused                           bool
 	}{
-		{folders: "data", want: "allow-http:true allow-public:true cors-origins:* s3-listen::9000"},
+		{folders: "data", want: "allow-http:true allow-public:true cors-origins:* minio-access:true s3-listen::9000"},
 		{folders: "data", want: "well-known"},
 		{folders: "data", environ: "MINIO_ACCESS_KEY=old MINIO_SECRET_KEY=password", want: "{old password", never: "well-known"},
 		{folders: "data", environ: "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD_FILE=password", want: "{ann from-a-file"},
@@ -40,7 +48,22 @@ func TestTranslate(t *testing.T) {
 		{folders: "data", environ: "MINIO_KMS_AUTO_ENCRYPTION=off", want: "MINIO_KMS_AUTO_ENCRYPTION"},
 		{folders: "a b c d", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:2", want: "replication factor is 3"},
 		{environ: "MINIO_DATA_DIR=data", want: "{minio miniosecret"},
-		{environ: "MINIO_DATA_DIR=data MINIO_API_PORT_NUMBER=9100", want: "console-listen::9001 cors-origins:* s3-listen::9100"},
+		{environ: "MINIO_DATA_DIR=data MINIO_API_PORT_NUMBER=9100", want: "console-listen::9001 cors-origins:* minio-access:true s3-listen::9100"},
+
+		{root: "swarm", folders: "data", want: "{swarm from-a-secret false} [] encrypts:true"},
+		{root: "swarm", folders: "data", environ: inherited + ann, want: "{swarm from-a-secret", never: "encrypts:false"},
+		{root: "swarm", folders: "data", environ: "MINIO_KMS_SECRET_KEY_FILE=", want: "encrypts:false"},
+		{root: "swarm", folders: "data", environ: ann + "MINIO_ROOT_USER_FILE= MINIO_ROOT_PASSWORD_FILE=", want: "{ann password"},
+		{root: "mounted", folders: "data", want: "{ann password"},
+		{root: "empty", folders: "data", environ: ann, want: "{ann password"},
+		{folders: "data", environ: inherited + ann, want: "{ann password false} [these presets"},
+		{folders: "data", environ: "MINIO_CONFIG_ENV_FILE=env", want: "env sets no MINIO_ROOT_PASSWORD"},
+		{folders: "data", environ: "MINIO_ROOT_USER= MINIO_ROOT_PASSWORD=", want: "set but empty"},
+		{isRefused: true, root: "empty", folders: "data", want: "config.env is empty"},
+		{isRefused: true, root: "blank", folders: "data", want: "kms_master_key"},
+		{isRefused: true, root: "one", folders: "data", want: "access_key"},
+		{isRefused: true, folders: "data", environ: "MINIO_CONFIG_ENV_FILE=missing.env", want: "missing.env"},
+		{isRefused: true, folders: "data", environ: "MINIO_KMS_SECRET_KEY_FILE=misspelled", want: "misspelled"},
 
 		{isRefused: true, folders: "data old", want: "ashlar import"},
 		{isRefused: true, folders: "http://a:9000/d http://b:9000/d", want: "ashlar server /d --listen THIS_HOST --peers a,b "},
@@ -56,11 +79,11 @@ func TestTranslate(t *testing.T) {
 		{isRefused: true, folders: "data", environ: "MINIO_SCHEME=https MINIO_CERTS_DIR=none", want: "public.crt"},
 		{isRefused: true, folders: "data", environ: "MINIO_BROWSER=of", want: "on or off"},
 	} {
-		line := CommandLine{Folders: strings.Fields(c.folders), Bitnami: c.folders == "", Expand: keepNames}
+		line := CommandLine{Folders: strings.Fields(c.folders), Bitnami: c.folders == "", Expand: keepNames, root: filepath.Join(top, c.root)}
 		s, err := Translate(line, strings.Fields("HOME=. "+c.environ))
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprint(s.Flags, s.root, s.Warnings)
+			got = fmt.Sprint(s.Flags, s.root, s.Warnings, " encrypts:", s.RootKey != nil)
 		}
 		if (err != nil) != c.isRefused || !strings.Contains(got, c.want) || c.never != "" && strings.Contains(got, c.never) {
 			t.Errorf("%+v: got %s", c, got)

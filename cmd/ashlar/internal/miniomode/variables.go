@@ -19,7 +19,15 @@ const variablePrefix = "MINIO_"
 // variables has the MINIO_* variables that have not been used yet.
 type variables struct {
 	unused map[string]string
-	home   string
+	// empty has the variables that are set, but have no value.
+	empty      map[string]bool
+	home, root string
+	// envFile is the file of MINIO_CONFIG_ENV_FILE, if any. envFileHasValues is set if it gives a MINIO_* variable a value.
+	envFile          string
+	envFileHasValues bool
+	// These are the results of applyPreset.
+	foundPresets, absentPresets []string
+	closedFolder                string
 	// err is the first error in reading a value.
 	err error
 }
@@ -30,7 +38,7 @@ func ListVariables(environ []string) []string {
 }
 
 func parseEnviron(environ []string) *variables {
-	v := &variables{unused: map[string]string{}}
+	v := &variables{unused: map[string]string{}, empty: map[string]bool{}}
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
 		v.add(name, value)
@@ -41,7 +49,9 @@ func parseEnviron(environ []string) *variables {
 func (v *variables) add(name, value string) {
 	if name == "HOME" {
 		v.home = value
-	} else if strings.HasPrefix(name, variablePrefix) && value != "" {
+	} else if value == "" {
+		v.empty[name] = true
+	} else if strings.HasPrefix(name, variablePrefix) {
 		v.unused[name] = value
 	}
 }
@@ -56,16 +66,27 @@ func (v *variables) findHome() string {
 	return v.home
 }
 
-// readVariables lets the file in MINIO_CONFIG_ENV_FILE override the environment.
-func readVariables(environ []string) (*variables, error) {
+func readVariables(line CommandLine, environ []string) (*variables, error) {
 	v := parseEnviron(environ)
-	path := v.take("MINIO_CONFIG_ENV_FILE")
+	v.root = cmp.Or(line.root, "/")
+	v.applyPreset(line, envFileVariable, presetEnvFile)
+	if err := v.readEnvFile(v.take(envFileVariable)); err != nil {
+		return nil, err
+	}
+	for _, p := range presetSecrets {
+		v.applyPreset(line, p.variable, p.file, secretsFolder)
+	}
+	return v, nil
+}
+
+// readEnvFile lets the file in MINIO_CONFIG_ENV_FILE override the environment.
+func (v *variables) readEnvFile(path string) error {
 	if path == "" {
-		return v, nil
+		return nil
 	}
 	content, err := textfile.Read(path)
 	if err != nil {
-		return nil, refuse("MINIO_CONFIG_ENV_FILE: %w", err)
+		return refuse("MINIO_CONFIG_ENV_FILE: %w", err)
 	}
 	for i, line := range strings.Split(string(content), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
@@ -73,15 +94,17 @@ func readVariables(environ []string) (*variables, error) {
 		}
 		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		if !found {
-			return nil, refuse("MINIO_CONFIG_ENV_FILE: line %d of %s must have the form NAME=VALUE", i+1, path)
+			return refuse("MINIO_CONFIG_ENV_FILE: line %d of %s must have the form NAME=VALUE", i+1, path)
 		}
 		value = strings.TrimSpace(value)
 		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
 			value = value[1:last]
 		}
 		v.add(strings.TrimSpace(name), value)
+		v.envFileHasValues = v.envFileHasValues || value != "" && strings.HasPrefix(strings.TrimSpace(name), variablePrefix)
 	}
-	return v, nil
+	v.envFile = path
+	return nil
 }
 
 // take returns the value of the first name that is set, and marks it as used. NAME_FILE takes precedence over NAME.
@@ -90,7 +113,7 @@ func (v *variables) take(names ...string) string {
 		if path := v.unused[name+"_FILE"]; path != "" {
 			delete(v.unused, name+"_FILE")
 			if !filepath.IsAbs(path) && !exists(path) {
-				path = filepath.Join("/run/secrets", path) // the name of a Docker secret
+				path = filepath.Join(v.root, secretsFolder, path) // the name of a Docker secret
 			}
 			value, err := keyfile.ReadSecret(path)
 			if err != nil {

@@ -152,6 +152,9 @@ func (f *serverFlags) logMinIO(a *app.App, log *slog.Logger) {
 		return
 	}
 	log.Info("this is Ashlar, not MinIO; it has translated MinIO's settings", "equivalent", f.cfg.Command)
+	if files := f.minio.PresetFiles; len(files) > 0 {
+		log.Info("reading the files that MinIO's image reads by default", "files", strings.Join(files, ","))
+	}
 	if f.minio.RootKey != nil {
 		log.Info("MINIO_KMS_SECRET_KEY encrypts the disks; other commands need its part after the colon in --root-key-file")
 	}
@@ -159,7 +162,12 @@ func (f *serverFlags) logMinIO(a *app.App, log *slog.Logger) {
 	if f.gateway.allowHTTP {
 		open = append(open, "plain HTTP on "+f.s3Listen)
 	}
-	if f.gateway.allowPublic {
+	if f.gateway.minioAccess {
+		log.Info("ACLs such as public-read are ignored, as in MinIO; with " + config.EnvName("server.minio-access") + "=false they take effect")
+	}
+	if f.gateway.allowPublic && f.gateway.minioAccess {
+		open = append(open, "bucket policies can make objects public")
+	} else if f.gateway.allowPublic {
 		open = append(open, "bucket policies and ACLs can make objects public")
 	}
 	if slices.Contains(f.gateway.corsOrigins, "*") {

@@ -34,6 +34,7 @@ type gatewayFlags struct {
 	websiteExclude                        []string
 	keepUploads, stallTimeout             time.Duration
 	allowHTTP, allowPublic, noSignatureV2 bool
+	minioAccess                           bool
 
 	// The method check fills in the defaults of limits, and sets the fields below.
 	limits gateway.Limits
@@ -66,6 +67,7 @@ func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.stallTimeout, "stall-timeout", s3.DefaultStallTimeout, "abort a request whose client sends or receives nothing for this `time`")
 	flags.DurationVar(&f.keepUploads, "keep-uploads", s3.DefaultKeepUploads, "delete multipart uploads that began this long ago and were never completed")
 	flags.BoolVar(&f.allowPublic, "allow-public", false, "let bucket policies and ACLs such as public-read give access to everybody, without a key")
+	flags.BoolVar(&f.minioAccess, "minio-access", false, "apply MinIO's rules of access: ACLs are ignored, and public bucket policies give users nothing")
 	flags.StringSliceVar(&f.corsOrigins, "cors-origins", nil,
 		"`origins` whose pages may use buckets that have no CORS rules, such as https://app.example.com, or * for all")
 	flags.BoolVar(&f.noSignatureV2, "no-signature-v2", false, "refuse Signature Version 2, which boto3 uses for presigned URLs and forms by default")
@@ -122,7 +124,7 @@ func (f *gatewayFlags) checkWebsites() error {
 func (f *gatewayFlags) config(logger *slog.Logger) server.GatewayConfig {
 	return server.GatewayConfig{
 		S3: s3.Config{
-			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, Logger: logger,
+			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, MinIOAccess: f.minioAccess, Logger: logger,
 			StallTimeout: f.stallTimeout, NoSignatureV2: f.noSignatureV2, TrustedProxies: f.proxies, CORSOrigins: f.corsOrigins,
 			Websites: s3.Websites{Domain: cmp.Or(f.websiteDomain, f.domain), Reserved: f.websiteExclude},
 		},

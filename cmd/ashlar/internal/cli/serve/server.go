@@ -171,6 +171,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	limits := f.gateway.limits
 	limits.Cache += f.cfg.MetadataCache * int64(cmp.Or(len(f.cfg.MetadataDirs), len(f.cfg.Disks))) // each disk may have a metaserver
 	app.LimitMemory(gateway.FindResources().HeapTarget(limits))
+	f.cfg.MinIOAccess = f.gateway.minioAccess
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),

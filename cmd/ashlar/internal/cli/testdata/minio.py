@@ -106,8 +106,9 @@ def say(*words):
 
 
 def in_order(policy):
-    """MinIO sends the lists of a policy in another order each time."""
-    return json.loads(policy, object_hook=lambda o: {k: sorted(v, key=str) if isinstance(v, list) else v for k, v in o.items()})
+    """MinIO sends the lists of a policy in another order each time. The import adds an Id."""
+    return json.loads(policy, object_hook=lambda o: {
+        k: sorted(v, key=str) if isinstance(v, list) else v for k, v in sorted(o.items()) if (k, v) != ("Id", "imported from MinIO")})
 
 
 def show_version(bucket, version):

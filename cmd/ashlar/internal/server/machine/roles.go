@@ -426,6 +426,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*met
 		ClientListen: m.cfg.listenAddress(clientPorts + n), ClientAdvertise: m.cfg.address(clientPorts + n),
 		RaftListen: m.cfg.listenAddress(raftPorts + n), RaftAdvertise: m.cfg.address(raftPorts + n),
 		AdminListen: m.cfg.listenAddress(adminPorts + n), AdminAdvertise: m.cfg.address(adminPorts + n),
+		MinIOAccess:  m.cfg.MinIOAccess,
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
 	}

@@ -1,0 +1,50 @@
+package s3
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// MinIO accepts any ACL with a new object or bucket, and ignores it. So its applications send public-read for data that
+// has always been private.
+
+const grantHeaders = "X-Amz-Grant-"
+
+func (q *request) ignoresACLs() bool {
+	return q.gateway.cfg.MinIOAccess || q.ticket != nil && q.ticket.minioAccess
+}
+
+// askedACL returns the name of the canned ACL that a new object or bucket gets, or "".
+func (q *request) askedACL() string {
+	if q.ignoresACLs() {
+		return ""
+	}
+	return first(q.http.Header, aclHeader)
+}
+
+func (q *request) ignoresHeader(name string) bool {
+	return q.ignoresACLs() && strings.HasPrefix(name, grantHeaders)
+}
+
+// checkIgnoredACL refuses the requests to set an ACL that MinIO refuses. It takes all others to mean private.
+func checkIgnoredACL(h http.Header, body xmlACL) error {
+	if name := first(h, aclHeader); name == "private" || name == "" && len(body.Grants) > 0 && body.Grants[0].Permission == protocol.PermissionAll {
+		return nil
+	}
+	return refuse("NotImplemented", "MinIO's rules of access apply, so only the ACL private can be set; give access with a policy")
+}
+
+// factsOfMinIO appends what the metaservers need to apply MinIO's rules.
+func (q *request) factsOfMinIO(facts access.Facts) access.Facts {
+	if q.gateway.cfg.MinIOAccess {
+		facts = append(facts, miniopolicy.FactOfRules)
+	}
+	if (q.operation.action.IsListing() || q.operation.action == access.HeadBucket) && !q.query.Has("prefix") {
+		facts = append(facts, miniopolicy.FactOfNoPrefix)
+	}
+	return facts
+}

@@ -1,0 +1,33 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// followsMinIO reports whether MinIO's rules of access apply to the caller in a bucket with this policy, which may be
+// nil. A server or its gateway can ask for them. Imported users and bucket policies have them on every server.
+func (d *decider) followsMinIO(policy *access.Policy) bool {
+	c := &d.caller
+	return d.api.cfg.MinIOAccess || slices.Contains(c.Facts, miniopolicy.FactOfRules) ||
+		c.Actor != nil && c.Actor.IsFromMinIO || c.IsAnonymous() && policy.ID() == miniopolicy.Imported
+}
+
+// isHiddenInMinIO reports whether MinIO's rules keep a bucket out of the caller's list of buckets.
+func (d *decider) isHiddenInMinIO(bucket string) bool {
+	return d.caller.IsUserOrRole() && d.followsMinIO(nil) && !miniopolicy.ShowsBucket(&d.caller.Principal, bucket)
+}
+
+// mayLearnOfMissing reports whether a caller who may not make the request r is told that its object does not exist.
+// MinIO tells that only to an anonymous reader who may list the whole bucket.
+func (d *decider) mayLearnOfMissing(r access.Request, rules *access.Bucket) bool {
+	lists := func(prefix string) bool {
+		return d.evaluate(access.Request{Action: access.ListBucket, Bucket: r.Bucket, Name: prefix, OmitsPrefix: prefix == ""}, rules, nil).Allowed
+	}
+	if c := &d.caller; d.followsMinIO(rules.Policy) && (c.IsUserOrRole() || c.IsAnonymous() && (r.Action != access.GetObject || !lists(""))) {
+		return false
+	}
+	return lists(r.Name)
+}
