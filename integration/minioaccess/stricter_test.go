@@ -1,0 +1,67 @@
+package minioaccess
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// refusal is a call that MinIO allows, with Ashlar's response.
+type refusal struct {
+	*world
+	key, bucket, call string
+	response
+}
+
+func (r refusal) is(pattern string) bool { return regexp.MustCompile(pattern).MatchString(r.call) }
+
+func (r refusal) says(pattern string) bool { return regexp.MustCompile(pattern).MatchString(r.body) }
+
+// rules returns the policies by which MinIO has decided.
+func (r refusal) rules() string {
+	if r.key == anonymous {
+		return r.policies[r.bucket]
+	}
+	return r.policies[r.key]
+}
+
+// stricter has the cases of the manual's list, by their first words there.
+var stricter = []struct {
+	name    string
+	applies func(refusal) bool
+}{
+	{"Statements that cannot be translated", func(r refusal) bool { return r.untranslated[r.key] }},
+	{"A Deny in a bucket policy", func(r refusal) bool {
+		isSigned := r.key != anonymous || r.says("the key "+root)
+		return isSigned && (r.says(`bucket\S+ policy denies`) || r.is(`^HEAD|\?delete`) && strings.Contains(r.policies[r.bucket], "Deny"))
+	}},
+	{"Anonymous requests for versions or ACLs", func(r refusal) bool { return r.key == anonymous && r.is(`versionId|\?versions|\?acl`) }},
+	{"A Deny of listings or of tags", func(r refusal) bool {
+		return r.says(`s3:(ListBucketVersions|ListAllMyBuckets|PutObjectTagging) .* denies`)
+	}},
+	{"Copying an object with its tags", func(r refusal) bool { return r.is("copy-source") && r.says("tags|Tagging") }},
+	{"A listing without a prefix", func(r refusal) bool {
+		return r.says("s3:ListBucket") && !r.is("prefix=") && strings.Contains(r.rules(), "s3:prefix")
+	}},
+	{"Reading attributes", func(r refusal) bool { return r.is(`\?attributes`) }},
+}
+
+func explain(r refusal) string {
+	for _, c := range stricter {
+		if c.applies(r) {
+			return "refused as listed: " + c.name
+		}
+	}
+	return unlisted
+}
+
+func TestManualListsWhatIsStricter(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/minio.md")
+	must(t, err)
+	for _, c := range stricter {
+		if !strings.Contains(string(page), "\n- **"+c.name) {
+			t.Errorf("the manual does not list %q", c.name)
+		}
+	}
+}

@@ -1,0 +1,172 @@
+package minioaccess
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/server"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+var ashlar string
+
+func TestMain(m *testing.M) {
+	if !tier.Includes(tier.Full) { // No test needs the binary.
+		os.Exit(m.Run())
+	}
+	os.Exit(cluster.PlainMain(func(binary string) int {
+		ashlar = binary
+		return m.Run()
+	}))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+const users, serviceAccounts, maxDraws = 10, 6, 100
+
+// world has the three stores, and what they were given.
+type world struct {
+	dice
+	t                     *testing.T
+	minio, mode, imported *store
+	keys                  []string
+	// policies has the texts of all policies that apply to a key or a bucket.
+	policies map[string]string
+	// untranslated has the keys with a policy that MinIO mode has refused. The import narrows such a policy, and says so.
+	untranslated map[string]bool
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{dice: dice{chance.New(t)}, t: t, policies: map[string]string{}, untranslated: map[string]bool{}}
+	mode, importer := server.NewMachine(t, ashlar, nil), server.NewMachine(t, ashlar, nil)
+	mode.Env = append(mode.Env, "MINIO_ROOT_USER="+root, "MINIO_ROOT_PASSWORD="+secretOf(root))
+	mode.LaunchRole("minio", "server", "data", "--address", "127.0.0.1:0", "-o", "json")
+	keyFile := w.writeFile(root + ":" + secretOf(root))
+	importer.Launch("data", "--allow-public", "--key-file", keyFile)
+	w.minio = &store{t, "MinIO", otherstores.StartMinIO(t), t.TempDir()}
+	w.mode = &store{t, "MinIO mode", mode.Await().Endpoint, t.TempDir()}
+	w.imported = &store{t, "the imported store", importer.Await().Endpoint, t.TempDir()}
+	w.addBuckets()
+	w.addUsers()
+	w.addServiceAccounts()
+
+	must(t, w.minio.admin("cluster", "iam", "export", "store"))
+	const partial = 10
+	out, err := importer.Try("import", "--identities", filepath.Join(w.minio.home, "store-iam-info.zip"), "--root-user", root)
+	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != partial) {
+		t.Fatal(out, err)
+	}
+	importer.Run("import", w.minio.endpoint, "--source-key", keyFile)
+	importer.Run("import", w.minio.endpoint, "--source-key", keyFile, "--verify")
+	return w
+}
+
+func (w *world) writeFile(text string) string {
+	path := filepath.Join(w.t.TempDir(), "file")
+	must(w.t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func (w *world) addBuckets() {
+	both := func(call string) {
+		w.minio.sendAsRoot(call)
+		w.mode.sendAsRoot(call)
+	}
+	for i, bucket := range buckets {
+		both("PUT /" + bucket + " " + w.drawACL())
+		if strings.HasPrefix(bucket, "team-") {
+			both("PUT /" + bucket + "?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+		}
+		for _, folder := range folders {
+			both("PUT /" + bucket + "/" + folder + "/file <data/> " + w.drawACL() + " " + w.drawTags())
+		}
+		if i >= 2 {
+			w.policies[bucket] = w.drawAccepted(bucket, func(policy string) bool {
+				call := "PUT /" + bucket + "?policy " + policy
+				return w.minio.send(root, call).isAllowed() && w.mode.send(root, call).isAllowed()
+			})
+		}
+	}
+}
+
+func (w *world) drawAccepted(bucket string, accepts func(policy string) bool) string {
+	for range maxDraws {
+		if policy := w.drawPolicy(bucket); accepts(policy) {
+			return policy
+		}
+	}
+	w.t.Fatal("no policy is accepted")
+	return ""
+}
+
+// addPolicy runs a command of mc that ends with the file of a new policy for this key.
+func (w *world) addPolicy(key string, command ...string) {
+	policy := w.drawAccepted("", func(policy string) bool { return w.minio.admin(append(command, w.writeFile(policy))...) == nil })
+	w.policies[key] += policy
+	if err := w.mode.admin(append(command, w.writeFile(policy))...); err != nil && strings.Contains(err.Error(), "cannot be translated") {
+		w.untranslated[key] = true
+	} else {
+		must(w.t, err)
+	}
+}
+
+func (w *world) administer(args ...string) {
+	must(w.t, errors.Join(w.minio.admin(args...), w.mode.admin(args...)))
+}
+
+func (w *world) addUsers() {
+	for i := range users {
+		user := fmt.Sprint("user", i)
+		w.keys = append(w.keys, user)
+		w.administer("user", "add", "store", user, secretOf(user))
+		attach := []string{"policy", "attach", "store"}
+		if i == 0 || w.oneIn(3) {
+			w.policies[user] = w.pick("readonly", "writeonly", "readwrite")
+			attach = append(attach, w.policies[user])
+		}
+		if i > 0 {
+			w.addPolicy(user, "policy", "create", "store", "of-"+user)
+			attach = append(attach, "of-"+user)
+		}
+		if w.oneIn(3) { // MinIO mode has no calls for groups.
+			must(w.t, w.minio.admin("group", "add", "store", "with-"+user, user))
+			must(w.t, w.minio.admin(append(attach, "--group", "with-"+user)...))
+		} else {
+			must(w.t, w.minio.admin(append(attach, "--user", user)...))
+		}
+		if !w.untranslated[user] {
+			must(w.t, w.mode.admin(append(attach, "--user", user)...))
+		}
+	}
+}
+
+func (w *world) addServiceAccounts() {
+	for i := range serviceAccounts {
+		key, parent := fmt.Sprint("service", i), w.pick(w.keys[:users]...)
+		if i < 2 {
+			parent = root
+		}
+		w.keys = append(w.keys, key)
+		w.policies[key], w.untranslated[key] = "of "+parent+": "+w.policies[parent], w.untranslated[parent]
+		add := []string{"user", "svcacct", "add", "store", parent, "--access-key", key, "--secret-key", secretOf(key)}
+		if i%3 == 0 {
+			w.administer(add...)
+		} else {
+			w.addPolicy(key, append(add, "--policy")...)
+		}
+	}
+	w.administer("user", "disable", "store", w.keys[users-1])
+}
