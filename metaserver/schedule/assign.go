@@ -8,8 +8,8 @@ import (
 )
 
 // assignNodes returns, by stripe position, the target node of each missing or misplaced shard; 0 for the other shards,
-// and if no node is left. Any shard may be on any of the stripe's nodes in the layout. The result does not depend on
-// how busy the nodes are, so that successive plans for one stripe agree.
+// and if no node is left. Any shard may be on any of the stripe's nodes in the layout, as far as zones.go allows.
+// The result does not depend on how busy the nodes are, so that successive plans for one stripe agree.
 func (p *planner) assignNodes(s *stripe) []uint32 {
 	free := p.usableFreeNodes(s)
 	if len(free) == 0 {
@@ -18,7 +18,10 @@ func (p *planner) assignNodes(s *stripe) []uint32 {
 	slices.SortStableFunc(free, func(x, y uint32) int { return compareFalseFirst(p.isFull(x), p.isFull(y)) })
 	open, to := p.openPositions(s), make([]uint32, len(s.Pieces))
 	takeFirst := func(at int, fits func(node uint32) bool) {
-		if i := slices.IndexFunc(free, func(node uint32) bool { return !slices.Contains(to, node) && fits(node) }); i >= 0 && to[at] == 0 {
+		if to[at] != 0 {
+			return
+		}
+		if i := slices.IndexFunc(free, func(node uint32) bool { return !slices.Contains(to, node) && fits(node) }); i >= 0 {
 			to[at] = free[i]
 		}
 	}
@@ -34,12 +37,24 @@ func (p *planner) assignNodes(s *stripe) []uint32 {
 	for _, at := range open {
 		takeFirst(at, func(node uint32) bool { return node == sources[at] })
 	}
-	matchHolders(blocks, slices.DeleteFunc(slices.Clone(open), func(at int) bool { return to[at] != 0 }), free, to)
+	isSafe := func(at int, node uint32) bool { return p.keepsZoneSurvival(seat{s, at}, node) }
+	isBest := func(at int, node uint32) bool { return p.balancesZones(seat{s, at}, node, to) && isSafe(at, node) }
+	holders := slices.Clone(to)
+	matchHolders(blocks, slices.DeleteFunc(slices.Clone(open), func(at int) bool { return to[at] != 0 }), free, holders)
+	for _, at := range open {
+		takeFirst(at, func(node uint32) bool { return node == holders[at] && isBest(at, node) })
+	}
 	if slices.Contains(free, s.Surveyor) && !slices.Contains(to, s.Surveyor) {
 		placeParityNode(s, open, to)
 	}
 	for _, at := range open {
-		takeFirst(at, func(node uint32) bool { return node != s.Surveyor || at < s.code.Data() || len(blocks[at].Copies) > 0 })
+		mayHold := func(node uint32) bool { return node != s.Surveyor || at < s.code.Data() || len(blocks[at].Copies) > 0 }
+		// A lost or draining shard does not wait for its best zone.
+		isUrgent := !p.isMember(s.Pieces[at].Node) || p.isAway(s.Pieces[at].Node)
+		for _, full := range []bool{false, true} {
+			takeFirst(at, func(node uint32) bool { return p.isFull(node) == full && mayHold(node) && isBest(at, node) })
+			takeFirst(at, func(node uint32) bool { return p.isFull(node) == full && mayHold(node) && isUrgent && isSafe(at, node) })
+		}
 	}
 	// Handle shards with a transfer in flight first, so that the placement of the others accounts for their new zones.
 	p.avoidFullNodes(s, to, true)
@@ -60,8 +75,13 @@ func (p *planner) avoidFullNodes(s *stripe, to []uint32, onlyOrdered bool) {
 		spares := slices.DeleteFunc(p.sparesFor(&p.obs, seat{s, at}), func(spare uint32) bool {
 			return onlyOrdered && !p.isOrdered(s.hashAt(at), spare) ||
 				!p.makesPieces(spare) || p.isFull(spare) || slices.Contains(to, spare) || copyOn(b, spare) != nil ||
-				!p.isPieceLost(&p.obs, s.Pieces[at]) && !p.keepsSpread(seat{s, at}, spare, to)
+				!p.isPieceLost(&p.obs, s.Pieces[at]) && !p.keepsSpread(seat{s, at}, spare, to) || !p.keepsZoneSurvival(seat{s, at}, spare)
 		})
+		if p.isPieceLost(&p.obs, s.Pieces[at]) {
+			slices.SortStableFunc(spares, func(x, y uint32) int {
+				return compareFalseFirst(!p.keepsSpread(seat{s, at}, x, to), !p.keepsSpread(seat{s, at}, y, to))
+			})
+		}
 		if len(spares) > 0 {
 			to[at] = spares[max(slices.IndexFunc(spares, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) }), 0)]
 		}

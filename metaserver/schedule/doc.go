@@ -52,6 +52,8 @@
 //   - Safe whatever is observed. A delete order's version is at or below the block's floor, the version below which the
 //     log allows its files to be deleted. A copy order carries the version of the metadata that was read. A wrong
 //     clock, observation or response costs time, never data.
+//   - Moves keep zones. Data that survives the loss of any one zone still does after each move, in whichever sequence
+//     the orders end, unless the layout itself does not survive it.
 //   - One at a time. No order is planned for a block on a node while another order for the
 //     same block and node is in flight.
 //   - Flow control. No node gets more orders than its free slots or than the settings allow. A

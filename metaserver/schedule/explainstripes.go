@@ -92,7 +92,7 @@ func (p *planner) whyPiecesStay(b *record.Block, links []*record.StripeLink) (wh
 		if node := p.destinationOf(s, b); node != 0 && p.newMakeOrder(&p.obs, s, b, node, false) != nil {
 			return ""
 		}
-		why = p.whyNoPiece(s.stripe)
+		why = p.whyNoMove(s)
 	}
 	return why
 }

@@ -86,11 +86,19 @@ func (m *mover) moveBlock(w state.DueWork) (verdict, error) {
 		m.addWaiting(state.ClassMove, w.Lane, 1, fmt.Sprintf("the inventory of node %d is outstanding", node))
 		return blocked, nil
 	}
-	if why := m.whyDropWaits(&m.obs, b, s.Targets); why != "" {
+	if why := m.whySurplusStays(w.Hash, b, &s); why != "" {
 		m.addWaiting(state.ClassMove, w.Lane, 1, why)
 		return blocked, nil
 	}
-	return m.addDrops(&m.drops, w.Hash, s.Elsewhere), nil
+	return m.addDrops(&m.drops, w.Hash, m.listDroppable(w.Hash, b, s.Elsewhere)), nil
+}
+
+// whySurplusStays says why no surplus copy of a block can be dropped now, or returns "" if one can.
+func (p *planner) whySurplusStays(h protocol.Hash, b *record.Block, s *state.Standing) string {
+	if len(s.Elsewhere) > 0 && len(p.listDroppable(h, b, s.Elsewhere)) == 0 {
+		return whyZoneIsKept
+	}
+	return p.whyDropWaits(&p.obs, b, s.Targets)
 }
 
 func (m *mover) addDrops(list *[]*record.NodeBlock, h protocol.Hash, nodes []uint32) verdict {
@@ -222,7 +230,7 @@ func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) 
 	case suspect:
 		return fmt.Sprintf("%s; the inventory of node %d is outstanding", text, node), nil
 	default:
-		if why := p.whyDropWaits(&p.obs, b, s.Targets); why != "" {
+		if why := p.whySurplusStays(h, b, &s); why != "" {
 			return text + "; " + why, nil
 		}
 		text += "; the copies elsewhere are to be dropped"

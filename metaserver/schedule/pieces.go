@@ -82,7 +82,7 @@ func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.S
 			v = p.orderMake(s, b, node, w)
 		}
 		if result = addOutcome(result, v, busyPiece); v == blocked {
-			p.addWaiting(state.ClassMove, w.Lane, 1, p.whyNoPiece(s.stripe))
+			p.addWaiting(state.ClassMove, w.Lane, 1, p.whyNoMove(s))
 		}
 	}
 	return result
@@ -127,6 +127,16 @@ func (b *batch) addOrder(o *pb.Order) {
 	if b.orders = append(b.orders, o); o.Recipe != nil {
 		b.descriptors++
 	}
+}
+
+// whyNoMove says why a misplaced shard stays.
+func (p *planner) whyNoMove(s seat) string {
+	free := p.placing.FreeNodes(s.Stripe)
+	isUnsafe := func(node uint32) bool { return !p.keepsZoneSurvival(s, node) }
+	if p.whyNodesTakeNoPiece(free) == "" && slices.ContainsFunc(free, isUnsafe) && p.assignNodes(s.stripe)[s.at] == 0 {
+		return whyZoneIsKept
+	}
+	return p.whyNoPiece(s.stripe)
 }
 
 // whyNoPiece says why the shards of a stripe that need a node do not get one.

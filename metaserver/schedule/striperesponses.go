@@ -21,6 +21,8 @@ func (s *interpreter) placePieces(b *record.Block, o *pb.Order, ack *pb.Ack) (pl
 		piece := seat.piece()
 		confirms := piece.Node == s.node && state.PieceVersion(piece).Less(v)
 		makes := o.Kind == pb.OrderKind_ORDER_KIND_MAKE && (s.isOpenFor(seat, s.node) || slices.Contains(s.sparesFor(&s.obs, seat), s.node))
+		// The layout or the stripe may have changed since the order was planned.
+		makes = makes && s.countSafeArrivals(&s.obs, seat, s.node) > 0
 		if (confirms || makes) && (len(piece.Form) == 0 || bytes.Equal(piece.Form, ack.Form)) {
 			s.pieces, placed = append(s.pieces, &record.PieceClaim{Stripe: seat.id, Ack: ack}), true
 		}

@@ -85,7 +85,7 @@ func (p *planner) listSubstituted(h protocol.Hash, b *record.Block, s *state.Sta
 			nodes = append(nodes, node)
 		}
 	}
-	return nodes
+	return p.listDroppable(h, b, nodes)
 }
 
 // keepsSpread reports whether a stripe survives the loss of a zone if one shard is on this node, and the others are on

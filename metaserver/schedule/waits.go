@@ -156,7 +156,7 @@ func (p *planner) whyMoveBlocked(w state.DueWork, b *record.Block) string {
 	case len(s.Lacking) == 0 && untrusted:
 		return fmt.Sprintf("the inventory of node %d", suspect)
 	case len(s.Lacking) == 0:
-		if why := p.whyDropWaits(&p.obs, b, s.Targets); why != "" {
+		if why := p.whySurplusStays(w.Hash, b, &s); why != "" {
 			return fmt.Sprintf("block %s: %s", w.Hash, why)
 		}
 	}
