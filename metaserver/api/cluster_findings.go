@@ -130,6 +130,12 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}); err != nil {
 		return nil, err
 	}
+	crowded, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
+		func(r state.Reader, _ struct{}) (*record.Stripe, error) { return state.FindCrowdedStripe(r) })
+	if err != nil {
+		return nil, err
+	}
+	facts.HasCrowdedStripes = crowded != nil
 	if facts.Converting, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, findings.MaxConverting, listConverting); err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func sampleBlocks(r state.Reader, c *survival.Cluster, counters *pb.Counters) er
 		c.FewestCopies = lowestStrength(counters)
 	}
 	if len(counters.GetStripesByStrength()) > 0 {
-		if err := sampleWeakStripes(r, c); err != nil {
+		if err := cmp.Or(sampleWeakStripes(r, c), sampleCrowdedStripe(r, c)); err != nil {
 			return err
 		}
 	}
@@ -64,6 +64,18 @@ func sampleWeakStripes(r state.Reader, c *survival.Cluster) error {
 	weak, err := state.ListWeakBlocks(r, weakSample)
 	for i := 0; err == nil && i < len(weak); i++ {
 		err = addStriped(r, c, weak[i])
+	}
+	return err
+}
+
+// sampleCrowdedStripe keeps the fault tolerance in agreement with the finding stripes-crowded.
+func sampleCrowdedStripe(r state.Reader, c *survival.Cluster) error {
+	s, err := state.FindCrowdedStripe(r)
+	for i := 0; err == nil && i < len(s.GetPieces()); i++ {
+		var b *record.Block
+		if b, _, err = state.BlockRow(r, protocol.Hash(s.Pieces[i].Hash)); err == nil && b.GetRefs() > 0 {
+			err = addStriped(r, c, b)
+		}
 	}
 	return err
 }

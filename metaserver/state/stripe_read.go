@@ -65,7 +65,7 @@ func listStripeWork(r Reader, b *record.Block) (out []DueWork, err error) {
 	return out, nil
 }
 
-// substitutesOf returns up to m nodes for degraded reads of a block: those with other shards of its most redundant stripe.
+// substitutesOf returns usually m nodes for degraded reads of a block: those with other shards of its most redundant stripe.
 // So one of a block's nodes responds while any m are down. There are none if the other shards are too few.
 func substitutesOf(r Reader, c *record.Cluster, b *record.Block) (nodes []uint32, err error) {
 	best := 0
@@ -80,6 +80,33 @@ func substitutesOf(r Reader, c *record.Cluster, b *record.Block) (nodes []uint32
 		code := protocol.Code(s.Code)
 		if strength := code.Strength(len(others)); strength > best {
 			best, nodes = strength, chooseSubstitutes(c, b, others, code.Parity())
+			if nodes, err = addOtherZone(r, c, b, nodes, others); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return nodes, nil
+}
+
+// addOtherZone adds the node of a shard in a second zone if all nodes are in one. While shards move, their old copies can
+// keep a stripe readable without a zone that has more than m of them.
+func addOtherZone(r Reader, c *record.Cluster, b *record.Block, nodes []uint32, others []*record.Piece) ([]uint32, error) {
+	if c.GetCounters().GetMovingBlocks() == 0 {
+		return nodes, nil
+	}
+	var first string
+	for i, id := range chooseSubstitutes(c, b, others, len(others)) {
+		n := &record.Node{}
+		switch _, err := load(r, keyNode(id), n); {
+		case err != nil:
+			return nil, err
+		case i == 0:
+			first = n.Zone
+		case n.Zone == first:
+		case slices.Contains(nodes, id):
+			return nodes, nil
+		default:
+			return append(nodes, id), nil
 		}
 	}
 	return nodes, nil

@@ -168,7 +168,11 @@ func TestCrowdedZoneIsUndone(t *testing.T) {
 			t.Fatalf("the piece on node %d is not marked", s.Pieces[at].Node)
 		}
 		b.mustApply(placePiecesCommand(pieceClaimOf(id, hash, b.placing().FreeNodes(s)[0], b.Version())))
-		return b.placing().IsSpread(b.cluster(), b.stripe(id))
+		isSpread := b.placing().IsSpread(b.cluster(), b.stripe(id))
+		if found, err := state.FindCrowdedStripe(b.table); err != nil || (found == nil) != isSpread {
+			t.Errorf("the search for crowded stripes returns %v, %v for %v", found, err, b.stripe(id))
+		}
+		return isSpread
 	}
 	b.stop(1)
 	b.stop(1)
@@ -178,6 +182,36 @@ func TestCrowdedZoneIsUndone(t *testing.T) {
 	b.mustApply(&record.Command{Body: &record.Command_SetNodeState{SetNodeState: &record.SetNodeState{Node: 1, State: up, IfState: down, IfIncarnation: 1}}})
 	if !moveIsSpread() {
 		t.Fatalf("after the node is back: %v", b.stripe(id))
+	}
+}
+
+func TestLookupNamesTwoZonesWhileShardsMove(t *testing.T) {
+	const fourTwo protocol.Code = 4<<8 | 2
+	b, blocks := newZonedBed(t, "aaabbbccc", fourTwo), madeUpBlocks("a", 4)
+	b.put("a", blocks)
+	id := b.encode(fourTwo, blocks.Hashes)
+	move := func(at int, node uint32) {
+		b.mustApply(placePiecesCommand(pieceClaimOf(id, b.stripe(id).Pieces[at].Hash, node, b.Version())))
+	}
+	find := func(node uint32) int {
+		return slices.IndexFunc(b.stripe(id).Pieces, func(piece *record.Piece) bool { return piece.Node == node })
+	}
+	// The two shards after the first move to the other nodes of its zone.
+	own := b.stripe(id).Pieces[0].Node
+	zone := (own - 1) / 3
+	for at := 1; at <= 2; at++ {
+		node := zone*3 + (own-1+uint32(at))%3 + 1
+		for free := uint32(1); free <= 9 && find(node) >= 0; free++ {
+			if (free-1)/3 != zone && find(free) < 0 {
+				move(find(node), free)
+			}
+		}
+		move(at, node)
+	}
+	answer, err := state.LookupObject(b.table, &pb.LookupRequest{Bucket: "coded", Name: "a", Length: 1})
+	b.require(err)
+	if len(answer.Copies) != 4 || (answer.Copies[3].Node-1)/3 == zone {
+		t.Errorf("the lookup has %v for %v", answer.Copies, b.stripe(id))
 	}
 }
 

@@ -115,6 +115,8 @@ type Facts struct {
 	OwnerQuotas []*pb.OwnerUsage
 	// Codes are the erasure codes that buckets have now.
 	Codes []*pb.CodeUse
+	// HasCrowdedStripes is set if some stripes would not survive the loss of a zone, although the layout would.
+	HasCrowdedStripes bool
 	// Converting are the buckets whose existing objects are being converted, up to MaxConverting.
 	Converting []Converting
 	// FullSchedules are the buckets with a snapshot schedule that have reached the limit of snapshots.
@@ -167,6 +169,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeNodes()
 	j.judgeCopies()
 	j.judgeStripes()
+	j.judgeCrowdedStripes()
 	j.judgeUnverifiedStripes()
 	j.judgeCodes()
 	j.judgeNewBuckets()

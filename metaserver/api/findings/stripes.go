@@ -61,6 +61,19 @@ func (j *judge) judgeStripes() {
 	j.add(warning, "stripes-degraded", next, "%s lost shards; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
 }
 
+func (j *judge) judgeCrowdedStripes() {
+	if !j.HasCrowdedStripes {
+		return
+	}
+	next := "keep all machines running until the shards have moved; `ashlar resync list --class move` shows the work"
+	if j.Status.GetPausedClasses()&(1<<state.ClassMove) != 0 {
+		next = "rebalancing is paused: `ashlar resync resume move` continues it"
+	} else if silent := j.silentNodes(); len(silent) > 0 {
+		next = j.startAgain(silent) + "; the shards then move automatically"
+	}
+	j.add(warning, "stripes-crowded", next, "some stripes have so many shards in one zone that they may not survive its loss")
+}
+
 // wrongParityShown is how long a parity mismatch keeps being reported. A fixed period is used because the cluster
 // cannot detect that the cause has been fixed.
 const wrongParityShown = 7 * 24 * time.Hour

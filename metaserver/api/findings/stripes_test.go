@@ -49,6 +49,10 @@ func TestStripes(t *testing.T) {
 		{"a removed node", "aabbcc", func(f *Facts) {
 			f.Status.Nodes[0].State = pb.NodeState_NODE_STATE_REMOVED
 		}, "code-needs-nodes", "needs 6 blockservers, and the layout has 5", "add blockservers"},
+		{"a crowded zone", "aabbcc", func(f *Facts) { f.HasCrowdedStripes = true }, "stripes-crowded", "in one zone", "--class move"},
+		{"a crowded zone and a pause", "aabbcc", func(f *Facts) {
+			f.HasCrowdedStripes, f.Status.PausedClasses = true, 1<<state.ClassMove
+		}, "stripes-crowded paused", "in one zone", "`ashlar resync resume move`"},
 		{"lost pieces", "aabbcc", func(f *Facts) {
 			f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7, 2, 1}, []uint64{0, 1, 2, 7}
 		}, "stripes-degraded", "3 stripes have lost", "automatically"},
