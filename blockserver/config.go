@@ -111,6 +111,8 @@ type Config struct {
 	PassNotice time.Duration
 	// MaxMemory bounds the bytes of all blocks in memory; 0 means DefaultMaxMemory.
 	MaxMemory int64
+	// SharedMemory, unless it is nil, bounds them together with the blocks of other nodes in this process.
+	SharedMemory *SharedMemory
 	// MaxRequests bounds the requests in progress; 0 means DefaultMaxRequests. MaxConnsPerAddress
 	// bounds the connections of one IP address; 0 means the default of protocol/rpc.
 	MaxRequests, MaxConnsPerAddress int
@@ -137,6 +139,10 @@ func (c *Config) check() error {
 	if c.MaxMemory == 0 {
 		c.MaxMemory = DefaultMaxMemory
 	}
+	if c.SharedMemory == nil {
+		c.SharedMemory = NewSharedMemory(c.MaxMemory)
+	}
+	c.MaxMemory = min(c.MaxMemory, c.SharedMemory.bytes.Limit())
 	c.PassNotice = cmp.Or(c.PassNotice, defaultPassNotice)
 	c.probeEvery = cmp.Or(c.probeEvery, defaultProbeEvery)
 	c.Marks.High = cmp.Or(c.Marks.High, store.DefaultMarks.High)

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -38,10 +40,10 @@ const (
 )
 
 // newFetcher returns a Fetcher that may use this much of the memory for blocks.
-func (s *Server) newFetcher(memory int64, timeout time.Duration) *pieces.Fetcher {
+func (s *Server) newFetcher(memory int64, shared *semaphore.Weighted, timeout time.Duration) *pieces.Fetcher {
 	return pieces.New(pieces.Config{
 		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: timeout, Memory: memory, Charge: s.charge,
-		Direct: s.cfg.Direct,
+		Shared: shared, Indexes: s.cfg.SharedMemory.indexes, Direct: s.cfg.Direct,
 		Caller: func() direct.Caller {
 			return direct.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}
 		},
@@ -103,7 +105,9 @@ func (s *Server) degradedRead(ctx *fasthttp.RequestCtx, h protocol.Hash, cause e
 	}
 	work, cancel := context.WithTimeout(rpc.Context(ctx), degradedReadTimeout)
 	defer cancel()
-	piece, err := s.findElsewhere(work, h, readAvoided(ctx))
+	// Without a valid range, the response has the whole block.
+	pages, _ := blockindex.ParseRange(string(ctx.Request.Header.Peek(blockindex.HeaderRange)))
+	piece, err := s.findElsewhere(work, pieces.Request{Hash: h, Range: pages, Avoid: readAvoided(ctx)})
 	if err == nil {
 		defer piece.Release()
 		err = s.sendPiece(ctx, h, piece)
@@ -139,10 +143,10 @@ func (s *Server) explainBusy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause er
 // findElsewhere gets a block from other nodes. It first uses a possibly stale stripe descriptor from any metaserver,
 // and if that fails, the leader's descriptor. So NotFound is based on a linearizable read. The result is checked
 // against the hash, so a stale descriptor cannot yield wrong bytes.
-func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash, avoid []string) (piece *pieces.Piece, failed error) {
+func (s *Server) findElsewhere(ctx context.Context, q pieces.Request) (piece *pieces.Piece, failed error) {
 	var tried *pb.RecipeAnswer
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
-		response, err := s.askDescriptors(ctx, h, level)
+		response, err := s.askDescriptors(ctx, q.Hash, level)
 		if err != nil {
 			failed = err // NotFound comes from a metaserver that knows no stripes
 			if level == pb.Level_LEVEL_STALE {
@@ -154,7 +158,7 @@ func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash, avoid []str
 			break
 		}
 		tried = response
-		if piece, failed = s.followDescriptors(ctx, h, response, avoid); failed == nil || protocol.KindOf(failed) == protocol.Busy {
+		if piece, failed = s.followDescriptors(ctx, q, response); failed == nil || protocol.KindOf(failed) == protocol.Busy {
 			break
 		}
 	}
@@ -170,13 +174,14 @@ func (s *Server) askDescriptors(ctx context.Context, h protocol.Hash, level pb.L
 	return response, s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, response)
 }
 
-func (s *Server) followDescriptors(ctx context.Context, h protocol.Hash, response *pb.RecipeAnswer, avoid []string) (*pieces.Piece, error) {
+func (s *Server) followDescriptors(ctx context.Context, q pieces.Request, response *pb.RecipeAnswer) (*pieces.Piece, error) {
 	// If this node should have the block, the client must get an error, because the client's report starts the repair.
 	if len(response.GetRecipes()) == 0 || slices.Contains(response.GetSources(), s.cfg.Advertise) {
-		return nil, protocol.Errorf(protocol.NotFound, "this node should have block %s itself, so it does not reconstruct it", h)
+		return nil, protocol.Errorf(protocol.NotFound, "this node should have block %s itself, so it does not reconstruct it", q.Hash)
 	}
 	defer trace.Begin(ctx, trace.Blockservers).End()
-	return s.degradedReads.Get(ctx, pieces.Request{Hash: h, Sources: response.GetSources(), Recipes: response.GetRecipes(), Avoid: avoid})
+	q.Sources, q.Recipes = response.GetSources(), response.GetRecipes()
+	return s.degradedReads.Get(ctx, q)
 }
 
 // sendPiece responds with a block that was fetched from other nodes or reconstructed. There is no local file, so the
@@ -186,8 +191,12 @@ func (s *Server) sendPiece(ctx *fasthttp.RequestCtx, h protocol.Hash, piece *pie
 	if err != nil {
 		return err
 	}
-	s.setBlockHeaders(ctx, store.Info{Hash: h, PlainSize: uint32(piece.PlainSize)}, piece.Zstd)
-	ctx.Response.Header.Del(protocol.HeaderVersion)
+	if piece.IsRange {
+		setRangeHeaders(ctx, blockindex.HeaderRange)
+	} else {
+		s.setBlockHeaders(ctx, store.Info{Hash: h, PlainSize: uint32(piece.PlainSize)}, piece.Zstd)
+		ctx.Response.Header.Del(protocol.HeaderVersion)
+	}
 	s.send(ctx, l, append(l.buf[:0], piece.Content...))
 	return nil
 }

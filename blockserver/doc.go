@@ -35,7 +35,7 @@
 //     not-registered.
 //   - Verified before the first byte: uncompressed bytes are sent only after the whole block was checked against its
 //     hash. A copy that fails is quarantined first.
-//   - Bounded in flight: every block in memory counts against one limit (Config.MaxMemory),
+//   - Bounded in flight: every block in memory counts against one limit (Config.MaxMemory) and any [SharedMemory],
 //     from before it is read until after it is written. At the limit the response is busy, at
 //     once.
 //   - Full early: a disk above its high watermark refuses new blocks with the error full (507) until it is below its

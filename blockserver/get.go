@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/internal/blockindex"
@@ -46,6 +47,9 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if wanted.zstd {
 		if asked := ctx.Request.Header.Peek(blockindex.HeaderRange); len(asked) > 0 && block.HasIndex() {
 			return s.sendRange(ctx, block, string(asked))
+		}
+		if asked := ctx.Request.Header.Peek(pieces.HeaderStoredRange); len(asked) > 0 && wantsOwnFile(ctx) && checksHash(ctx) {
+			return s.sendStoredPart(ctx, block, string(asked))
 		}
 		if sending = s.sendFile(ctx, block); sending {
 			return errSending
@@ -183,11 +187,36 @@ func (s *Server) sendRange(ctx *fasthttp.RequestCtx, block *store.Block, asked s
 		}
 		return s.recheckCopy(rpc.Context(ctx), block.Info.Hash, err)
 	}
-	ctx.Response.Header.SetContentType(protocol.TypeBytes)
-	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store") // An HTTP cache would take the body for the block.
-	ctx.Response.Header.Set(blockindex.HeaderRange, asked)
+	setRangeHeaders(ctx, blockindex.HeaderRange)
 	s.send(ctx, l, body)
 	return nil
+}
+
+// sendStoredPart responds with a part of the zstd frames, from which another node reconstructs a range.
+func (s *Server) sendStoredPart(ctx *fasthttp.RequestCtx, block *store.Block, asked string) error {
+	r, err := blockindex.ParseRange(asked)
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%s must be OFFSET+LENGTH in bytes, not %s", pieces.HeaderStoredRange, protocol.Quote(asked))
+	}
+	l, err := s.memory.lease(rpc.SenderOf(ctx), min(r.Len(), int(block.Info.StoredSize)))
+	if err != nil {
+		return err
+	}
+	part, err := block.AppendStoredPart(l.buf[:0], r.From, r.To, s.charge)
+	if err != nil {
+		l.release()
+		return s.recheckCopy(rpc.Context(ctx), block.Info.Hash, err)
+	}
+	setRangeHeaders(ctx, pieces.HeaderStoredRange)
+	s.send(ctx, l, part)
+	return nil
+}
+
+// setRangeHeaders marks the response as the range that this header of the request asks for.
+func setRangeHeaders(ctx *fasthttp.RequestCtx, header string) {
+	ctx.Response.Header.SetContentType(protocol.TypeBytes)
+	ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store") // An HTTP cache would take the body for the block.
+	ctx.Response.Header.SetBytesV(header, ctx.Request.Header.Peek(header))
 }
 
 // sendPlain responds with all uncompressed bytes or with part of them, after all of them were verified.

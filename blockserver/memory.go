@@ -1,8 +1,6 @@
 package blockserver
 
 import (
-	"sync"
-
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -16,19 +14,31 @@ var leaseSizes = [...]int{64 << 10, protocol.DefaultBlockSize + 64<<10, 4<<20 + 
 // the limit it returns Busy.
 type memory struct {
 	// bytes divides the memory limit among the clients.
-	bytes *rpc.Share
-	pools [len(leaseSizes)]sync.Pool
+	bytes  *rpc.Share
+	shared *SharedMemory
 }
 
-func newMemory(limit int64) *memory {
-	return &memory{bytes: rpc.NewShare("bytes for blocks in flight", limit)}
+func newMemory(limit int64, shared *SharedMemory) *memory {
+	return &memory{bytes: rpc.NewShare("bytes for blocks in flight", limit), shared: shared}
 }
 
 // charge reserves n bytes of the memory limit for a client. If that many are not available to the client, it reserves
 // nothing and returns Busy.
-func (m *memory) charge(who rpc.Sender, n int) error { return m.bytes.Take(who, int64(n)) }
+func (m *memory) charge(who rpc.Sender, n int) error {
+	if err := m.bytes.Take(who, int64(n)); err != nil {
+		return err
+	}
+	err := m.shared.bytes.Take(who, int64(n))
+	if err != nil {
+		m.bytes.Give(who, int64(n))
+	}
+	return err
+}
 
-func (m *memory) discharge(who rpc.Sender, n int) { m.bytes.Give(who, int64(n)) }
+func (m *memory) discharge(who rpc.Sender, n int) {
+	m.shared.bytes.Give(who, int64(n))
+	m.bytes.Give(who, int64(n))
+}
 
 // lease is a pooled buffer that counts against the memory limit until it is released.
 type lease struct {
@@ -51,8 +61,8 @@ func (m *memory) lease(who rpc.Sender, n int) (*lease, error) {
 	if err := m.charge(who, leaseSizes[class]); err != nil {
 		return nil, err
 	}
-	if l, ok := m.pools[class].Get().(*lease); ok {
-		l.who = who
+	if l, ok := m.shared.pools[class].Get().(*lease); ok {
+		l.from, l.who = m, who
 		return l, nil
 	}
 	return &lease{buf: make([]byte, leaseSizes[class]), from: m, who: who, class: class}, nil
@@ -61,7 +71,7 @@ func (m *memory) lease(who rpc.Sender, n int) (*lease, error) {
 // release ends the lease; the buffer must not be used after it.
 func (l *lease) release() {
 	l.from.discharge(l.who, len(l.buf))
-	l.from.pools[l.class].Put(l)
+	l.from.shared.pools[l.class].Put(l)
 }
 
 // grow copies a full buffer into the next larger one. It releases old, also when it fails.

@@ -125,7 +125,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, ln: ln, memory: newMemory(cfg.MaxMemory),
+		cfg: cfg, ln: ln, memory: newMemory(cfg.MaxMemory, cfg.SharedMemory),
 		touches: make(chan struct{}, maxTouches), slots: make(chan struct{}, touchSlots), backlogs: newBacklogs(),
 		asking: make(chan struct{}, 1), superseded: make(chan struct{}, 1), doubted: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}), recoveryKeys: make(chan []byte, 1),
@@ -167,9 +167,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	workers := min(len(cfg.Data), int(cfg.MaxMemory*3/4/protocol.MaxBlockSize))
 	s.orders = orders.New(orders.Config{
 		Workers: workers, Store: s.store, Users: s.users, Client: s.peers,
-		Pieces: s.newFetcher(cfg.MaxMemory/4, orderIdleTimeout), Charge: s.charge, Logger: cfg.Logger,
+		Pieces: s.newFetcher(cfg.MaxMemory/ordersShare, cfg.SharedMemory.orders, orderIdleTimeout), Charge: s.charge, Logger: cfg.Logger,
 	})
-	s.degradedReads = s.newFetcher(cfg.MaxMemory/2, readIdleTimeout)
+	s.degradedReads = s.newFetcher(cfg.MaxMemory/readsShare, cfg.SharedMemory.reads, readIdleTimeout)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
 	s.local = &directNode{s: s}

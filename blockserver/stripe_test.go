@@ -25,10 +25,14 @@ const (
 
 // stripeBed is a stripe with a node for each piece, made by real orders.
 type stripeBed struct {
-	t       testing.TB
-	meta    *registrar
-	newDisk func() store.Dir
-	code    uint32
+	t         testing.TB
+	meta      *registrar
+	newDisk   func() store.Dir
+	code      uint32
+	encode    func(plain []byte) []byte
+	configure func(*Config)
+	// level is the feature level of the stores, unless it is 0.
+	level uint32
 	// nodes, and the pieces of recipe, are in the order of positions. plain and frames are those of the data.
 	nodes         []*node
 	descriptor    *pb.Recipe
@@ -49,14 +53,18 @@ func stripeBlocks() (data [][]byte) {
 	return data
 }
 
-func newStripeBedOf(t testing.TB, data [][]byte, parity int, newDisk func() store.Dir) *stripeBed {
+func newStripeBedOf(t testing.TB, data [][]byte, parity int, newDisk func() store.Dir, change ...func(*stripeBed)) *stripeBed {
 	t.Helper()
 	b := &stripeBed{t: t, meta: newRegistrar(t), newDisk: newDisk, code: uint32(len(data)<<8 | parity), plain: data}
+	b.encode, b.configure = func(plain []byte) []byte { return compress(t, plain) }, func(*Config) {}
+	for _, apply := range change {
+		apply(b)
+	}
 	for range len(data) + parity {
 		b.nodes = append(b.nodes, b.addNode())
 	}
 	for i, plain := range data {
-		b.frames = append(b.frames, compress(t, plain))
+		b.frames = append(b.frames, b.encode(plain))
 		b.nodes[i].putFrames(plain, b.frames[i])
 	}
 	b.descriptor = b.nodes[0].wantOutcome(b.parityOrder(), pb.Outcome_OUTCOME_SURVEYED, 0).GetSurveyed()
@@ -74,8 +82,12 @@ func (b *stripeBed) addNode() *node {
 	b.t.Helper()
 	cfg := configFor(b.t, b.meta.addr)
 	cfg.Data = []store.Dir{b.newDisk()}
+	b.configure(&cfg)
 	n := startNode(b.t, cfg)
 	n.waitReady()
+	if b.level > 0 {
+		n.store.SetFeatureLevel(b.level)
+	}
 	return n
 }
 

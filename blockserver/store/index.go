@@ -68,6 +68,37 @@ func (b *Block) ReadRange(r blockindex.Range, allocate func(size int) ([]byte, e
 	return d.appendAt(append(dst[:0], *buf...), body, indexSize+from, to-from)
 }
 
+// AppendStoredPart appends the bytes [from, to) of the zstd frames to dst, unverified. An encrypted file without an
+// index is read whole, because it has a single authentication tag; charge reserves the memory for that.
+// Errors: RangeInvalid, Corrupt, Disk, and those of charge.
+func (b *Block) AppendStoredPart(dst []byte, from, to int, charge func(n int) (func(), error)) ([]byte, error) {
+	d := b.disk
+	if from < 0 || to <= from || to > int(b.head.StoredSize) {
+		return dst, protocol.Errorf(protocol.RangeInvalid, "bytes %d to %d must lie in frames of %d bytes", from, to, b.head.StoredSize)
+	}
+	if d.key() != nil && !b.head.Indexed {
+		discharge, err := charge(int(b.head.StoredSize))
+		if err != nil {
+			return dst, err
+		}
+		defer discharge()
+		buf := getBuffer()
+		defer putBuffer(buf)
+		frames, err := b.AppendStored(*buf)
+		if err != nil {
+			return dst, err
+		}
+		*buf = frames
+		return append(dst, frames[from:to]...), nil
+	}
+	d.fresh.noteRead(b.Info.Hash)
+	body, err := blockfile.NewBodyReader(d.key(), b.Info.Hash, b.head, b.file)
+	if err != nil {
+		return dst, d.wrapReadError(err)
+	}
+	return d.appendAt(dst, body, b.head.IndexSize()+from, to-from)
+}
+
 // appendAt appends size bytes of a block file to dst. A file that is too short is Corrupt.
 func (d *disk) appendAt(dst []byte, file io.ReaderAt, offset, size int) ([]byte, error) {
 	defer d.latency.endRead(d.latency.begin(), size)

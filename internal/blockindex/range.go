@@ -50,6 +50,15 @@ func (r Range) WholeSegments(plainSize int) Range {
 	return Range{r.From / segmentSize * segmentSize, min(Segments(r.To)*segmentSize, plainSize)}
 }
 
+// ExpectedSize returns how large a buffer for the response to HeaderRange should be; plainSize if r is empty. A file
+// without an index is sent whole, but such files are rarely larger than protocol.DefaultBlockSize.
+func (r Range) ExpectedSize(plainSize int) int {
+	if r.Len() <= 0 || plainSize <= protocol.DefaultBlockSize {
+		return plainSize
+	}
+	return min(Size(plainSize)+(Segments(r.To)-r.From/segmentSize)*segmentSize, plainSize)
+}
+
 // Decompressor decodes zstd frames into dst[:0], and fails if the capacity of dst is too small.
 type Decompressor func(dst, frames []byte) ([]byte, error)
 

@@ -7,7 +7,7 @@
 //
 // An [Encoder] and a [Decoder] take shards one at a time, in any order, and keep none. So they need memory for
 // m shards, not for k, and a caller can replace a shard that it cannot get by any other. A [Shortcut] is faster if
-// all shards are good.
+// all shards are good. A [Part] computes a range of a shard.
 //
 // A form is the digest that identifies the frames of a data block. Format 2 derives that of an uncompressed frame from
 // the block's hash ([RawForm]). Nodes compute a linear checksum of each new shard with a [Checksummer], and the leader

@@ -10,6 +10,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+// whileSolving is how many buffers of a shard's size a decoder needs for its result.
+const whileSolving = 3
+
 // computation reconstructs one block from k other shards of a stripe.
 type computation struct {
 	*Fetcher
@@ -19,21 +22,34 @@ type computation struct {
 	position, inFlight int
 }
 
-// compute first reconstructs from unverified shards. If that fails, it verifies each shard.
+// compute reconstructs the block, or the requested range of it.
 func (f *Fetcher) compute(ctx context.Context, q Request, descriptor *pb.Recipe) (*Piece, error) {
 	stripe, err := parity.FromRecipe(descriptor)
 	if err != nil {
 		return nil, err
 	}
-	// With m parity shards, up to m-1 of the other nodes may hang, so at least m requests must be in flight to make
-	// progress.
-	inFlight := max(countInFlight(stripe.Code, stripe.ParitySize()), stripe.Code.Parity())
-	c := computation{f, q, descriptor, stripe, findPosition(descriptor, q.Hash), inFlight}
+	c := computation{Fetcher: f, request: q, descriptor: descriptor, stripe: stripe, position: findPosition(descriptor, q.Hash)}
+	c.inFlight = c.countInFlight(stripe.ParitySize())
 	if c.position < 0 {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "block %s is not in the descriptor of stripe %x", q.Hash, stripe.ID)
 	}
-	const whileSolving = 3
-	release, err := f.reserve(ctx, stripe.Code.Parity()+max(c.inFlight, whileSolving), stripe.ParitySize())
+	if q.Range.Len() > 0 && c.position < stripe.Code.Data() {
+		return c.computeRange(ctx)
+	}
+	return c.computeWhole(ctx)
+}
+
+// countInFlight returns how many shards of this size are fetched at once. With m parity shards, up to m-1 of the other
+// nodes may hang, so at least m requests must be in flight to make progress.
+func (c computation) countInFlight(size int) int {
+	m := c.stripe.Code.Parity()
+	return max(min(countInFlight(c.stripe.Code, size), int(c.cfg.Memory/int64(size))-m), m)
+}
+
+// computeWhole first reconstructs from unverified shards. If that fails, it verifies each shard.
+func (c computation) computeWhole(ctx context.Context) (*Piece, error) {
+	stripe := c.stripe
+	release, err := c.reserve(ctx, stripe.Code.Parity()+max(c.inFlight, whileSolving), stripe.ParitySize())
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,9 @@
 // stored encoding) validates them. Only if that fails are they fetched again, and verified one by one. If good shards
 // give a wrong block, other parity is tried.
 //
+// The first read of a range reconstructs the whole block, and keeps its index in [Indexes]. Later reads fetch only the
+// same range of k shards, and verify the result with that index.
+//
 // Invariants, by name:
 //   - Only own files: each request sets protocol.HeaderOwnFile, which asks for the node's local copy only. So a request
 //     between servers never triggers another reconstruction.

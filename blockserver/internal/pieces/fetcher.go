@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -45,6 +46,10 @@ type Config struct {
 	// Memory bounds the bytes of all work of this Fetcher. A stripe that needs more is handled alone, and exceeds
 	// the limit: otherwise it could never be read or repaired.
 	Memory int64
+	// Shared bounds the memory of this Fetcher together with others, and may be nil. It must not be smaller than Memory.
+	Shared *semaphore.Weighted
+	// Indexes is needed for requests with a range.
+	Indexes *Indexes
 	// Charge reserves n bytes of the node's memory limit. The error is Busy.
 	Charge func(n int) (discharge func(), err error)
 	// Report tells the leader that a node has sent a wrong shard. Node 0 is this one.
@@ -63,6 +68,9 @@ type Fetcher struct {
 
 // New returns a Fetcher.
 func New(cfg Config) *Fetcher {
+	if cfg.Shared == nil {
+		cfg.Shared = semaphore.NewWeighted(cfg.Memory)
+	}
 	return &Fetcher{cfg: cfg, memory: semaphore.NewWeighted(cfg.Memory), avoided: map[string]time.Time{}}
 }
 
@@ -75,13 +83,19 @@ func (f *Fetcher) reserve(ctx context.Context, count, size int) (release func(),
 	if f.memory.Acquire(ctx, n) != nil {
 		return nil, protocol.Errorf(protocol.Busy, "the %d bytes of memory for stripes are in use; try again later", f.cfg.Memory)
 	}
+	if f.cfg.Shared.Acquire(ctx, n) != nil {
+		f.memory.Release(n)
+		return nil, protocol.Errorf(protocol.Busy, "the process's memory for stripes is in use; try again later")
+	}
 	discharge, err := f.cfg.Charge(int(n))
 	if err != nil {
+		f.cfg.Shared.Release(n)
 		f.memory.Release(n)
 		return nil, err
 	}
 	return func() {
 		discharge()
+		f.cfg.Shared.Release(n)
 		f.memory.Release(n)
 	}, nil
 }
@@ -105,6 +119,12 @@ type wanted struct {
 	sources []string
 	// plain asks for the uncompressed bytes instead of the zstd frames.
 	plain bool
+	// stored, unless it is empty, asks for only these bytes of the frames.
+	stored blockindex.Range
+	// pages, unless it is empty, asks for a range with the block's index. gotPages tells take that the source has sent
+	// that, and not the whole block.
+	pages    blockindex.Range
+	gotPages bool
 	// position is the shard's index in the stripe, if the block is fetched to reconstruct another.
 	position int
 	// reportsFirst means that the first source should have the shard, so that source is reported to the leader if it
@@ -208,9 +228,10 @@ func (f *Fetcher) fetch(ctx context.Context, w *wanted, r round) {
 
 // read fetches the block from one source, and passes the bytes and the node id to take.
 func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, take func([]byte, protocol.NodeID) error) error {
+	w.gotPages = false
 	if source == f.cfg.Self {
-		buffer := buffers.Get().(*[]byte)
-		defer buffers.Put(buffer)
+		buffer := w.pool().Get().(*[]byte)
+		defer w.pool().Put(buffer)
 		content, err := f.readOwn(ctx, w, (*buffer)[:0])
 		if err != nil {
 			return err
@@ -233,6 +254,12 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 	if !w.plain {
 		req.Header.Set(fasthttp.HeaderAcceptEncoding, "zstd")
 	}
+	if w.stored.Len() > 0 {
+		req.Header.Set(HeaderStoredRange, w.stored.String())
+	}
+	if w.pages.Len() > 0 {
+		req.Header.Set(blockindex.HeaderRange, w.pages.String())
+	}
 	err := f.send(ctx, source, protocol.PathBlocks+"/"+w.hash.String(), req, resp, r)
 	if ctx.Err() == nil {
 		f.noteResponse(source, err)
@@ -240,11 +267,16 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 	if err != nil {
 		return err
 	}
+	body := resp.Body()
+	if w.stored.Len() > 0 && len(resp.Header.Peek(HeaderStoredRange)) == 0 {
+		body = body[min(w.stored.From, len(body)):min(w.stored.To, len(body))]
+	}
+	w.gotPages = w.pages.Len() > 0 && len(resp.Header.Peek(blockindex.HeaderRange)) > 0
 	node, _ := strconv.ParseUint(string(resp.Header.Peek(protocol.HeaderNode)), 10, 32)
 	if node == 0 { // it has not registered yet, so nobody can be reported
-		return w.take(resp.Body())
+		return w.take(body)
 	}
-	return take(resp.Body(), protocol.NodeID(node))
+	return take(body, protocol.NodeID(node))
 }
 
 func (f *Fetcher) readOwn(ctx context.Context, w *wanted, dst []byte) ([]byte, error) {
@@ -255,6 +287,9 @@ func (f *Fetcher) readOwn(ctx context.Context, w *wanted, dst []byte) ([]byte, e
 	defer func() { _ = block.Close() }()
 	if w.plain {
 		return block.AppendPlain(dst)
+	}
+	if w.stored.Len() > 0 {
+		return block.AppendStoredPart(dst, w.stored.From, w.stored.To, f.cfg.Charge)
 	}
 	return block.AppendStored(dst)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/internal/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -19,6 +20,8 @@ type Request struct {
 	Form []byte
 	// Plain asks the sources for the uncompressed bytes, as parity needs them.
 	Plain bool
+	// Range, unless it is empty, is the part that a client needs. The result may still be the whole block.
+	Range blockindex.Range
 	// Size is that of the shard, if it is known. It only says how much memory to reserve.
 	Size    uint32
 	Sources []string
@@ -38,7 +41,9 @@ type Piece struct {
 	// Content has zstd frames if Zstd is set, else the uncompressed bytes.
 	Content []byte
 	Zstd    bool
-	// PlainSize is the uncompressed size. It is -1 (unknown) if Request.Form was set.
+	// IsRange means that Content is instead the response to blockindex.HeaderRange, which the client verifies.
+	IsRange bool
+	// PlainSize is the uncompressed size. It is -1 (unknown) if Request.Form was set, and for a range of a copy.
 	PlainSize int
 	// Computed means that the block was reconstructed, because no copy could be fetched.
 	Computed bool
@@ -78,15 +83,20 @@ func (f *Fetcher) getCopy(ctx context.Context, q Request, r round) (*Piece, erro
 	if r == firstRound && len(q.withoutAvoided(q.Sources)) == 0 {
 		return nil, protocol.Errorf(protocol.Unavailable, "block %s has only copies on slow nodes", q.Hash)
 	}
-	release, err := f.reserve(ctx, 2, q.estimateSize())
+	release, err := f.reserve(ctx, 2, q.Range.ExpectedSize(q.estimateSize()))
 	if err != nil {
 		return nil, err
 	}
 	var piece *Piece
-	w := &wanted{hash: q.Hash, sources: q.Sources, plain: q.Plain, take: func(content []byte) (err error) {
+	w := &wanted{hash: q.Hash, sources: q.Sources, plain: q.Plain, pages: q.Range}
+	w.take = func(content []byte) (err error) {
+		if w.gotPages {
+			piece = &Piece{Content: slices.Clone(content), IsRange: true, PlainSize: -1}
+			return nil
+		}
 		piece, err = f.check(ctx, q, slices.Clone(content), !q.Plain)
 		return err
-	}}
+	}
 	if f.fetch(ctx, w, r); !w.taken {
 		release()
 		return nil, w.err

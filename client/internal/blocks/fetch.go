@@ -264,7 +264,7 @@ func (f *Fleet) getBlock(ctx context.Context, l *layout, n protocol.NodeID, r Re
 	if size < 0 {
 		size = protocol.DefaultBlockSize
 	}
-	own := resp.SwapBody(f.cfg.Buffers.Get(MaxEncoded(size))[:0])
+	own := resp.SwapBody(f.cfg.Buffers.Get(MaxEncoded(r.Range.ExpectedSize(size)))[:0])
 	begun := time.Now()
 	err := f.sendWithShortcut(ctx, l, n, blockPath(r.Hash), r.Size, req, resp, f.getDirectly(r, resp))
 	isZstd := bytes.Equal(resp.Header.ContentEncoding(), []byte("zstd"))

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -55,6 +56,9 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			cfg.RefuseEmpty = !cfg.Format
+			process := gateway.FindResources()
+			cfg.MaxMemory = min(max(process.Memory/2, blockserver.MinMaxMemory), blockserver.DefaultMaxMemory)
+			app.LimitMemory(process.Memory - process.Memory/10)
 			if maxMemory != "" {
 				n, err := text.ParseSize(maxMemory)
 				if err != nil {
@@ -99,7 +103,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 	f.Uint32Var(&cfg.Marks.Low, "low-watermark", store.DefaultMarks.Low, "`percent` below which it takes new blocks again")
 	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for repairs")
 	f.DurationVar(&cfg.ScrubWithin, "scrub-within", scrub.DefaultWithin, "`time` within which every block file is verified, see ashlar scrub")
-	f.StringVar(&maxMemory, "max-memory", "", "`size` of the memory for blocks in flight (default 256MiB)")
+	f.StringVar(&maxMemory, "max-memory", "", "`size` of the memory for blocks in flight (default: 256MiB, or half of what the process may use)")
 	bindEncryption(f, &rootKey, &cfg.DisksAreEncrypted)
 	bindServerTLS(f, &cfg.TLS, trust.Block)
 	f.BoolVar(&cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")

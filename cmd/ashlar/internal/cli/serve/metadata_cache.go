@@ -3,15 +3,16 @@ package serve
 import (
 	"github.com/spf13/pflag"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // minMetadataCache is the least value of --metadata-cache, in bytes.
-const minMetadataCache = 16 << 20
+const minMetadataCache = server.MinMetadataCache
 
 func bindMetadataCache(flags *pflag.FlagSet, text *string) {
-	flags.StringVar(text, "metadata-cache", "", "`size` of each metaserver's database cache (default: 64MiB)")
+	flags.StringVar(text, "metadata-cache", "", "`size` of each metaserver's database cache (default: up to 64MiB)")
 }
 
 // parseMetadataCache returns the size in bytes, or 0 for the default.

@@ -54,7 +54,7 @@ func S3Command(a *app.App) *cobra.Command {
 				return err
 			}
 			defer service.Close()
-			if err := f.check(cmd, logger); err != nil {
+			if err := f.check(cmd, logger, gateway.FindResources()); err != nil {
 				return err
 			}
 			f.hasConnectTimeout = cmd.Flags().Changed("connect-timeout")

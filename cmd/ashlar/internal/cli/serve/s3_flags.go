@@ -59,7 +59,7 @@ func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.accessLog, "access-log", "", "`file` for the access log, with one line of JSON for each request (default: none)")
 	flags.StringVar(&f.cache, "cache", defaultCache, "`size` of the in-memory read cache; 0 disables it")
 	flags.StringVar(&f.maxMemory, "max-memory", "",
-		"`size` of the memory for requests in progress (default: 2GiB, or half of what the process may use beside the cache)")
+		"`size` of the memory for requests in progress (default: 2GiB, or half of what the process may use beside caches and other roles)")
 	flags.IntVar(&f.limits.Conns, "max-connections", 0,
 		"maximum `number` of connections (default: 8 for each MiB of --max-memory, or what the limit on open files allows)")
 	flags.IntVar(&f.limits.ConnsPerAddress, "max-connections-per-address", 0,
@@ -77,10 +77,13 @@ func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 }
 
 // check reads the values of the flags, before any port is opened.
-func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error) {
-	process := gateway.FindResources()
+func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger, process gateway.Resources) (err error) {
 	if f.limits, err = f.fitLimits(cmd, process); err != nil {
 		return err
+	}
+	if need := process.FullLoad(f.limits); need > process.Memory {
+		logger.Warn("at full load, this process may need more memory than it may use; raise its limit, or lower --max-memory and the caches",
+			"needs", text.Size(uint64(need)), "limit", text.Size(uint64(process.Memory)))
 	}
 	f.heapTarget = process.HeapTarget(f.limits)
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -159,7 +158,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return err
 	}
 	defer service.Close()
-	if err := f.gateway.check(cmd, logger); err != nil {
+	if err := f.gateway.check(cmd, logger, server.DivideMemory(gateway.FindResources(), &f.cfg)); err != nil {
 		return err
 	}
 	warnOfLiteralRanges(logger, f.cfg.Disks)
@@ -168,9 +167,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	}
 	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = logger, repeatCommand(cmd, args), a.ServerMemory()
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: logger}
-	limits := f.gateway.limits
-	limits.Cache += f.cfg.MetadataCache * int64(cmp.Or(len(f.cfg.MetadataDirs), len(f.cfg.Disks))) // each disk may have a metaserver
-	app.LimitMemory(gateway.FindResources().HeapTarget(limits))
+	app.LimitMemory(f.gateway.heapTarget)
 	f.cfg.MinIOAccess = f.gateway.minioAccess
 	f.logMinIO(a, logger)
 	cfg := server.Config{

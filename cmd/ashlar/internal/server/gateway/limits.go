@@ -17,6 +17,8 @@ const (
 	minConns = 16
 	// baseMemory is the memory needed besides requests and the cache: for the SDK's buffers and the Go runtime.
 	baseMemory = 192 << 20
+	// keptMemory is the memory for requests that other roles do not take from the gateway.
+	keptMemory = 128 << 20
 )
 
 // Limits bound a gateway's memory use and connections.
@@ -38,8 +40,7 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 	if l.Memory != 0 && l.Memory < s3.MinMemory {
 		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory must be at least %s", text.Size(s3.MinMemory))
 	}
-	// Uncollected heap garbage and socket buffers add 50 % at full load.
-	if need := l.Memory + l.Memory/2 + l.Cache; l.Memory != 0 && need > r.Memory {
+	if need := r.FullLoad(l) - r.Reserved; l.Memory != 0 && need > r.Memory {
 		return l, protocol.Errorf(protocol.InvalidArgument,
 			"one and a half times --max-memory and the cache need %s, but this process may use %s; lower --max-memory or --cache, or raise the limit of the process (cgroup, ulimit or GOMEMLIMIT)",
 			text.Size(uint64(need)), text.Size(uint64(r.Memory)))
@@ -53,15 +54,20 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 		return l, protocol.Errorf(protocol.InvalidArgument,
 			"--max-connections must be at most %d, because this process may open %d files; raise that with `ulimit -n`, or LimitNOFILE in systemd", conns, r.Files)
 	}
-	l.Memory = cmp.Or(l.Memory, max(min(s3.DefaultMaxMemory, (r.Memory-l.Cache)/2), s3.MinMemory))
+	alone := max(min(s3.DefaultMaxMemory, (r.Memory-l.Cache)/2), s3.MinMemory)
+	l.Memory = cmp.Or(l.Memory, min(alone, max((r.Memory-l.Cache-r.Reserved)/2, keptMemory)))
 	l.Conns = cmp.Or(l.Conns, int(min(conns, l.Memory/memoryPerConn)))
 	l.ConnsPerAddress = cmp.Or(l.ConnsPerAddress, l.Conns-l.Conns/8)
 	return l, nil
 }
 
+// FullLoad returns the memory that all roles need at full load, in bytes. Uncollected heap garbage and socket buffers
+// add 50 % to that of requests.
+func (r Resources) FullLoad(l Limits) int64 { return l.Memory + l.Memory/2 + l.Cache + r.Reserved }
+
 // HeapTarget returns the memory that Go's garbage collector should stay below, in bytes.
 func (r Resources) HeapTarget(l Limits) int64 {
 	// A cgroup's memory limit also covers socket buffers, which can reach half of the memory for transfers.
 	sockets := l.Memory / 8 * 3
-	return min(l.Memory+l.Memory/4+l.Cache+baseMemory, r.Memory-r.Memory/10-sockets)
+	return min(l.Memory+l.Memory/4+l.Cache+r.Reserved+baseMemory, r.Memory-r.Memory/10-sockets)
 }

@@ -19,6 +19,8 @@ type Resources struct {
 	// Memory is in bytes.
 	Memory int64
 	Files  int64
+	// Reserved is the part of Memory that the other roles of the process have.
+	Reserved int64
 }
 
 // FindResources returns the lowest limits that the machine, the cgroups, the rlimits and GOMEMLIMIT set for this process.

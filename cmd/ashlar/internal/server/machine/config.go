@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -83,6 +84,10 @@ type Config struct {
 	BackupEvery time.Duration
 	// MetadataCache is the size of each metaserver's cache, in bytes; 0 means the default.
 	MetadataCache int64
+	// NodeMemory bounds the blocks in flight of each blockserver, in bytes; 0 means the default. BlockMemory bounds those
+	// of all together, and may be nil.
+	NodeMemory  int64
+	BlockMemory *blockserver.SharedMemory
 	// LogInSegments chooses the kind of Raft log, as in replica.Config.
 	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.

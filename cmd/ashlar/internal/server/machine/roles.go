@@ -35,8 +35,6 @@ const (
 	lastRestartIfFull = 15 * time.Second
 	// closeTimeout bounds the stop of one server.
 	closeTimeout = 5 * time.Second
-	// blockMemory is shared among the blockservers, for their blocks in flight.
-	blockMemory = 1 << 30
 )
 
 // keepRunning runs a blockserver or metaserver on a disk until ctx is done or run returns nil. It restarts the server
@@ -241,7 +239,8 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			NoMetaserver: m.usesMetadataDisks && d != m.disks.all()[0],
 			ReadOnly:     m.runsReadOnly(d, roleBlock),
 			Data:         []store.Dir{{Path: dir, Capacity: d.capacity}},
-			MaxMemory:    min(max(blockMemory/int64(len(m.dataDisks())), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
+			MaxMemory:    m.cfg.NodeMemory,
+			SharedMemory: m.cfg.BlockMemory,
 			Logger:       m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
