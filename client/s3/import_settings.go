@@ -212,8 +212,12 @@ func (s bucketSetting[T]) convert(_ *bucketImport, text []byte) ([]byte, error) 
 
 func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
 	if b.store.IsMinIO() {
-		if text, err = miniopolicy.MarkBucketPolicy(text); err != nil {
+		var limitsDeny bool
+		if text, limitsDeny, err = miniopolicy.ImportBucketPolicy(text); err != nil {
 			return nil, err
+		}
+		if limitsDeny {
+			b.warn(remote.Version{}, "its policy denies only anonymous requests, as in MinIO; to deny signed ones too, remove the condition on aws:PrincipalType")
 		}
 	}
 	policy, err := access.ParseBucketPolicy(text, b.place.Into)

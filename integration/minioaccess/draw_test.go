@@ -59,6 +59,7 @@ func (d dice) drawPolicy(bucket string) string {
 	return toJSON(object{"Version": "2012-10-17", "Statement": statements})
 }
 
+// drawStatement draws no NotAction, which MinIO fails to store.
 func (d dice) drawStatement(bucket string) object {
 	const arn = "arn:aws:s3:::"
 	wide := []string{bucket, bucket + "*"}
@@ -77,7 +78,7 @@ func (d dice) drawStatement(bucket string) object {
 	case 1:
 		return object{"Action": "s3:GetObject", "Resource": objects, "Condition": condition("s3:ExistingObjectTag/level", "low", "high")}
 	case 2:
-		s = object{"NotAction": d.pickSome(4, "s3:", slices.Concat(objectActions, bucketActions)...), "Resource": append(objects, arn+bucket)}
+		s = object{"Action": d.pickSome(12, "s3:", slices.Concat(objectActions, bucketActions)...), "Resource": append(objects, arn+bucket)}
 	case 3, 4, 5:
 		s = object{"Action": d.pickSome(2, "s3:", wildcardActions...), "Resource": append(objects, arn+d.pick(wide...))}
 	case 6, 7:

@@ -84,6 +84,8 @@ func (s *store) send(key, call string) response {
 	r.Header, r.URL.RawQuery = header, r.URL.Query().Encode()
 	switch sum := sha256.Sum256([]byte(body)); {
 	case key == anonymous:
+	case strings.HasPrefix(call, adminCall):
+		sigv4.Sign(r, key, secretOf(key), "", hex.EncodeToString(sum[:]), time.Now())
 	case method == "PRESIGNED":
 		r.URL, err = r.URL.Parse(sigv4.Presign(r.Method, *r.URL, key, secretOf(key), region, time.Now(), time.Hour))
 		must(s.t, err)

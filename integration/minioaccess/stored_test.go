@@ -28,7 +28,7 @@ func TestStoredACLs(t *testing.T) {
 	s.sendAsRoot("PUT /files x-amz-acl=public-read-write")
 	s.sendAsRoot("PUT /files/old <data/> x-amz-acl=public-read")
 	s.sendAsRoot("PUT /files?website <WebsiteConfiguration><IndexDocument><Suffix>old</Suffix></IndexDocument></WebsiteConfiguration>")
-	m.Run("key", "create", "--owner", "stranger", "--allow", "all", "--save", "stranger.key")
+	m.Run("key", "create", "--owner", "stranger", "--allow", "all:*", "--save", "stranger.key")
 	expectOpen := func(want bool) {
 		t.Helper()
 		native := m.Command("stat", "files/old", "--use-key", "stranger.key")

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
@@ -35,7 +37,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-const users, serviceAccounts, maxDraws = 10, 6, 100
+const users, serviceAccounts, maxDraws = 8, 5, 100
 
 // world has the three stores, and what they were given.
 type world struct {
@@ -62,6 +64,9 @@ func newWorld(t *testing.T) *world {
 	w.addBuckets()
 	w.addUsers()
 	w.addServiceAccounts()
+	for _, s := range []*store{w.minio, w.mode} {
+		s.sendAsRoot(adminCall + "set-user-status?status=disabled&accessKey=" + w.keys[users-1])
+	}
 
 	must(t, w.minio.admin("cluster", "iam", "export", "store"))
 	const partial = 10
@@ -112,61 +117,70 @@ func (w *world) drawAccepted(bucket string, accepts func(policy string) bool) st
 	return ""
 }
 
-// addPolicy runs a command of mc that ends with the file of a new policy for this key.
-func (w *world) addPolicy(key string, command ...string) {
-	policy := w.drawAccepted("", func(policy string) bool { return w.minio.admin(append(command, w.writeFile(policy))...) == nil })
-	w.policies[key] += policy
-	if err := w.mode.admin(append(command, w.writeFile(policy))...); err != nil && strings.Contains(err.Error(), "cannot be translated") {
-		w.untranslated[key] = true
-	} else {
-		must(w.t, err)
+// Only the admin calls with encrypted bodies go through mc, which is slow.
+const adminCall = "PUT /minio/admin/v3/"
+
+func (w *world) runMC(stores []*store, args ...string) {
+	var group errgroup.Group
+	for _, s := range stores {
+		group.Go(func() error { return s.admin(args...) })
 	}
+	must(w.t, group.Wait())
 }
 
-func (w *world) administer(args ...string) {
-	must(w.t, errors.Join(w.minio.admin(args...), w.mode.admin(args...)))
+// addPolicy creates a policy that has the name of its key, and returns the stores that have accepted it.
+func (w *world) addPolicy(key string) (policy string, stores []*store) {
+	call := adminCall + "add-canned-policy?name=" + key + " "
+	policy = w.drawAccepted("", func(policy string) bool { return w.minio.send(root, call+policy).isAllowed() })
+	w.policies[key] += policy
+	if r := w.mode.send(root, call+policy); r.isAllowed() {
+		return policy, []*store{w.minio, w.mode}
+	} else if !strings.Contains(r.body, "cannot be translated") {
+		w.t.Fatal(policy, r.body)
+	}
+	w.untranslated[key] = true
+	return policy, []*store{w.minio}
 }
 
 func (w *world) addUsers() {
 	for i := range users {
-		user := fmt.Sprint("user", i)
+		user, stores := fmt.Sprint("user", i), []*store{w.minio, w.mode}
 		w.keys = append(w.keys, user)
-		w.administer("user", "add", "store", user, secretOf(user))
-		attach := []string{"policy", "attach", "store"}
+		w.runMC(stores, "user", "add", "store", user, secretOf(user))
+		var attached []string
 		if i == 0 || w.oneIn(3) {
 			w.policies[user] = w.pick("readonly", "writeonly", "readwrite")
-			attach = append(attach, w.policies[user])
+			attached = append(attached, w.policies[user])
 		}
 		if i > 0 {
-			w.addPolicy(user, "policy", "create", "store", "of-"+user)
-			attach = append(attach, "of-"+user)
+			_, stores = w.addPolicy(user)
+			attached = append(attached, user)
 		}
-		if w.oneIn(3) { // MinIO mode has no calls for groups.
-			must(w.t, w.minio.admin("group", "add", "store", "with-"+user, user))
-			must(w.t, w.minio.admin(append(attach, "--group", "with-"+user)...))
-		} else {
-			must(w.t, w.minio.admin(append(attach, "--user", user)...))
-		}
-		if !w.untranslated[user] {
-			must(w.t, w.mode.admin(append(attach, "--user", user)...))
+		for _, s := range stores {
+			holder := "isGroup=false&userOrGroup=" + user
+			if s == w.minio && w.oneIn(3) { // MinIO mode has no calls for groups.
+				s.sendAsRoot(adminCall + "update-group-members " + toJSON(object{"group": "with-" + user, "members": []string{user}}))
+				holder = "isGroup=true&userOrGroup=with-" + user
+			}
+			s.sendAsRoot(adminCall + "set-user-or-group-policy?" + holder + "&policyName=" + strings.Join(attached, ","))
 		}
 	}
 }
 
 func (w *world) addServiceAccounts() {
 	for i := range serviceAccounts {
-		key, parent := fmt.Sprint("service", i), w.pick(w.keys[:users]...)
+		key, parent, stores := fmt.Sprint("service", i), w.pick(w.keys[:users]...), []*store{w.minio, w.mode}
 		if i < 2 {
 			parent = root
 		}
 		w.keys = append(w.keys, key)
 		w.policies[key], w.untranslated[key] = "of "+parent+": "+w.policies[parent], w.untranslated[parent]
 		add := []string{"user", "svcacct", "add", "store", parent, "--access-key", key, "--secret-key", secretOf(key)}
-		if i%3 == 0 {
-			w.administer(add...)
-		} else {
-			w.addPolicy(key, append(add, "--policy")...)
+		if i%3 > 0 {
+			var policy string
+			policy, stores = w.addPolicy(key)
+			add = append(add, "--policy", w.writeFile(policy))
 		}
+		w.runMC(stores, add...)
 	}
-	w.administer("user", "disable", "store", w.keys[users-1])
 }

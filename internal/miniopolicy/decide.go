@@ -1,7 +1,6 @@
 package miniopolicy
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/ashlar/ashlar/protocol/access"
@@ -14,17 +13,6 @@ var (
 	// FactOfNoPrefix marks a listing without the parameter prefix.
 	FactOfNoPrefix = access.Fact{Key: "ashlar:no-prefix", Value: "true"}
 )
-
-// MarkBucketPolicy sets the Id of a bucket policy to Imported. Every kind of copy keeps it, and every release accepts it.
-func MarkBucketPolicy(text []byte) ([]byte, error) {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil || fields == nil {
-		return text, err
-	}
-	delete(fields, "ID") // MinIO's spelling
-	fields["Id"] = json.RawMessage(`"` + Imported + `"`)
-	return json.Marshal(fields)
-}
 
 // Decide is access.Decide under MinIO's rules. It covers the differences that no translation of a policy can remove, and
 // allows only what access.Decide allows.

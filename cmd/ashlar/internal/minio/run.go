@@ -24,7 +24,7 @@ const parallel = 16
 
 // Differences lists the differences between MinIO's and Ashlar's authorization that no policy can remove.
 var Differences = []string{
-	"a Deny in a bucket's policy also applies to users, not only to anonymous requests",
+	"a Deny that you add to a bucket's policy also applies to users, not only to anonymous requests",
 	"a bucket's policy must name the actions for versions and ACLs",
 	"a listing without a prefix must also be allowed with the empty prefix",
 	"s3:GetObjectAttributes counts only in a statement that also allows s3:GetObject",
