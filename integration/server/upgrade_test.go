@@ -146,6 +146,7 @@ func testNewFoldersGoBack(t *testing.T, released string) {
 	awaitPrinted(m, "will be finalized", "status")
 	awaitPrinted(m, "All is well", "doctor")
 	m.Run("cluster", "upgrade", "hold")
+	must(t, os.Mkdir(filepath.Join(m.Dir, "exported"), 0o700))
 	m.Run("export", "exported")
 	m.Run("cluster", "backup", "saved")
 	restore := func(binary, generation string) {

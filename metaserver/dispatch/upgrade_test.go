@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/release"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -127,6 +128,7 @@ func TestBlockserversReportThisLevel(t *testing.T) {
 }
 
 func TestUpgradeWeek(t *testing.T) {
+	tier.Need(t, tier.Full)
 	runUpgradeBed(t, "outlasts leaders and outages", func(b *upgradeBed) {
 		b.expectAfter(upgradeWeek/2, pb.Upgrade_PENDING)
 		b.trouble.Store("b:1", "down")
