@@ -16,6 +16,7 @@ func sampleLevel6() []*record.Command {
 // sampleRowsLevel6 returns every row with fields that are new in feature level 6. Only these fields are set.
 func sampleRowsLevel6() []sample {
 	var all []sample
+	all = append(all, sampleRowsOfPeople()...)
 	return all
 }
 

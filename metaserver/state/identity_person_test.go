@@ -70,3 +70,12 @@ func TestPersonStaysEnded(t *testing.T) {
 		}
 	}
 }
+
+func sampleRowsOfPeople() []sample {
+	return []sample{
+		{"row key with makers", &record.Key{
+			Makers: &record.KeyMakers{UserIds: []string{patID}, Complete: true}, OldMakers: &record.KeyMakers{UserIds: []string{annID}},
+		}},
+		{"row provider with ended subjects", &record.Identity{EndedSubjects: []byte("a hash and a version")}},
+	}
+}

@@ -131,7 +131,10 @@ func TestDismissalOffersTheKeysMadeForOthers(t *testing.T) {
 	c.expectAdminKey(c.signIn("one", "ops"), "left-behind", true)
 	c.expectAdminKey(op, "unrelated", true)
 	op.Post("/users/revoke?name=one").Expect(200, "may know the secrets", "left-behind").ExpectNo("unrelated")
-	page := op.Post("/users/delete?name=one", "confirm", "one").Expect(200, "left-behind", "remove them there too")
+	page := op.Post("/users/delete?name=one", "confirm", "one").Expect(200, "left-behind")
+	if !strings.Contains(page.Body, "remove them there too") {
+		t.Error("the deletion does not warn that the provider still admits the person")
+	}
 	op.Post(page.URL).Expect(200, "No valid key")
 	if c.hasKey("left-behind") || !c.hasKey("unrelated") {
 		t.Error("other keys were revoked than those of the deleted user")
