@@ -15,7 +15,41 @@ import (
 const grantHeaders = "X-Amz-Grant-"
 
 func (q *request) ignoresACLs() bool {
-	return q.gateway.cfg.MinIOAccess || q.ticket != nil && q.ticket.minioAccess
+	return q.gateway.cfg.MinIOAccess || q.ticket != nil && q.ticket.minioAccess || q.hasImportedPolicy
+}
+
+// findImportedPolicy checks whether an anonymous request goes to a bucket whose policy is from MinIO. That costs a call, so
+// it is done only for requests that the gateway would treat differently.
+func (q *request) findImportedPolicy() error {
+	if !q.anonymous || q.bucket == "" || q.ignoresACLs() || !isForm(q.http) && !q.sendsACL() {
+		return nil
+	}
+	b, err := q.gateway.describeBucket(asGateway(q.ctx()), q.bucket, policySetting)
+	if s, found := b.Setting(policySetting); found {
+		policy, _ := access.ParseBucketPolicy(s.Value, q.bucket) // The metaservers decide about one that cannot be read.
+		q.hasImportedPolicy = policy.ID() == miniopolicy.Imported
+	}
+	if err != nil && statusOf(asS3(err)) < http.StatusInternalServerError { // Authorization refuses it without revealing more.
+		return nil
+	}
+	return err
+}
+
+func (q *request) sendsACL() bool {
+	for name := range q.http.Header {
+		if name == aclHeader || strings.HasPrefix(name, grantHeaders) {
+			return true
+		}
+	}
+	return q.http.Method == http.MethodPut && q.query.Has("acl")
+}
+
+// checkUnsignedForm refuses a form without a signature where MinIO does. Any web page could make its visitors send one.
+func (q *request) checkUnsignedForm() error {
+	if err := q.findImportedPolicy(); err != nil || !q.anonymous || !q.ignoresACLs() {
+		return err
+	}
+	return refuse("AccessDenied", "MinIO's rules of access apply, so a form must be signed; without a key, upload with PUT")
 }
 
 // askedACL returns the name of the canned ACL that a new object or bucket gets, or "".

@@ -220,6 +220,8 @@ type request struct {
 	encryption encryption
 	// visit is nil unless the request is for a website.
 	visit *visit
+	// hasImportedPolicy is set by findImportedPolicy.
+	hasImportedPolicy bool
 }
 
 func (q *request) ctx() context.Context { return q.http.Context() }

@@ -69,6 +69,9 @@ func (q *request) postForm() error {
 	if err := q.limitSigned(); err != nil {
 		return err
 	}
+	if err := q.checkUnsignedForm(); err != nil {
+		return err
+	}
 	h, err := q.headersOfForm(fields)
 	if err != nil {
 		return err

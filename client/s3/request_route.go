@@ -61,6 +61,9 @@ func (q *request) route() error {
 	if q.operation, known = operationAt[at]; !known {
 		return notImplemented(strings.TrimSuffix(at.method+" of "+withArticle[level]+" with ?"+at.sub, " with ?"))
 	}
+	if err := q.findImportedPolicy(); err != nil {
+		return err
+	}
 	if err := q.refuseHeaders(q.http.Header, q.operation.headers); err != nil {
 		return err
 	}

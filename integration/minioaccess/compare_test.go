@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-const requests, maxReported = 4000, 2000
+const requests, maxReported = 4000, 40
 
 const wider, unlisted = "ALLOWS what MinIO refuses", "REFUSES what MinIO allows, and the manual does not say so"
 

@@ -18,12 +18,15 @@ func (r refusal) is(pattern string) bool { return regexp.MustCompile(pattern).Ma
 
 func (r refusal) says(pattern string) bool { return regexp.MustCompile(pattern).MatchString(r.body) }
 
-// rules returns the policies by which MinIO has decided.
-func (r refusal) rules() string {
-	if r.key == anonymous {
-		return r.policies[r.bucket]
+// has searches the policies by which MinIO has decided.
+func (r refusal) has(pattern string) bool {
+	policies := r.policies[r.key]
+	for _, bucket := range buckets {
+		if r.key == anonymous && r.is("/"+bucket) {
+			policies += r.policies[bucket]
+		}
 	}
-	return r.policies[r.key]
+	return regexp.MustCompile(pattern).MatchString(policies)
 }
 
 // stricter has the cases of the manual's list, by their first words there.
@@ -41,9 +44,13 @@ var stricter = []struct {
 		return r.says(`s3:(ListBucketVersions|ListAllMyBuckets|PutObjectTagging) .* denies`)
 	}},
 	{"Copying an object with its tags", func(r refusal) bool { return r.is("copy-source") && r.says("tags|Tagging") }},
-	{"A listing without a prefix", func(r refusal) bool {
-		return r.says("s3:ListBucket") && !r.is("prefix=") && strings.Contains(r.rules(), "s3:prefix")
+	{"Conditions", func(r refusal) bool {
+		return r.says("s3:ListBucket") && (!r.is("prefix=") || r.key == anonymous && r.has(`\$\{`)) && r.has("s3:prefix") ||
+			r.key == anonymous && !r.is("referer") && r.has(`Referer":\["\*?"`) ||
+			r.is("copy-source") && r.says("s3:GetObject ") && r.has("ExistingObjectTag")
 	}},
+	{"An object's ACL", func(r refusal) bool { return r.is(`file\?acl`) && (r.says("minio-no-upload-acls") || r.has(`\*-logs`)) }},
+	{"A missing object", func(r refusal) bool { return r.is("-missing") && (r.key == anonymous || r.is(`\?tagging`)) }},
 	{"Reading attributes", func(r refusal) bool { return r.is(`\?attributes`) }},
 }
 

@@ -14,6 +14,9 @@ var (
 	FactOfNoPrefix = access.Fact{Key: "ashlar:no-prefix", Value: "true"}
 )
 
+// emptyHeaders are MinIO's values for headers that a request does not have.
+var emptyHeaders = access.Facts{{Key: "aws:Referer"}, {Key: "aws:UserAgent"}}
+
 // Decide is access.Decide under MinIO's rules. It covers the differences that no translation of a policy can remove, and
 // allows only what access.Decide allows.
 func Decide(p *access.Principal, q access.Request, b *access.Bucket, o *access.Object) access.Decision {
@@ -23,6 +26,13 @@ func Decide(p *access.Principal, q access.Request, b *access.Bucket, o *access.O
 		return d
 	}
 	q.AsInMinIO, q.OmitsPrefix = true, slices.Contains(p.Facts, FactOfNoPrefix)
+	if p.IsAnonymous() { // The translation does this for the policies of users.
+		q.Facts = slices.Concat(q.Facts, emptyHeaders)
+		isSourceOfCopy := p.Facts.Values(access.KeyCopySource) != nil && q.Action == access.GetObject
+		if isSourceOfCopy || q.Action == access.GetObjectAttributes { // MinIO reads no tags for these.
+			o = nil
+		}
+	}
 	if d = access.Decide(p, q, b, o); d.Allowed && p.IsAnonymous() && !allowsGuards(p, q, *b, o) {
 		return access.Decision{}
 	}

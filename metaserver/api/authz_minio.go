@@ -21,13 +21,9 @@ func (d *decider) isHiddenInMinIO(bucket string) bool {
 }
 
 // mayLearnOfMissing reports whether a caller who may not make the request r is told that its object does not exist.
-// MinIO tells that only to an anonymous reader who may list the whole bucket.
 func (d *decider) mayLearnOfMissing(r access.Request, rules *access.Bucket) bool {
-	lists := func(prefix string) bool {
-		return d.evaluate(access.Request{Action: access.ListBucket, Bucket: r.Bucket, Name: prefix, OmitsPrefix: prefix == ""}, rules, nil).Allowed
-	}
-	if c := &d.caller; d.followsMinIO(rules.Policy) && (c.IsUserOrRole() || c.IsAnonymous() && (r.Action != access.GetObject || !lists(""))) {
+	if (d.caller.IsUserOrRole() || d.caller.IsAnonymous()) && d.followsMinIO(rules.Policy) {
 		return false
 	}
-	return lists(r.Name)
+	return d.evaluate(access.Request{Action: access.ListBucket, Bucket: r.Bucket, Name: r.Name}, rules, nil).Allowed
 }
