@@ -86,6 +86,9 @@ func (s *Store) explainAbsence(h protocol.Hash) error {
 		if d.isQuarantined(h) {
 			return protocol.Errorf(protocol.Quarantined, "block %s was found corrupt and quarantined", h)
 		}
+		if _, isReadOnly := d.fs.(*replayedFS); isReadOnly {
+			return protocol.Errorf(protocol.Disk, "block %s was not found, but a check of the file system may bring it back: %w", h, d.checkUsable())
+		}
 	}
 	if err := s.CheckNoDiskMissing(); err != nil {
 		return protocol.Errorf(protocol.Disk, "block %s is not on the disks that work: %w", h, err)
