@@ -26,7 +26,7 @@ type backlog struct {
 // newBacklogs covers the periodic requests that ask the file system. Requests for blocks are bounded by the limits on
 // memory and connections, and clients avoid a node that hangs.
 func newBacklogs() map[string]*backlog {
-	return map[string]*backlog{"status": {}, "readyz": {}, "metrics": {}}
+	return map[string]*backlog{"status": {}, "readyz": {}, "metrics": {}, "inventory": {}}
 }
 
 // enter admits a request, which must then call leave. A nil backlog admits all.

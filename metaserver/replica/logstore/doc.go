@@ -15,7 +15,7 @@
 //     the process. One exception remains: when a write hits such a page, bbolt checks the whole file on another
 //     goroutine, whose panic cannot be recovered.
 //   - *no page fault*: with the log in segments, no file on the disk is mapped, so a disk that hangs blocks only the
-//     callers of this store (unmapped.go).
+//     callers of this store (unmapped.go). The exceptions are OpenReadOnly, and the migration of a very large database.
 //   - *one log*: during a migration into segments, one rename decides which of the two logs counts (migrate.go).
 //   - *contiguous*: each entry's index is one above that of the entry before, and terms
 //     never go down. Only a snapshot may cover entries that are not in the log. Then the
