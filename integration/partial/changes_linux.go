@@ -107,9 +107,11 @@ func repair(s *Site) (func() error, error) {
 		if err := s.awaitMoves(); err != nil {
 			return err
 		}
+		s.writersRest.Store(true)
+		defer s.writersRest.Store(false)
 		_, err := s.AwaitStatus("the end of the repair", func(st Status) error {
 			if st.AtRisk > 0 {
-				return fmt.Errorf("%d blocks are at risk", st.AtRisk)
+				return fmt.Errorf("%d %w", st.AtRisk, errAtRisk)
 			}
 			return nil
 		})

@@ -63,7 +63,7 @@ func (o *outcomes) since(op Operation, start time.Time) []outcome {
 	return slices.Clone(o.of[op][at:])
 }
 
-var errNothingToDelete = errors.New("no object is left to delete")
+var errSkipped = errors.New("no request was sent")
 
 // startClients starts a reader, a writer and a deleter at the gateway of h.
 func (s *Site) startClients(h *Host) {
@@ -72,7 +72,7 @@ func (s *Site) startClients(h *Host) {
 		s.clients.Go(func() {
 			for n := 0; sleep.For(s.ctx, pause); n++ {
 				began := time.Now()
-				if err := request(n); err != errNothingToDelete {
+				if err := request(n); err != errSkipped {
 					h.outcomes.add(op, outcome{began, time.Now(), err})
 				}
 			}
@@ -92,6 +92,8 @@ func (s *Site) startClients(h *Host) {
 			size = largeSize
 		}
 		switch {
+		case s.writersRest.Load():
+			return errSkipped
 		case n%3 == 0:
 			return s.Ledger.Put(s.ctx, h.S3, s.newName(), size)
 		case n%3 == 1 && len(s.expendable) < mostExpendable:
@@ -105,7 +107,7 @@ func (s *Site) startClients(h *Host) {
 			select {
 			case name = <-s.expendable:
 			default:
-				return errNothingToDelete
+				return errSkipped
 			}
 		}
 		err := s.Ledger.Delete(s.ctx, h.S3, name)

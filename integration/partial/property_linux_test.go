@@ -48,6 +48,7 @@ func (r series) run(owner *testing.T) (report []string) {
 			var result result
 			defer func() {
 				report = append(report, result.format(t, sc.name(r.layout)))
+				t.Log(report[len(report)-1])
 				if s != nil && (t.Failed() || sc.change != nil) {
 					closeSite(t, s, t.Failed())
 					s = nil
@@ -126,20 +127,20 @@ func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() erro
 	if sc.isLong {
 		must(t, s.ShortenAbsence())
 	}
-	finish = func() error { return nil }
-	var err error
-	if sc.change != nil {
-		finish, err = sc.change.Begin(s)
+	if sc.change == nil {
+		st, err := s.AwaitProtection()
 		must(t, err)
-	}
-	_, err = s.AwaitStatus("the moment of the fault", func(st Status) error {
 		part, err = s.FindPart(st, sc.role)
-		switch {
-		case sc.change == nil:
-			return errors.Join(err, s.checkProtection(st))
-		case !sc.change.IsUnderWay(st):
+		must(t, err)
+		return part, func() error { return nil }
+	}
+	finish, err := sc.change.Begin(s)
+	must(t, err)
+	_, err = s.AwaitStatus("the moment of the fault", func(st Status) (err error) {
+		if !sc.change.IsUnderWay(st) {
 			return fmt.Errorf("the %s is not under way", sc.change.Name)
 		}
+		part, err = s.FindPart(st, sc.role)
 		return err
 	})
 	must(t, err)

@@ -65,9 +65,10 @@ type Site struct {
 	isClosed  bool
 
 	// These are shared with the clients. expendable has the names of objects to delete.
-	clients    sync.WaitGroup
-	objects    atomic.Int64
-	expendable chan string
+	clients     sync.WaitGroup
+	writersRest atomic.Bool
+	objects     atomic.Int64
+	expendable  chan string
 }
 
 // NewSite returns a site without machines. The caller must call Close before t ends.

@@ -75,8 +75,18 @@ func (s *Site) AwaitStatus(what string, check func(Status) error) (st Status, er
 
 // AwaitProtection waits until all servers work, no block is at risk, and the site survives what its shape allows.
 func (s *Site) AwaitProtection() (Status, error) {
-	return s.AwaitStatus("full protection", s.checkProtection)
+	defer s.writersRest.Store(false)
+	return s.AwaitStatus("full protection", func(st Status) error {
+		err := s.checkProtection(st)
+		if errors.Is(err, errAtRisk) {
+			// A write is acknowledged before its last copy, so on a busy machine some new block is always at risk.
+			s.writersRest.Store(true)
+		}
+		return err
+	})
 }
+
+var errAtRisk = errors.New("blocks are at risk")
 
 // countSeats returns the number of voters. With fewer than three machines, the first has them all.
 func (s *Site) countSeats() int {
@@ -107,8 +117,10 @@ func (s *Site) checkProtection(st Status) error {
 		return fmt.Errorf("%d drives have %d nodes", drives, len(st.Blockservers))
 	case voters != s.countSeats():
 		return fmt.Errorf("the metaservers are %+v", st.Metaservers)
-	case st.AtRisk > 0 || len(st.Paused) > 0:
-		return fmt.Errorf("%d blocks are at risk, and this work is paused: %v", st.AtRisk, st.Paused)
+	case st.AtRisk > 0:
+		return fmt.Errorf("%d %w", st.AtRisk, errAtRisk)
+	case len(st.Paused) > 0:
+		return fmt.Errorf("this work is paused: %v", st.Paused)
 	case st.Survives == nil || now != *st.Survives,
 		drives > 1 && now.Disk.Data != "kept",
 		voters == seats && !now.Disk.KeepsRunning,
