@@ -137,6 +137,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.gateway.Close()
+	s.gateway.cfg.AllDisksHang = s.machine.AllDisksHang
 	if err := s.openConsole(); err != nil {
 		return err
 	}

@@ -25,6 +25,8 @@ const readinessTimeout = 600 * time.Millisecond
 type front struct {
 	// refuse writes an S3 error response while the gateway is not available.
 	refuse func(http.ResponseWriter, *http.Request, error)
+	// allDisksHang may be nil.
+	allDisksHang func() bool
 	// settled is closed when gateway is set, or never will be.
 	settled chan struct{}
 	gateway *s3.Gateway
@@ -35,6 +37,12 @@ type front struct {
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.running.RLock()
 	defer f.running.RUnlock()
+	if f.allDisksHang != nil && isReadinessCheck(r) && f.allDisksHang() {
+		f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
+			Why: "no disk of this machine responds", Next: "check their connections and the kernel's log",
+		}))
+		return
+	}
 	if f.current() == nil && r.URL.Path != "/minio/health/live" {
 		timeout := openTimeout
 		if strings.HasPrefix(r.URL.Path, "/minio/health/") {
@@ -57,6 +65,11 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
 		Why: "the gateway waits for the cluster", Next: "start the metaservers; the gateway's log says why it does not reach them",
 	}))
+}
+
+func isReadinessCheck(r *http.Request) bool {
+	check, found := strings.CutPrefix(r.URL.Path, "/minio/health/")
+	return found && check != "live" && r.URL.RawQuery == "" && r.Header.Get("Authorization") == "" && !isForWebsite(r)
 }
 
 // Refuse responds to a request with err.

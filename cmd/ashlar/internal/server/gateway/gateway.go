@@ -70,6 +70,9 @@ type Config struct {
 	Connect func(context.Context) (*client.Client, s3.Keys, error)
 	// Ready is called when requests are served, unless it is nil.
 	Ready func() error
+	// AllDisksHang, unless it is nil, fails the readiness checks while it returns true. They read only metadata, which
+	// may be cached.
+	AllDisksHang func() bool
 	// Certificate is nil if clients connect without TLS.
 	Certificate CertificateSource
 	// Loopback is a second listener, or nil. Serve closes it too.
@@ -90,7 +93,7 @@ type Config struct {
 // also while it waits for the cluster.
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	cfg.S3.MaxMemory, cfg.S3.Connections = cfg.Limits.Memory, min(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
-	handler := &front{refuse: s3.Refuser(cfg.S3), settled: make(chan struct{})}
+	handler := &front{refuse: s3.Refuser(cfg.S3), allDisksHang: cfg.AllDisksHang, settled: make(chan struct{})}
 	cfg.InProcess.attach(handler, listener)
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(nil)

@@ -26,6 +26,12 @@ func (m *Machine) noteResponse(d *disk) {
 	}
 }
 
+// AllDisksHang reports whether no data disk of this machine responds. It does no I/O.
+func (m *Machine) AllDisksHang() bool {
+	disks := m.dataDisks()
+	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *disk) bool { return d.stalled() <= hungAfter })
+}
+
 // refreshMarker writes the machine record to a working disk that has missed a change.
 func (m *Machine) refreshMarker(d *disk) {
 	if !m.saving.TryLock() { // its holder may wait for the only disk
