@@ -36,7 +36,12 @@ const (
 func (p *put) putStream(ctx context.Context, k *cut.Cutter, first *cut.Piece) (Object, error) {
 	// Open the client session now; the commit needs it anyway. While no client has a session, the metaservers garbage
 	// collect unreferenced blocks, which would include this put's uncommitted ones.
-	if _, err := p.client.meta.PinSession(ctx); err != nil {
+	_, err := p.client.meta.PinSession(ctx)
+	if err == nil {
+		// Reserve before reading on. A put that waits for quota would otherwise fill the memory that all puts share.
+		err = p.reservation.extend(ctx, int64(len(first.Plain)))
+	}
+	if err != nil {
 		p.client.releasePiece(first)
 		return Object{}, err
 	}
