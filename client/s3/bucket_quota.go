@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // From these sizes on, the gateway checks the quota before it reads a body. A client that does not wait for 100
@@ -19,6 +20,12 @@ const (
 // authoritative check is at the commit.
 func (q *request) checkQuota(bucket, name string, src *content) error {
 	size, hasQuota := src.body.Size, q.row.Quota != (client.Amount{}) || q.row.OwnerHasQuota
+	if hasQuota && q.recalled && (size < 0 || size > protocol.MaxInlineSize) {
+		// A put that a policy denies gets no reservation, so it must not store blocks until the commit refuses it.
+		if err := q.decide(); err != nil {
+			return err
+		}
+	}
 	if !hasQuota || size < minCheckedWaiting || size < minChecked && !strings.EqualFold(q.http.Header.Get("Expect"), "100-continue") {
 		return nil
 	}

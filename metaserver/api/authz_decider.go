@@ -37,6 +37,8 @@ type decider struct {
 	deleted deletedRules
 	// seesAttributes is set if a lookup returns tags and ACLs without authorizing them separately.
 	seesAttributes bool
+	// hidesUsage is set if a reservation of quota is authorized for the bucket, but not for the object that it names.
+	hidesUsage bool
 	// encryption holds the encryption condition values for the puts that are being authorized (authz_encryption.go).
 	encryption access.Facts
 	// check is attached to the request's Raft command, so that the state machine can verify that the authorization

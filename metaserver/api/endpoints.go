@@ -76,7 +76,7 @@ var endpoints = []endpoint{
 		effects{Changes: access.Content | access.Buckets}, needsOfUndelete, checkUndeleteCondition),
 	forClients(protocol.PathUsageGet, (*API).usageGet, access.ListBucket, effects{Reveals: access.Settings}, onBucket),
 	forClients(protocol.PathUsageList, (*API).usageList, access.ListAllMyBuckets, effects{MayReveal: access.Buckets | access.Settings}, onAllBuckets),
-	forClients(protocol.PathQuotaCheck, (*API).quotaCheck, access.PutObject, effects{Reveals: access.Settings}, onFutureObject),
+	forClients(protocol.PathQuotaCheck, (*API).quotaCheck, access.PutObject, effects{Reveals: access.Settings}, needsOfQuotaCheck),
 	forClients(protocol.PathTrashList, (*API).trashList, access.ListBucket,
 		effects{Reveals: access.Names, MayReveal: access.Metadata | access.Buckets}, needsOfTrashList),
 	forClients(protocol.PathLifecyclePreview, (*API).lifecyclePreview, access.ListBucketVersions,

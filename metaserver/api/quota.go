@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/internal/reservation"
@@ -59,18 +61,19 @@ func (d *decider) seesUsage(b *pb.BucketUsage) (bool, error) {
 // quotaCheck reads the newest state, so that it accounts for quota that a delete has just freed.
 func (a *API) quotaCheck(ctx context.Context, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.QuotaCheckRequest) (*pb.QuotaCheckAnswer, error) {
+		d := deciderOf(ctx)
 		ans, err := &pb.QuotaCheckAnswer{}, error(nil)
-		if q.GetReservation() == nil || q.GetSize() > 0 {
-			ans, err = state.CheckQuotaFor(r, q, deciderOf(ctx).caller.Owner)
+		if q.GetReservation() == nil || q.GetSize() > 0 && !d.hidesUsage {
+			ans, err = state.CheckQuotaFor(r, q, d.caller.Owner)
 		}
 		if err == nil && q.GetReservation() != nil {
-			ans.Conflict, err = a.reserveQuota(r, q)
+			ans.Conflict, err = a.reserveQuota(r, q, d.hidesUsage)
 		}
 		return ans, err
 	})
 }
 
-func (a *API) reserveQuota(r state.Reader, q *pb.QuotaCheckRequest) (conflict string, err error) {
+func (a *API) reserveQuota(r state.Reader, q *pb.QuotaCheckRequest, hidesUsage bool) (conflict string, err error) {
 	asked := q.GetReservation()
 	put := reservation.Put{Object: q.GetBucket() + "/" + q.GetName(), Held: asked.GetHeld(), Ended: asked.GetEnded()}
 	if len(asked.GetId()) != len(put.ID) {
@@ -83,7 +86,24 @@ func (a *API) reserveQuota(r state.Reader, q *pb.QuotaCheckRequest) (conflict st
 	if err != nil {
 		return "", err
 	}
+	if hidesUsage {
+		return a.reserveForAnyName(put, q)
+	}
 	return a.reservations.Reserve(time.Now(), put, q.GetSize()), nil
+}
+
+// reserveForAnyName reveals neither the object that the put would replace, nor the bucket's owner. It assumes that the
+// put frees as much as it stores, so only the bound on uncommitted bytes applies.
+func (a *API) reserveForAnyName(put reservation.Put, q *pb.QuotaCheckRequest) (conflict string, err error) {
+	quota := "the quota of bucket " + q.GetBucket() + " or of its owner"
+	if slices.ContainsFunc(put.Quotas, func(x reservation.Quota) bool { return q.GetSize() > max(x.Limit, x.Used) }) {
+		return "", protocol.Errorf(protocol.QuotaExceeded, "the upload exceeds %s; ask an operator to raise it", quota)
+	}
+	put.Freed = math.MaxUint64
+	if a.reservations.Reserve(time.Now(), put, q.GetSize()) != "" {
+		return "running and failed uploads exceed " + quota + "; try again in ten minutes", nil
+	}
+	return "", nil
 }
 
 // rateLimits reads this metaserver's own state, so the polling of gateways costs no round of Raft.
