@@ -37,6 +37,9 @@ type unmapped struct {
 	file, memory *os.File
 	pageSize     int
 	cfg          Config
+	// flushed is the start of the file, as far as it needs no write. The file itself cannot tell: after a failed sync,
+	// the page cache keeps pages that the disk lacks.
+	flushed []byte
 }
 
 // openUnmapped locks the file and copies it. It writes nothing, but creates a missing file. If the file is empty, Set
@@ -120,6 +123,10 @@ func (u *unmapped) copyPages(size int64) error {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
+	u.flushed = make([]byte, metaPages*u.pageSize)
+	if _, err := u.memory.ReadAt(u.flushed, 0); err != nil {
+		return err
+	}
 	return u.memory.Truncate(used)
 }
 
@@ -147,16 +154,12 @@ func (u *unmapped) flush() error {
 	if err != nil {
 		return err
 	}
-	have, err := io.ReadAll(io.NewSectionReader(u.file, 0, int64(len(want))))
-	if err != nil {
-		return err
-	}
 	split := metaPages * u.pageSize
 	for _, span := range [][2]int{{split, len(want)}, {0, split}} {
 		changed := false
 		for at := span[0]; at < span[1]; at += u.pageSize {
 			page := want[at:min(at+u.pageSize, len(want))]
-			if bytes.HasPrefix(have[min(at, len(have)):], page) {
+			if bytes.HasPrefix(u.flushed[min(at, len(u.flushed)):], page) {
 				continue
 			}
 			if _, err := u.file.WriteAt(page, int64(at)); err != nil {
@@ -171,6 +174,7 @@ func (u *unmapped) flush() error {
 			}
 		}
 	}
+	u.flushed = want
 	return nil
 }
 
