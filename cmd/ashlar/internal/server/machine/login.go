@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -309,7 +310,7 @@ func (m *Machine) connect(ctx context.Context) error {
 		c, err := m.openClient(ctx)
 		if m.needsLogin(ctx, err) {
 			if err = m.replaceLogin(ctx); err == nil {
-				c, err = m.openClient(ctx)
+				c, err = m.openClientWithNewLogin(ctx)
 			}
 		}
 		if isPassing(err) && len(m.cfg.Join) > 0 {
@@ -323,6 +324,19 @@ func (m *Machine) connect(ctx context.Context) error {
 	}
 	close(m.connected)
 	return m.spreadLogin(m.addresses())
+}
+
+// openClientWithNewLogin returns Unavailable if even a new login is not valid at this time. A clock that is some days
+// behind still accepts the older certificates of the servers.
+func (m *Machine) openClientWithNewLogin(ctx context.Context) (*client.Client, error) {
+	c, err := m.openClient(ctx)
+	if !errors.Is(err, protocol.RefusedExpired) {
+		return c, err
+	}
+	sleep.For(ctx, askTimeout) // each attempt makes the cluster issue a certificate
+	return nil, protocol.Errorf(protocol.Unavailable,
+		"the new login of this machine is not valid, and its clock says %s UTC; set the clock that is wrong, and this server continues",
+		time.Now().UTC().Format(time.DateTime))
 }
 
 // needsLogin reports whether a request failed with err because the machine needs a new client certificate.
