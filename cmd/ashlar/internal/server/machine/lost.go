@@ -93,7 +93,7 @@ func (m *Machine) chooseSurvivor() (int, error) {
 // checkWithoutMetadata refuses to replace a cluster's only metaserver, or to declare it lost. It is called if no
 // present disk has a metaserver. awaited are the missing disks that are not declared lost.
 func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
-	hasMeta := func(e entry) bool { return e.Meta.Number != 0 }
+	hasMeta := func(e entry) bool { return e.Meta != metaEntry{} }
 	if m.record.Cluster.IsZero() {
 		if slices.ContainsFunc(awaited, hasMeta) {
 			return refuse("a cluster was created on a disk that is missing, so a second one is not created. Mount and name %s. If it is lost permanently, this starts a new cluster:\n\n  %s\n",
@@ -121,7 +121,7 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 func (m *Machine) otherMetaservers() []string {
 	_, saved := m.findLogin()
 	others := saved.Servers.Client
-	for n := range maxMetaservers {
+	for n := range maxMetaNumber {
 		own := net.JoinHostPort(m.formerHost, strconv.Itoa(m.cfg.BasePort+clientPorts+n))
 		others = slices.DeleteFunc(others, func(address string) bool { return address == own })
 	}

@@ -52,3 +52,11 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 		}
 	}
 }
+
+func TestTheOnlyMetaserverIsKeptIfItWasASpare(t *testing.T) {
+	m := openTwoDisks(t, protocol.ID{1})
+	err := m.checkWithoutMetadata([]entry{{ID: "spare", Meta: metaEntry{ID: "m4"}}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "all metadata") {
+		t.Errorf("the error is %v", err)
+	}
+}
