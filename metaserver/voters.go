@@ -212,3 +212,10 @@ func (s *Server) awaitsVote(ctx context.Context) bool {
 	}
 	return err != nil || suffrage.Next(members).Action == suffrage.Promote
 }
+
+// IsShortOfSpace reports whether this server's disk had too little space for new objects at its last check. It does no
+// I/O.
+func (s *Server) IsShortOfSpace() bool {
+	_, short, _ := s.replica.DiskRoom()
+	return short
+}

@@ -67,6 +67,9 @@ var everySeries = []series{
 	on(FourDisks, during(&Growth, Leader, DiskHangsCold), during(&Drain, Voter, DiskReadOnly), forLong(Voter, DiskReadOnly)),
 	on(ThreeMachines, during(&Growth, Leader, NoCallsIn), during(&Growth, Voter, DiskNearlyFull)),
 	on(ThreeMachines, during(&Upgrade, Leader, NoCallsIn), during(&Upgrade, Voter, DiskHangsCold)),
+	on(FourDisks, forLong(Voter, DiskFull)),
+	on(FourDisks, forLong(Voter, DiskHangsCold)),
+	on(FourDisks, forLong(Voter, DiskDies)),
 	on(FourMachines, during(&Drain, Leader, NoCallsIn), forLong(Leader, DiskHangsCold)),
 	on(fourWithCopies, during(&Repair, Leader, DiskHangsCold), during(&Repair, Leader, NoCallsIn)),
 }

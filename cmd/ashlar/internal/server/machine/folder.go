@@ -102,6 +102,10 @@ type disk struct {
 	hasFailed, isClosed atomic.Bool
 	users               atomic.Int32
 
+	// awayWhenFull is the id of the disk's metaserver if that is away for lack of space, or was when it left the Raft
+	// group. Machine.mu guards it.
+	awayWhenFull string
+
 	// mu is held during I/O.
 	mu   sync.Mutex
 	lock io.Closer

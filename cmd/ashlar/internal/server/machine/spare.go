@@ -3,9 +3,12 @@ package machine
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
+	"syscall"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -26,14 +29,18 @@ func (e metaEntry) MarshalJSON() ([]byte, error) {
 	return json.Marshal(stored(e))
 }
 
-// findReplaceable returns the ids of the failed or missing disks whose metaservers are away, or have left the Raft
-// group. It records the latter as retired.
+// findReplaceable returns the ids of the failed, full or missing disks whose metaservers could not be created, are
+// away, or have left the Raft group. It records the last as retired.
 func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err error) {
 	var retired []string
 	m.mu.Lock()
 	for _, e := range m.record.Disks {
 		at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID })
-		if e.Meta.ID == "" || m.troubleOf(e.ID) == nil || at >= 0 && !members[at].GetAway() {
+		isFull := m.isAwayForSpace(e, members, at)
+		if e.Meta.ID == "" && isDiskError(m.troubles[part{e.ID, roleMeta}]) {
+			disks = append(disks, e.ID)
+		}
+		if e.Meta.ID == "" || m.troubleOf(e.ID) == nil && !isFull || at >= 0 && !members[at].GetAway() {
 			continue
 		}
 		disks = append(disks, e.ID)
@@ -52,6 +59,30 @@ func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err
 			}
 		}
 	})
+}
+
+// isAwayForSpace reports whether the metaserver of e is away because its disk is full. It keeps running then, so the disk
+// has not failed. at is its index in members, or -1. The caller holds m.mu.
+func (m *Machine) isAwayForSpace(e entry, members []*pb.MetaMember, at int) bool {
+	for d, s := range m.metas {
+		if d.id != e.ID {
+			continue
+		}
+		if at >= 0 {
+			d.awayWhenFull = ""
+			if members[at].GetAway() && s != nil && s.IsShortOfSpace() {
+				d.awayWhenFull = e.Meta.ID
+			}
+		}
+		return e.Meta.ID != "" && d.awayWhenFull == e.Meta.ID
+	}
+	return false
+}
+
+// isDiskError reports whether another disk may succeed where one has failed with err.
+func isDiskError(err error) bool {
+	return err != nil && (protocol.KindOf(err) == protocol.Disk ||
+		errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO))
 }
 
 // hasRoomForMetaserver reports whether fewer than maxMetaservers disks have one, apart from the replaceable disks.

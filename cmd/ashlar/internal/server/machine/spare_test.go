@@ -2,9 +2,11 @@ package machine
 
 import (
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
@@ -29,5 +31,32 @@ func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
 	}
 	if read.Disks[3].Meta != (metaEntry{ID: "m4"}) || read.freeMetaNumber() != 2 {
 		t.Errorf("the marker has %+v", read.Disks)
+	}
+}
+
+func TestWhichMetaserversASpareReplaces(t *testing.T) {
+	present, away := []*pb.MetaMember{{Id: "m1"}}, []*pb.MetaMember{{Id: "m1", Away: true}}
+	for name, c := range map[string]struct {
+		id, awayWhenFull string
+		members          []*pb.MetaMember
+		trouble          error
+		want             bool
+	}{
+		"failed just now":        {id: "m1", members: present, trouble: syscall.EIO},
+		"failed and away":        {id: "m1", members: away, trouble: syscall.EIO, want: true},
+		"cut off":                {id: "m1", members: away},
+		"joining":                {id: "m1", awayWhenFull: "m0"},
+		"retired on a full disk": {id: "m1", awayWhenFull: "m1", want: true},
+		"has space again":        {id: "m1", awayWhenFull: "m1", members: present},
+		"a full spare":           {trouble: syscall.ENOSPC, want: true},
+		"a spare without leader": {trouble: protocol.Errorf(protocol.Unavailable, "no leader")},
+	} {
+		m := openTwoDisks(t, protocol.ID{1})
+		d := m.disks.all()[0]
+		find(m.record.Disks, d.id).Meta.ID, d.awayWhenFull = c.id, c.awayWhenFull
+		m.metas[d], m.troubles[part{d.id, roleMeta}] = nil, c.trouble
+		if got, err := m.findReplaceable(c.members); err != nil || (len(got) == 1) != c.want {
+			t.Errorf("%s: the replaceable disks are %v: %v", name, got, err)
+		}
 	}
 }
