@@ -68,7 +68,13 @@ func (r *Replica) viewWholeLog() (state.View, error) {
 	}
 	committed := r.committed.newest()
 	index, term := r.lastEntry()
-	if c.index == 0 || c.index != index || c.term != term || c.configuration != committed.index {
+	// lastEntry falls back to the snapshot if it cannot read the log, and the replica learns of that failure only later.
+	if err := r.logs.Err(); err != nil {
+		return nil, errors.Join(err, base.Close())
+	}
+	// The log does not change without a leader, so a passing error would stay in the cache for the whole outage.
+	mayPass := c.err != nil && protocol.KindOf(c.err) != protocol.LimitExceeded
+	if mayPass || c.index == 0 || c.index != index || c.term != term || c.configuration != committed.index {
 		c.index, c.term, c.configuration = index, term, committed.index
 		c.result, c.err = r.replayInMemory(base, committed, index)
 	}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/readonly"
@@ -209,6 +211,40 @@ func TestAReadOnlyReplicaReplaysInMemory(t *testing.T) {
 			t.Errorf("the files were\n%v\nand are\n%v", before, after)
 		}
 	}
+}
+
+func TestAnUnreadableLogServesNoReads(t *testing.T) {
+	t.Parallel()
+	isReadOnly := false
+	g := newGroup(t, 1, func(cfg *Config) { cfg.Witness, cfg.LogInSegments, cfg.ReadOnly = newWitness(), true, isReadOnly })
+	m := g.members[0]
+	g.put("a", "old")
+	mustSucceed(t, m.Snapshot())
+	m.kill()
+	rollBack := m.keepCopy(stateFolder)
+	m.start()
+	g.put("a", "new")
+	m.kill()
+	rollBack()
+	isReadOnly = true
+	m.start()
+	mustSucceed(t, m.expectAlone("new"))
+
+	files, err := filepath.Glob(filepath.Join(m.dir, logFolder, "*.log"))
+	mustSucceed(t, err)
+	for _, file := range files {
+		mustSucceed(t, os.Truncate(file, 0))
+	}
+	mustSucceed(t, m.expectAlone(readRefused))
+}
+
+func TestAFailedReplayIsRetried(t *testing.T) {
+	t.Parallel()
+	follower := newMirror(t, 2).members[1]
+	mustSucceed(t, follower.expectAlone("old"))
+	// This is what remains if a snapshot compacts the log during a replay.
+	follower.replayed.result, follower.replayed.err = nil, raft.ErrLogNotFound
+	mustSucceed(t, follower.expectAlone("old"))
 }
 
 func describeFiles(t *testing.T, dir string) map[string]string {
