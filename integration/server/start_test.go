@@ -50,6 +50,9 @@ func TestTheSameStoreAtEveryStart(t *testing.T) {
 	m.AwaitCommand("moved")
 	expect(t, m.Log(), "no quorum", "ashlar server moved", "--lost")
 	m.Stop()
+	// A container loses the configuration folder at each restart.
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "home")))
+	expect(t, m.Refused("moved"), "no quorum", "configuration folder", "ashlar server moved", "--lost")
 	expect(t, m.Refused("moved", "b", other.Dir), "is not empty")
 	expect(t, m.Refused("moved", "b", "--lost", "0123abcd"), "names no disk")
 	expect(t, other.Refused("c", "--join", "127.0.0.1"), "--token")

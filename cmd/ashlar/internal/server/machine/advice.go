@@ -140,6 +140,14 @@ func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice
 				describeDisks(broken), how, describeLoss(len(voters))),
 			m.lostCommand(idsOf(broken), nil, false),
 		}
+	case takesQuorum(broken, voters) && len(voters) == 2:
+		// The remaining voter has not proved that it is current, or it would serve reads.
+		return advice{
+			fmt.Sprintf("the store is down, because the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. "+
+				"If it is lost permanently, %s; that brings the store back%s, unless the remaining disk is an older copy",
+				describeDisks(broken), how, describeLoss(len(voters))),
+			m.lostCommand(idsOf(broken), nil, false),
+		}
 	case takesQuorum(broken, voters):
 		return advice{
 			fmt.Sprintf("the store is down, because the metadata has no quorum without %s. If it is lost permanently, %s; that brings the store back%s",

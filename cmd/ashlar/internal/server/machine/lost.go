@@ -84,8 +84,8 @@ func (m *Machine) chooseSurvivor() (int, error) {
 		r.survivor = survivor
 	case m.mayStartForReads(survivor, voters):
 	default:
-		return 0, refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
-			describeDisks(missing), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
+		return 0, refuse("the metadata has no quorum without %s.%s If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
+			describeDisks(missing), m.explainMissingWitness(voters), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
 	}
 	return len(voters), nil
 }

@@ -128,6 +128,7 @@ func (m *Machine) open() error {
 	m.usesMetadataDisks = m.hasMetadataDisks()
 	m.warnOfSingleMetadataDisk()
 	m.warnOfSharedFileSystems()
+	m.warnOfVolatileWitness()
 	return m.save(true, func(r *record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))

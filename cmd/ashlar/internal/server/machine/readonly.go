@@ -14,12 +14,38 @@ const witnessSuffix = ".position"
 
 // openWitness lets this machine's metaservers serve reads without a leader (docs/internals/reads.md).
 func (m *Machine) openWitness() {
+	m.replica.Witness = readonly.OpenWitness(m.witnessFile(), m.describeMember)
+}
+
+// witnessFile returns "" if the witness has no place outside the disks.
+func (m *Machine) witnessFile() string {
 	path := filepath.Join(m.cfg.Memory, m.record.Machine.String()+witnessSuffix)
 	// A file in a disk's folder would be as old as that disk.
 	if m.cfg.Memory == "" || slices.ContainsFunc(m.record.Disks, func(e entry) bool { return isWithin(path, e.Path) }) {
-		path = ""
+		return ""
 	}
-	m.replica.Witness = readonly.OpenWitness(path, m.describeMember)
+	return path
+}
+
+// warnOfVolatileWitness tells the operator of two disks, while both work, that a restart would lose the witness.
+func (m *Machine) warnOfVolatileWitness() {
+	voting := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return e.MetadataOnly != m.usesMetadataDisks })
+	if len(voting) != 2 || len(m.cfg.Join)+len(m.cfg.Peers)+len(m.otherMetaservers()) > 0 {
+		return
+	}
+	isVolatile := func(path string) bool { return folder{path: path}.isVolatile() }
+	if m.witnessFile() == "" || isVolatile(m.cfg.Memory) && !isVolatile(m.disks.all()[0].path) {
+		m.log.Warn("if one of the two disks fails, reads go on only until this server restarts, because it has no persistent configuration folder "+
+			"outside the disks; set XDG_CONFIG_HOME to one, in a container to a third volume", "folder", m.cfg.Memory)
+	}
+}
+
+// explainMissingWitness returns a sentence for the refusal to start with one of two voters, or "".
+func (m *Machine) explainMissingWitness(voters []string) string {
+	if len(voters) != 2 || m.replica.Witness.KnowsLog() {
+		return ""
+	}
+	return " Reads cannot be served either, because the configuration folder has no record which proves that the remaining disk is current."
 }
 
 func (m *Machine) describeMember(id string) (isLocal bool, fault string) {

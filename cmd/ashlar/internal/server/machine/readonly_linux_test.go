@@ -1,0 +1,46 @@
+package machine
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestAVolatileWitnessIsReported(t *testing.T) {
+	expect := func(what string, cfg Config, memory string, want bool) {
+		t.Helper()
+		var log strings.Builder
+		cfg.Memory, cfg.Logger = memory, slog.New(slog.NewTextHandler(&log, nil))
+		m, err := Open(cfg)
+		require(t, err)
+		m.Close()
+		if strings.Contains(log.String(), "XDG_CONFIG_HOME") != want {
+			t.Errorf("%s: the log is\n%s", what, log.String())
+		}
+	}
+	expect("one disk", configWithDisks(t, 1), "", false)
+	expect("three disks", configWithDisks(t, 3), "", false)
+	expect("no folder", configWithDisks(t, 2), "", true)
+	expect("beside the disks", configWithDisks(t, 2), t.TempDir(), false)
+	cfg := configWithDisks(t, 2)
+	expect("inside a disk", cfg, filepath.Join(cfg.Disks[1].Path, ".config"), true)
+
+	memory, err := os.MkdirTemp("/dev/shm", "test-")
+	if err != nil {
+		t.Skip(err)
+	}
+	defer os.RemoveAll(memory)
+	expect("in memory", configWithDisks(t, 2), memory, !folder{path: t.TempDir()}.isVolatile())
+}
+
+func TestAdviceForOneOfTwoVotersThatServesNoReads(t *testing.T) {
+	m, err := Open(configWithDisks(t, 2))
+	require(t, err)
+	defer m.Close()
+	said := m.advise([]entry{{ID: "a", Meta: metaEntry{ID: "m1"}}}, []string{"m1", "m2"}, nil)
+	if !strings.Contains(said.text, "mount it") || !strings.Contains(said.text, "older copy") {
+		t.Errorf("the advice is %q", said.text)
+	}
+}
