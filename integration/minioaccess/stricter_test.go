@@ -39,7 +39,10 @@ var stricter = []struct {
 		isSigned := r.key != anonymous || r.says("the key "+root)
 		return isSigned && (r.says(`bucket\S+ policy denies`) || r.is(`^HEAD|\?delete`) && strings.Contains(r.policies[r.bucket], "Deny"))
 	}},
-	{"Anonymous requests for versions or ACLs", func(r refusal) bool { return r.key == anonymous && r.is(`versionId|\?versions|\?acl`) }},
+	{"Anonymous requests for versions or ACLs", func(r refusal) bool {
+		reads := r.says("s3:GetObject ") || r.is("^HEAD /.*/")
+		return r.key == anonymous && (r.is(`versionId|\?versions|\?acl`) || reads && r.has(`"s3:GetObjectVersion"`))
+	}},
 	{"A Deny of listings or of tags", func(r refusal) bool {
 		return r.says(`s3:(ListBucketVersions|ListAllMyBuckets|PutObjectTagging) .* denies`)
 	}},

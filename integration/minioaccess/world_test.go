@@ -74,8 +74,11 @@ func newWorld(t *testing.T) *world {
 	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != partial) {
 		t.Fatal(out, err)
 	}
-	importer.Run("import", w.minio.endpoint, "--source-key", keyFile)
-	importer.Run("import", w.minio.endpoint, "--source-key", keyFile, "--verify")
+	for _, verify := range []string{"--verify=false", "--verify"} {
+		if out, err := importer.Try("import", w.minio.endpoint, "--source-key", keyFile, verify); err != nil {
+			t.Error(out, err)
+		}
+	}
 	return w
 }
 
