@@ -96,6 +96,38 @@ func TestAPersonIsOneIdentity(t *testing.T) {
 	})
 }
 
+func TestTheGrantIdentityNeedsARecentSignIn(t *testing.T) {
+	w := newWorld(t, 1)
+	_, issuer := w.newProvider("corp")
+	w.mirror("corp", "staff", "read:docs")
+	account := &pb.Account{Provider: "corp", Subject: "1", SignedInUnixMs: time.Now().Add(-16 * time.Minute).UnixMilli()}
+	w.put(&pb.Identity{Kind: identities.User, Name: "person", Account: account, Grants: w.grants("identity")})
+	_, other := w.newUser("other")
+	w.newRole("by-key", trusting("user/person"), "identity")
+	w.newRole("by-token", trustingSubject(issuer, "1"), "identity")
+	token := issuer.Token(oidctest.Claims{"sub": "1", "aud": "ashlar", "groups": "staff", "iat": time.Now().Add(30 * time.Second).Unix()})
+
+	key, byToken := w.newKey(&pb.KeyCreateRequest{User: "person"}), w.session(w.webIdentity("by-token", token))
+	callers := map[string]credentials{
+		"key":     key,
+		"session": w.session(w.sts(key, "GetSessionToken")),
+		"role":    w.session(w.sts(key, "AssumeRole", "RoleArn", arn("role/by-key"))),
+		"chained": w.session(w.sts(byToken, "AssumeRole")),
+	}
+	for name, c := range callers {
+		w.expect(name+" lists", w.callIAM(c, "ListUsers"), "ok")
+		w.expect(name+" makes a user", w.callIAM(c, "CreateUser", "UserName", name), "AccessDenied")
+		w.expect(name+" makes a key", w.callIAM(c, "CreateAccessKey", "UserName", "other"), "AccessDenied")
+		w.expect(name+" activates a key", w.callIAM(c, "UpdateAccessKey", "UserName", "other", "AccessKeyId", other.ID, "Status", "Active"), "AccessDenied")
+	}
+	w.expect("a role that was just assumed with a token", w.callIAM(byToken, "CreateAccessKey", "UserName", "other"), "ok")
+
+	w.session(w.withoutRole(token)) // Its new group makes it a sign-in.
+	for name, c := range callers {
+		w.expect(name+" after a sign-in", w.callIAM(c, "CreateUser", "UserName", name), "ok")
+	}
+}
+
 func TestWebIdentityWithoutARole(t *testing.T) {
 	w := newWorld(t, 1)
 	provider, issuer := w.newProvider("corp")

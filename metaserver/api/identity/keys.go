@@ -14,6 +14,9 @@ import (
 
 // CreateKey creates an access key. Only an operator can create one that belongs to no user.
 func (v *Verbs) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
+		return nil, err
+	}
 	m, err := v.findManager(ctx)
 	switch q = proto.CloneOf(q); {
 	case err != nil:
@@ -49,6 +52,9 @@ func (v *Verbs) ListKeys(ctx context.Context, q *pb.KeyListRequest) (*pb.KeyList
 
 // RotateKey gives a key a new secret.
 func (v *Verbs) RotateKey(ctx context.Context, q *pb.KeyRotateRequest) (*pb.KeyRotateAnswer, error) {
+	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
+		return nil, err
+	}
 	return changeKey(ctx, v, q, v.cfg.Keys.Rotate)
 }
 
@@ -59,6 +65,9 @@ func (v *Verbs) RevokeKey(ctx context.Context, q *pb.KeyRevokeRequest) (*pb.KeyR
 
 // SetKey makes the key of a user inactive, or active again.
 func (v *Verbs) SetKey(ctx context.Context, q *pb.KeySetRequest) (*pb.KeySetAnswer, error) {
+	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
+		return nil, err
+	}
 	if sender := v.cfg.Sender(ctx); !sender.IsOperator() {
 		return changeKey(ctx, v, q, v.cfg.Keys.SetAsOwner)
 	}

@@ -28,6 +28,9 @@ const (
 // Put creates an identity, or replaces all of it. After a dry run, the response has the identity as it is, if it exists,
 // and Changed says whether it is new or would get another client secret.
 func (v *Verbs) Put(ctx context.Context, q *pb.IdentityPutRequest) (*pb.IdentityPutAnswer, error) {
+	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
+		return nil, err
+	}
 	var put *record.PutIdentity
 	var old state.Identity
 	ans := &pb.IdentityPutAnswer{}

@@ -214,6 +214,9 @@ func (m manager) narrowList(r state.Reader, q *pb.IdentityListRequest) (*pb.Iden
 
 // Delete deletes an identity that no other one refers to. The keys of a user are revoked with it.
 func (v *Verbs) Delete(ctx context.Context, q *pb.IdentityDeleteRequest) (*pb.IdentityDeleteAnswer, error) {
+	if err := v.cfg.Keys.RequireRecentSignIn(ctx); err != nil {
+		return nil, err
+	}
 	var x state.Identity
 	m, _, err := v.readAs(ctx, func(m manager, r state.Reader) (err error) {
 		x, err = m.findChangeable(r, q.GetIdentity())
