@@ -164,6 +164,8 @@ type API struct {
 	secrets secretsCheck
 	roles   rolesCheck
 
+	ignoredACLWarning sync.Once
+
 	replacedKeys replacedKeys
 	joins        joins
 	// identities handles the requests that manage users and roles, and also those for access keys.

@@ -33,7 +33,7 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 	case err != nil:
 		return nil, err
 	case !sender.IsGateway():
-		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY, LimitSubjects: subjects}
+		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY, LimitSubjects: subjects, MinioAccess: a.cfg.MinIOAccess}
 		if q.GetId() == "" {
 			for _, g := range listOwnGrants(&sender) {
 				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})

@@ -15,6 +15,17 @@ func (d *decider) followsMinIO(policy *access.Policy) bool {
 		c.Actor != nil && c.Actor.IsFromMinIO || c.IsAnonymous() && policy.ID() == miniopolicy.Imported
 }
 
+// warnOfIgnoredACL logs the first new ACL that --minio-access keeps from giving access. Such an ACL is not refused, because
+// replication and restores must keep it.
+func (d *decider) warnOfIgnoredACL(bucket, owner string, entries []access.ACLEntry) {
+	isOther := func(e access.ACLEntry) bool { return e.Grantee != owner && e.Grantee != d.caller.Owner }
+	if d.api.cfg.MinIOAccess && slices.ContainsFunc(entries, isOther) {
+		d.api.ignoredACLWarning.Do(func() {
+			d.api.cfg.Logger.Warn("a client sets ACLs, which have no effect with --minio-access; give access with a bucket policy", "bucket", bucket)
+		})
+	}
+}
+
 // isHiddenInMinIO reports whether MinIO's rules keep a bucket out of the caller's list of buckets.
 func (d *decider) isHiddenInMinIO(bucket string) bool {
 	return d.caller.IsUserOrRole() && d.followsMinIO(nil) && !miniopolicy.ShowsBucket(&d.caller.Principal, bucket)

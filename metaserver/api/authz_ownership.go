@@ -84,5 +84,6 @@ func (d *decider) checkACL(bucket string, rules *access.Bucket, acl *pb.ACL) err
 	if rules.BlockPublicACLs && slices.ContainsFunc(entries, access.ACLEntry.IsPublic) {
 		return protocol.RefusedGrant.Errorf("the ACL is public, and the public access block of bucket %s has BlockPublicAcls", bucket)
 	}
+	d.warnOfIgnoredACL(bucket, rules.Owner, entries)
 	return nil
 }

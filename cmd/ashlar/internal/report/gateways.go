@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -90,7 +91,11 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 		}
 	}
 	policy, err := access.ParseBucketPolicy(read(pb.SettingKind_SETTING_KIND_POLICY), bucket)
-	byPolicy, byACL := err == nil && policy.IsPublic(), isForEverybody(read(pb.SettingKind_SETTING_KIND_ACL))
+	acl := read(pb.SettingKind_SETTING_KIND_ACL)
+	byPolicy, byACL := err == nil && policy.IsPublic(), hasGrantee(acl, protocol.Everybody)
+	if !byPolicy && (byACL || hasGrantee(acl, protocol.AnyKey)) && IgnoresACLs(ctx, c) {
+		return fmt.Sprintf("the ACL of %s has no effect, because the server has MinIO's rules of access (--minio-access); make the ACL private, and give access with a bucket policy", bucket)
+	}
 	if !byPolicy && !byACL {
 		return ""
 	}
@@ -105,9 +110,17 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 	return ""
 }
 
-func isForEverybody(encoded []byte) bool {
+// IgnoresACLs reports whether the metaserver that responds has --minio-access. It returns false if the request fails.
+func IgnoresACLs(ctx context.Context, c *client.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, GatewaysTimeout)
+	defer cancel()
+	resp, err := admin.New(c).Ticket(ctx, &pb.KeyTicketRequest{})
+	return err == nil && resp.GetMinioAccess()
+}
+
+func hasGrantee(encoded []byte, grantee string) bool {
 	var acl pb.ACL
 	return acl.UnmarshalVT(encoded) == nil && slices.ContainsFunc(acl.GetEntries(), func(e *pb.ACLEntry) bool {
-		return e.GetGrantee() == protocol.Everybody
+		return e.GetGrantee() == grantee
 	})
 }

@@ -110,7 +110,11 @@ func findWebsite(ctx context.Context, c *client.Client, bucket string) (address,
 		return "", warning
 	}
 	if lacks(pb.SettingKind_SETTING_KIND_POLICY) {
-		return address, fmt.Sprintf("the bucket has no policy, so only objects with a public ACL are served; `ashlar bucket set %s --policy FILE` sets one", bucket)
+		effect := "only objects with a public ACL are served"
+		if report.IgnoresACLs(ctx, c) {
+			effect = "nothing is served"
+		}
+		return address, fmt.Sprintf("the bucket has no policy, so %s; `ashlar bucket set %s --policy FILE` sets one", effect, bucket)
 	}
 	return address, report.WarnOfUnserved(ctx, c, bucket)
 }

@@ -43,7 +43,7 @@ func (r *Request) BucketPage(bucket, tab string) Page {
 	}
 	if !r.IsRefresh() {
 		read, _ := r.readPublicAccess(bucket) // An error shows as unknown.
-		p.Access = read.PublicAccess
+		p.Access = r.dropIgnoredACL(read.PublicAccess)
 	}
 	return p
 }

@@ -28,11 +28,25 @@ type PublicAccess struct {
 	IsPublic bool
 	// Unknown is the reason why the console cannot tell, or "".
 	Unknown string
+	// onlyByACL is set if the bucket would be private without its ACL.
+	onlyByACL bool
 }
 
 // FindPublicAccess describes a bucket from a listing. It calls the cluster at most once, and not at all if this sign-in
 // has read the same version of the bucket before.
 func (r *Request) FindPublicAccess(listed client.Bucket) PublicAccess {
+	return r.dropIgnoredACL(r.findStoredAccess(listed))
+}
+
+// dropIgnoredACL applies --minio-access. The result is not cached, because that flag changes no bucket's version.
+func (r *Request) dropIgnoredACL(stored PublicAccess) PublicAccess {
+	if stored.onlyByACL && r.signIn.checked.Load().GetMinioAccess() {
+		return PublicAccess{}
+	}
+	return stored
+}
+
+func (r *Request) findStoredAccess(listed client.Bucket) PublicAccess {
 	if listed.State != client.BucketCreated {
 		return evaluateAccess(listed)
 	}
@@ -86,7 +100,7 @@ func evaluateAccess(b client.Bucket) PublicAccess {
 	}
 	byACL := slices.ContainsFunc(acl.GetEntries(), func(e *pb.ACLEntry) bool { return access.ACLEntry{Grantee: e.GetGrantee()}.IsPublic() })
 	byACL = byACL && !block.GetIgnorePublicAcls() && string(value(kindOwnership)) != protocol.BucketOwnerEnforced
-	return PublicAccess{IsPublic: byPolicy || byACL}
+	return PublicAccess{IsPublic: byPolicy || byACL, onlyByACL: byACL && !byPolicy}
 }
 
 // accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting

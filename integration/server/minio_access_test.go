@@ -1,0 +1,34 @@
+package server
+
+import (
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+func TestIgnoredACLIsReported(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	first := m.Start("data", "--allow-public", "--minio-access")
+	expectBadge := func(console string, want bool) {
+		t.Helper()
+		page := signIn(t, http.Client{}, console, url.Values{"id": {first.AccessKey}, "secret": {first.SecretKey}})
+		expect(t, page, " /buckets\n", "leaflets")
+		if strings.Contains(page, "gives access to anybody") != want {
+			t.Errorf("the bucket should be marked as public: %t\n%s", want, page)
+		}
+	}
+	must(t, os.WriteFile(filepath.Join(m.Dir, "setup.yaml"), []byte("buckets: {leaflets: {acl: public-read}}"), 0o600))
+	expect(t, m.Run("apply", "setup.yaml", "-o", "json"), "the ACL of leaflets has no effect")
+	wait.Until(t, "the log warns of the ACL", func() bool { return strings.Contains(m.Log(), "no effect with --minio-access") })
+	expectBadge(first.Console, false)
+	m.Stop()
+	expectBadge(m.Start("data", "--allow-public").Console, true)
+}
