@@ -83,7 +83,7 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	m.tellBlockservers()
 	m.probeSilentDisks(status.GetMembers())
 	removal := m.removeLost(ctx, status)
-	started, err = m.addMetaserver(ctx, status.GetMembers())
+	started, err = m.addMetaserver(ctx, status.GetMembers(), status.GetFeatureLevel())
 	if started && err == nil {
 		// Removing a Raft member makes status stale, so skip the other steps in a round that attempts a removal.
 		hasTried, err := m.retireMisplaced(ctx, status.GetMembers())
@@ -97,7 +97,7 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.
 // It reports whether nothing is left to wait for.
-func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember) (done bool, err error) {
+func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, level uint32) (done bool, err error) {
 	replaceable, err := m.findReplaceable(members)
 	if err != nil {
 		return false, err
@@ -117,7 +117,7 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember) (
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that should run several metaservers is the only one with voters, so wait until each is a voter.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
-		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable) && m.takesMetaserver(d):
+		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable, level) && m.takesMetaserver(d):
 			spare = d
 		}
 	}

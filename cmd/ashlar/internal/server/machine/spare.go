@@ -19,6 +19,10 @@ import (
 // maxMetaNumber is how many metaservers a machine has ports for.
 const maxMetaNumber = raftPorts - clientPorts
 
+// extraFolderLevel is the feature level from which a machine may have more than maxMetaservers metaserver folders.
+// Release 0.5 refuses to start with them, and the folder of a failed disk often returns with a reboot.
+const extraFolderLevel = 6
+
 // MarshalJSON omits numbers above maxMetaservers, which earlier releases refuse, and those of retired metaservers. So
 // the next start gives a spare the ports of its predecessor.
 func (e metaEntry) MarshalJSON() ([]byte, error) {
@@ -85,11 +89,12 @@ func isDiskError(err error) bool {
 		errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO))
 }
 
-// hasRoomForMetaserver reports whether fewer than maxMetaservers disks have one, apart from the replaceable disks.
-func (r *record) hasRoomForMetaserver(replaceable []string) bool {
+// hasRoomForMetaserver reports whether fewer than maxMetaservers disks have one. From extraFolderLevel on, the
+// replaceable disks do not count.
+func (r *record) hasRoomForMetaserver(replaceable []string, level uint32) bool {
 	count := 0
 	for _, e := range r.Disks {
-		if e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID) {
+		if level < extraFolderLevel && e.Meta != (metaEntry{}) || e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID) {
 			count++
 		}
 	}

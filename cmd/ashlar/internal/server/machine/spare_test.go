@@ -16,7 +16,7 @@ func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
 		{ID: "three", Meta: metaEntry{Number: 3, ID: "m3"}},
 		{ID: "spare"},
 	}}
-	if r.hasRoomForMetaserver(nil) || !r.hasRoomForMetaserver([]string{"failed"}) {
+	if r.hasRoomForMetaserver(nil, 6) || !r.hasRoomForMetaserver([]string{"failed"}, 6) {
 		t.Fatal("a fourth metaserver must start only in place of a failed one")
 	}
 	r.Disks[3].Meta = metaEntry{Number: r.freeMetaNumber(), ID: "m4"}
@@ -31,6 +31,19 @@ func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
 	}
 	if read.Disks[3].Meta != (metaEntry{ID: "m4"}) || read.freeMetaNumber() != 2 {
 		t.Errorf("the marker has %+v", read.Disks)
+	}
+}
+
+func TestNoFourthMetaserverFolderBeforeFinalization(t *testing.T) {
+	for _, failed := range []metaEntry{{Number: 2, ID: "m2"}, {ID: "retired"}} {
+		r := record{Disks: []entry{{ID: "one", Meta: metaEntry{Number: 1, ID: "m1"}}, {ID: "failed", Meta: failed}, {ID: "spare"}}}
+		if !r.hasRoomForMetaserver([]string{"failed"}, 5) {
+			t.Errorf("beside %+v, a third folder is refused", failed)
+		}
+		r.Disks = append(r.Disks, entry{ID: "three", Meta: metaEntry{Number: 3, ID: "m3"}})
+		if r.hasRoomForMetaserver([]string{"failed"}, 5) {
+			t.Errorf("beside %+v, a fourth folder is allowed", failed)
+		}
 	}
 }
 
