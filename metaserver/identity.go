@@ -157,6 +157,10 @@ func (id identity) raiseFormat(dir string, format uint32) (identity, error) {
 	if id.Format >= format {
 		return id, nil
 	}
+	// If the disk was unmounted, save would create a folder in its place, and the real one would stay unmarked.
+	if _, err := os.Stat(filepath.Join(dir, identityFile)); err != nil {
+		return id, protocol.Errorf(protocol.Disk, "identity: %w", err)
+	}
 	raised := id
 	raised.Format = format
 	if err := raised.save(dir); err != nil {

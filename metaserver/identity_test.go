@@ -91,6 +91,16 @@ func TestRaiseFormat(t *testing.T) {
 	}
 }
 
+func TestRaiseFormatCreatesNoFolder(t *testing.T) {
+	dir, old := filepath.Join(t.TempDir(), "meta"), identity{Format: 1}
+	if kept, err := old.raiseFormat(dir, identityFormat); protocol.KindOf(err) != protocol.Disk || kept.Format != 1 {
+		t.Errorf("%+v, %v", kept, err)
+	}
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the folder was created: %v", err)
+	}
+}
+
 func FuzzIdentity(f *testing.F) {
 	f.Add([]byte(goldenIdentity))
 	f.Add([]byte(`{"format":2}`))
