@@ -43,7 +43,7 @@ const (
 func (s *Server) newFetcher(memory int64, shared *semaphore.Weighted, timeout time.Duration) *pieces.Fetcher {
 	return pieces.New(pieces.Config{
 		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: timeout, Memory: memory, Charge: s.charge,
-		Shared: shared, Indexes: s.cfg.SharedMemory.indexes, Direct: s.cfg.Direct,
+		Shared: shared, ChargeStripe: s.memory.chargeStripe, Indexes: s.cfg.SharedMemory.indexes, Direct: s.cfg.Direct,
 		Caller: func() direct.Caller {
 			return direct.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}
 		},

@@ -52,6 +52,8 @@ type Config struct {
 	Indexes *Indexes
 	// Charge reserves n bytes of the node's memory limit. The error is Busy.
 	Charge func(n int) (discharge func(), err error)
+	// ChargeStripe, unless it is nil, replaces Charge for memory that is held while shards are fetched. It may wait.
+	ChargeStripe func(ctx context.Context, n int) (discharge func(), err error)
 	// Report tells the leader that a node has sent a wrong shard. Node 0 is this one.
 	Report func(ctx context.Context, h protocol.Hash, node protocol.NodeID)
 }
@@ -71,6 +73,9 @@ func New(cfg Config) *Fetcher {
 	if cfg.Shared == nil {
 		cfg.Shared = semaphore.NewWeighted(cfg.Memory)
 	}
+	if cfg.ChargeStripe == nil {
+		cfg.ChargeStripe = func(_ context.Context, n int) (func(), error) { return cfg.Charge(n) }
+	}
 	return &Fetcher{cfg: cfg, memory: semaphore.NewWeighted(cfg.Memory), avoided: map[string]time.Time{}}
 }
 
@@ -87,7 +92,7 @@ func (f *Fetcher) reserve(ctx context.Context, count, size int) (release func(),
 		f.memory.Release(n)
 		return nil, protocol.Errorf(protocol.Busy, "the process's memory for stripes is in use; try again later")
 	}
-	discharge, err := f.cfg.Charge(int(n))
+	discharge, err := f.cfg.ChargeStripe(ctx, int(n))
 	if err != nil {
 		f.cfg.Shared.Release(n)
 		f.memory.Release(n)
