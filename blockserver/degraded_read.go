@@ -142,7 +142,7 @@ func (s *Server) explainBusy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause er
 
 // findElsewhere gets a block from other nodes. It first uses a possibly stale stripe descriptor from any metaserver,
 // and if that fails, the leader's descriptor. So NotFound is based on a linearizable read. The result is checked
-// against the hash, so a stale descriptor cannot yield wrong bytes.
+// against the hash, so a stale descriptor cannot yield wrong bytes. Only the client checks the range of a copy.
 func (s *Server) findElsewhere(ctx context.Context, q pieces.Request) (piece *pieces.Piece, failed error) {
 	var tried *pb.RecipeAnswer
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
