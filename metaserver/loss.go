@@ -34,7 +34,8 @@ import (
 //   - A voter on another machine may have demoted the surviving metaserver (package suffrage). That voter can commit
 //     the demotion and all later entries alone.
 //   - The data folder may be an old copy, or belong to a removed member. The Raft log cannot show that, so the
-//     blockservers are asked for the highest metadata version that they have seen.
+//     blockservers are asked for the highest metadata version that they have seen. `ashlar server` also records
+//     outside its disks how far the log has come.
 //
 // Every ordinary start of a single metaserver also relies on the metadata versions that blockservers have seen. Garbage
 // collection therefore continues after a lossless recovery, but only if all blockservers are reachable except the one
@@ -58,6 +59,8 @@ type loss struct {
 	// original is the admin address of another process with the survivor's id. ahead is that of a voter on another
 	// machine that has applied entries which the survivor lacks.
 	original, ahead string
+	// isBehindMachine means that the survivor's log ends before the position of replica.Config.Witness.
+	isBehindMachine bool
 	// replaces is Config.ReplaceRunningCluster.
 	replaces bool
 	// highest is the highest recovery generation that any server knows. met is the highest metadata version that a
@@ -213,6 +216,8 @@ func (l *loss) whyNotLossless() string {
 		return "the voter on the other machine may have demoted this one to a non-voter, and continued alone"
 	case s.Version.Less(l.met):
 		return "a blockserver has seen a later version than this folder has"
+	case l.isBehindMachine:
+		return "this machine has seen a later log entry than this folder has, so it may be an older copy (if you have the current disk, mount it)"
 	}
 	for _, m := range l.survivor.Members {
 		if !m.Voter && !l.unpromoted[m.ID] {

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -108,6 +109,9 @@ func (id identity) buildSuccessor(ctx context.Context, cfg Config, own ports) (l
 	})
 	if err != nil {
 		return l, err
+	}
+	if w := rc.Witness; w != nil {
+		l.isBehindMachine = w.IsAheadOf(readonly.Position{Generation: l.survivor.Version.Generation, Index: l.survivor.Index})
 	}
 	l.askMetaservers(ctx, cfg, own.admin, metaservers)
 	l.replaces = cfg.ReplaceRunningCluster

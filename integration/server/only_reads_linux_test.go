@@ -127,6 +127,11 @@ func TestAnOlderCopyOfADiskServesNoReads(t *testing.T) {
 	if out, err := m.Try("status"); err == nil || m.Output() != "" {
 		t.Errorf("the older copy serves: %s", out)
 	}
+
+	giveUp := m.AwaitCommand("--lost")
+	m.Kill()
+	expect(t, m.Refused(giveUp...), "needs --accept-loss", "older copy")
+	m.Start(append(giveUp, "--accept-loss")...)
 }
 
 func TestASingleReadOnlyDiskServesReads(t *testing.T) {

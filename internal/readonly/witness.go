@@ -71,6 +71,13 @@ func (w *Witness) KnowsLog() bool {
 	return w.reached != Position{}
 }
 
+// IsAheadOf reports whether a log that ends at end lacks an entry which this machine has seen.
+func (w *Witness) IsAheadOf(end Position) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return end.isBefore(w.reached)
+}
+
 // Fault returns what is known to be wrong with the disk of a metaserver, or "".
 func (w *Witness) Fault(id string) string {
 	_, fault := w.member(id)
