@@ -34,6 +34,8 @@ type service struct {
 	readsAlone bool
 	// generation is that of the whole log while readsAlone is set. The table may be in an earlier one.
 	generation uint32
+	// isOneOfTwo means that there is exactly one other voter.
+	isOneOfTwo bool
 	// stepsAside means that this server's disk hangs, and clients should ask the other voter.
 	stepsAside bool
 	// refusal is the error for writes, or nil while they may wait.
@@ -44,10 +46,15 @@ type service struct {
 func (s *Server) WhyReadOnly() error { return s.currentService().refusal }
 
 func (s *Server) currentService() service {
-	if now := s.service.Load(); now != nil {
-		return *now
+	now := s.service.Load()
+	switch {
+	case now == nil:
+		return service{}
+	case now.isOneOfTwo && s.replica.Stalled() > readAloneAfter:
+		// watchService cannot decide this, because it may be waiting for the same disk.
+		return service{stepsAside: true}
 	}
-	return service{}
+	return *now
 }
 
 // watchService keeps s.service and the witness up to date, until ctx is done.
@@ -93,15 +100,14 @@ func (w *serviceWatch) decide(ctx context.Context) service {
 		return service{refusal: readonly.Refuse("the disk with its metadata does not complete writes")}
 	case len(others) == 0:
 		return service{}
-	case stalled > readAloneAfter:
-		return service{stepsAside: true}
-	case time.Since(w.led) < readAloneAfter:
-		return service{}
+	case stalled > readAloneAfter, time.Since(w.led) < readAloneAfter:
+		return service{isOneOfTwo: true}
 	}
+	now := service{isOneOfTwo: len(others) == 1}
 	if !w.prove(ctx) {
-		return service{}
+		return now
 	}
-	now := service{readsAlone: true, generation: w.generation}
+	now.readsAlone, now.generation = true, w.generation
 	if isReadOnly {
 		now.refusal = readonly.Refuse("the disk with its metadata is read-only")
 	} else if fault := s.cfg.Replica.Witness.Fault(others[0].ID); fault != "" {

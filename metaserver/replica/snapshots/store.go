@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -50,6 +51,8 @@ type Config struct {
 // Store is raft's SnapshotStore over checkpoints. It is safe for concurrent use.
 type Store struct {
 	cfg Config
+	// newest is a copy of known[0]. It needs no lock, because mu is held during I/O.
+	newest atomic.Pointer[Snapshot]
 
 	mu      sync.Mutex
 	known   []Snapshot // newest first
@@ -99,7 +102,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// sortKnown sorts the newest first. Snapshots of the same entry are sorted by id.
+// sortKnown sorts the newest first, and publishes it. Snapshots of the same entry are sorted by id.
 func (s *Store) sortKnown() {
 	slices.SortFunc(s.known, func(a, b Snapshot) int {
 		switch {
@@ -111,6 +114,9 @@ func (s *Store) sortKnown() {
 			return -strings.Compare(a.ID, b.ID)
 		}
 	})
+	if len(s.known) > 0 {
+		s.newest.Store(new(s.known[0]))
+	}
 }
 
 func compare(a, b uint64) int {
@@ -120,14 +126,12 @@ func compare(a, b uint64) int {
 	return 1
 }
 
-// Newest returns the newest snapshot, if there is one.
+// Newest returns the newest snapshot, if there is one. It never waits for the disk.
 func (s *Store) Newest() (Snapshot, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.known) == 0 {
-		return Snapshot{}, false
+	if one := s.newest.Load(); one != nil {
+		return *one, true
 	}
-	return s.known[0], true
+	return Snapshot{}, false
 }
 
 // Find returns the newest snapshot of exactly this entry.

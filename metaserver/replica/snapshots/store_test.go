@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -352,5 +354,19 @@ func TestFilesOfOtherProgramsAreNotSent(t *testing.T) {
 	}
 	if string(f.readStream(t, one.ID)) != string(before) {
 		t.Fatal("the stream has changed")
+	}
+}
+
+func TestNewestDoesNotWaitForTheDisk(t *testing.T) {
+	f := openStore(t, t.TempDir())
+	f.takeSnapshot(t, 5, 1, "a")
+	f.mu.Lock() // as add does while it syncs
+	defer f.mu.Unlock()
+	index, err := hung.Call(new(hung.Guard), time.Minute, func() (uint64, error) {
+		one, _ := f.Newest()
+		return one.Index, nil
+	})
+	if index != 5 {
+		t.Errorf("the newest snapshot is of entry %d: %v", index, err)
 	}
 }
