@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -55,4 +56,46 @@ func TestAWitnessAcrossRestarts(t *testing.T) {
 		}
 		expect("a part of the file", open(), "here", Position{2, 15}, false)
 	}
+}
+
+func TestAHungWitnessRefusesAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := OpenWitness(filepath.Join(t.TempDir(), "position"), nil)
+		resume := make(chan struct{})
+		defer close(resume)
+		_ = w.waits.Do(0, func() error { <-resume; return nil })
+		err := w.DuringChange(func() error {
+			t.Error("the change has begun")
+			return nil
+		})
+		if protocol.KindOf(err) != protocol.Unavailable {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
+
+func TestACrashDuringAChangeLeavesNoOldPosition(t *testing.T) {
+	// The bubble's clock stands still during I/O, so a slow disk causes no timeout.
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "position")
+		w := OpenWitness(path, nil)
+		w.NoteDurably(Position{1, 5})
+		err := w.DuringChange(func() error {
+			w.Save()
+			w.saving.Lock() // as a Save that hangs
+			defer w.saving.Unlock()
+			w.NoteDurably(Position{1, 6})
+			if OpenWitness(path, nil).KnowsLog() {
+				t.Error("the file has a position during the change")
+			}
+			return nil
+		})
+		if err != nil || !OpenWitness(path, nil).IsAheadOf(Position{1, 5}) {
+			t.Errorf("the change is not saved: %v", err)
+		}
+		w.NoteDurably(Position{1, 7})
+		if !OpenWitness(path, nil).IsAheadOf(Position{1, 6}) {
+			t.Error("a change that outlasts its request is not saved")
+		}
+	})
 }

@@ -11,11 +11,15 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
 	// saveEvery bounds how old the file is after a crash, and so which rollbacks of a disk go unnoticed.
 	saveEvery = time.Minute
+	// saveTimeout bounds the wait for the file before and after a change of the configuration.
+	saveTimeout = 3 * time.Second
 	// fileFormat is the whole content of the file, and maxFile bounds it.
 	fileFormat, maxFile = "generation %d entry %d.\n", 64
 )
@@ -42,7 +46,12 @@ type Witness struct {
 	// reached is zero while nothing is known. isLoaded means that no leader has confirmed it in this process.
 	reached  Position
 	isLoaded bool
+	// changes counts the running calls of DuringChange. isEmpty means that Save has emptied the file for them, and has
+	// not begun to fill it again.
+	changes int
+	isEmpty bool
 
+	waits  hung.Guard
 	saving sync.Mutex
 	saved  Position
 }
@@ -129,17 +138,64 @@ func (w *Witness) saveSoon() {
 	}
 }
 
-// Save makes the position durable. If it cannot, it empties the file, so that the next process knows nothing.
+// DuringChange calls change while the file is empty, so that NoteDurably does not wait for it. If the file does not
+// respond, change is not called: after a crash, the old position would admit a voter that change has removed.
+func (w *Witness) DuringChange(change func() error) error {
+	err := w.addChanges(1)
+	defer func() { _ = w.addChanges(-1) }() // an empty file is safe
+	if err != nil {
+		return protocol.Errorf(protocol.Unavailable, "the group was not changed, because %s cannot be written: %w; "+
+			"check that file system, or set XDG_CONFIG_HOME to another one", w.path, err)
+	}
+	return change()
+}
+
+func (w *Witness) addChanges(n int) error {
+	w.mu.Lock()
+	w.changes += n
+	w.mu.Unlock()
+	err := w.waits.Do(saveTimeout, func() error { w.Save(); return nil })
+	if err != nil {
+		w.saveSoon()
+	}
+	return err
+}
+
+// NoteDurably is like Note, and returns when the file has no earlier position.
+func (w *Witness) NoteDurably(p Position) {
+	w.Note(p)
+	w.mu.Lock()
+	isEmpty := w.isEmpty
+	w.mu.Unlock()
+	if !isEmpty {
+		w.Save()
+	}
+}
+
+// Save makes the position durable. If it cannot, or during a change, it empties the file, so that the next process
+// knows nothing.
 func (w *Witness) Save() {
 	w.saving.Lock()
 	defer w.saving.Unlock()
 	w.mu.Lock()
-	p := w.reached
+	p, isChanging, wasEmpty := w.reached, w.changes > 0, w.isEmpty
+	w.isEmpty = wasEmpty && isChanging
 	w.mu.Unlock()
-	if w.path == "" || p == w.saved {
-		return
+	switch {
+	case w.path == "":
+	case isChanging && !wasEmpty:
+		w.write(Position{}, nil)
+		w.mu.Lock()
+		w.isEmpty = true
+		w.mu.Unlock()
+	case !isChanging && p != w.saved:
+		w.write(p, fmt.Appendf(nil, fileFormat, p.Generation, p.Index))
 	}
-	if durablefile.Replace(w.path, fmt.Appendf(nil, fileFormat, p.Generation, p.Index)) == nil {
+}
+
+func (w *Witness) write(p Position, text []byte) {
+	w.saved = Position{}
+	if durablefile.Replace(w.path, text) == nil {
 		w.saved = p
 		return
 	}

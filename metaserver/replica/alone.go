@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"time"
@@ -166,11 +167,20 @@ func (w witnessedLog) StoreLogs(logs []*raft.Log) error {
 	}
 	for _, l := range logs {
 		if l.Type == raft.LogConfiguration && len(votersOf(r.committed.newest().servers)) <= 2 {
-			r.cfg.Witness.Note(readonly.Position{Generation: r.Version().Generation, Index: l.Index})
-			r.cfg.Witness.Save()
+			r.cfg.Witness.NoteDurably(readonly.Position{Generation: r.Version().Generation, Index: l.Index})
 		}
 	}
 	return w.Store.StoreLogs(logs)
+}
+
+// changeConfiguration calls begin, and waits for that change. A hung witness must refuse it here: raft adopts a
+// configuration even if StoreLogs fails, and all writes wait while StoreLogs does.
+func (r *Replica) changeConfiguration(ctx context.Context, begin func() raft.IndexFuture) error {
+	change := func() error { return r.awaitConfiguration(ctx, begin()) }
+	if r.cfg.Witness == nil || len(votersOf(r.committed.newest().servers)) > 2 {
+		return change()
+	}
+	return r.cfg.Witness.DuringChange(change)
 }
 
 // Stalled returns how long the current write to the log has taken; 0 if there is none.

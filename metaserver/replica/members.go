@@ -156,7 +156,10 @@ func (r *Replica) admit(ctx context.Context, id, raftAddress string) (votes bool
 		if len(servers)-len(replacedBy(servers, id)) >= protocol.MaxMetaservers {
 			return false, protocol.Errorf(protocol.LimitExceeded, "a group may have at most %d members", protocol.MaxMetaservers)
 		}
-		if err := r.awaitConfiguration(ctx, r.raftNode().AddNonvoter(raft.ServerID(id), raft.ServerAddress(raftAddress), index, r.timeLeft(ctx))); err != nil {
+		err := r.changeConfiguration(ctx, func() raft.IndexFuture {
+			return r.raftNode().AddNonvoter(raft.ServerID(id), raft.ServerAddress(raftAddress), index, r.timeLeft(ctx))
+		})
+		if err != nil {
 			return false, err
 		}
 	}
@@ -165,8 +168,12 @@ func (r *Replica) admit(ctx context.Context, id, raftAddress string) (votes bool
 
 // addVoter gives a member its vote, unless the configuration has changed after the entry prev.
 func (r *Replica) addVoter(ctx context.Context, id, raftAddress string, prev uint64) error {
-	voter := r.raftNode().AddVoter(raft.ServerID(id), raft.ServerAddress(raftAddress), prev, r.timeLeft(ctx))
-	if err := r.awaitConfiguration(ctx, voter); err != nil {
+	var voter raft.IndexFuture
+	err := r.changeConfiguration(ctx, func() raft.IndexFuture {
+		voter = r.raftNode().AddVoter(raft.ServerID(id), raft.ServerAddress(raftAddress), prev, r.timeLeft(ctx))
+		return voter
+	})
+	if err != nil {
 		return err
 	}
 	r.awaitEntryAtVoters(ctx, voter.Index())
@@ -283,7 +290,9 @@ func (r *Replica) RemoveMember(ctx context.Context, id string) error {
 		}
 		return errNotLeader()
 	}
-	return r.awaitConfiguration(ctx, r.raftNode().RemoveServer(raft.ServerID(id), index, r.timeLeft(ctx)))
+	return r.changeConfiguration(ctx, func() raft.IndexFuture {
+		return r.raftNode().RemoveServer(raft.ServerID(id), index, r.timeLeft(ctx))
+	})
 }
 
 // TransferLeadership hands leadership to the voter that is most up to date, and

@@ -110,7 +110,9 @@ func (r *Replica) changeAddress(ctx context.Context, s raft.Server, address stri
 	if s.Suffrage == raft.Voter {
 		change = r.raftNode().AddVoter
 	}
-	return r.awaitConfiguration(ctx, change(s.ID, raft.ServerAddress(address), prev, r.timeLeft(ctx)))
+	return r.changeConfiguration(ctx, func() raft.IndexFuture {
+		return change(s.ID, raft.ServerAddress(address), prev, r.timeLeft(ctx))
+	})
 }
 
 // findServer returns the first server that matches, or the zero Server.

@@ -85,7 +85,9 @@ func (r *Replica) Demote(ctx context.Context, c Configuration, id string) error 
 	if _, err := r.findToChange(c, id); err != nil {
 		return err
 	}
-	return r.awaitConfiguration(ctx, r.raftNode().DemoteVoter(raft.ServerID(id), c.index, r.timeLeft(ctx)))
+	return r.changeConfiguration(ctx, func() raft.IndexFuture {
+		return r.raftNode().DemoteVoter(raft.ServerID(id), c.index, r.timeLeft(ctx))
+	})
 }
 
 // Retire removes member id of c from the group.
@@ -93,7 +95,9 @@ func (r *Replica) Retire(ctx context.Context, c Configuration, id string) error 
 	if _, err := r.findToChange(c, id); err != nil {
 		return err
 	}
-	return r.awaitConfiguration(ctx, r.raftNode().RemoveServer(raft.ServerID(id), c.index, r.timeLeft(ctx)))
+	return r.changeConfiguration(ctx, func() raft.IndexFuture {
+		return r.raftNode().RemoveServer(raft.ServerID(id), c.index, r.timeLeft(ctx))
+	})
 }
 
 // findToChange looks up member id in c for a membership change. It fails unless this replica is the leader and id is a
