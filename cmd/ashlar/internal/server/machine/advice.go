@@ -22,7 +22,8 @@ const (
 	leaderlessLooks = 10
 )
 
-// noteTrouble records the error of a disk or role; nil clears it. The machine stops when no working disk is left.
+// noteTrouble records the error of a disk or role; nil clears it. The machine stops when no working disk is left,
+// unless one awaits its repair.
 func (m *Machine) noteTrouble(p part, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -37,6 +38,9 @@ func (m *Machine) noteTrouble(p part, err error) {
 		m.log.Error("a "+p.role+" has stopped", "disk", p.disk, "error", err)
 	}
 	works := func(d *disk) bool {
+		if m.awaitsRepair(d.id) {
+			return true
+		}
 		_, hasMeta := m.metas[d]
 		return !d.metadataOnly && m.troubles[part{d.id, roleBlock}] == nil && !d.isReplaced.Load() || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
 	}
@@ -164,6 +168,12 @@ func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice
 		return advice{
 			fmt.Sprintf("the store is down, because its metadata is on %s. If it is lost permanently, %s, which prints the steps of a restore",
 				describeDisks(metadataDisks(broken, nil)), how),
+			m.lostCommand(idsOf(broken), nil, false),
+		}
+	case len(broken) > 0 && m.allAwaitRepair(broken):
+		return advice{
+			fmt.Sprintf("this machine runs without %s, which has turned read-only. Unmount it, check its file system, and mount it again; that needs no restart. "+
+				"If it is lost permanently, mount a new disk in its place, if you have one; then %s", describeDisks(broken), how),
 			m.lostCommand(idsOf(broken), nil, false),
 		}
 	case len(broken) > 0:

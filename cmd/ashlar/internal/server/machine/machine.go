@@ -73,6 +73,8 @@ type Machine struct {
 	troubles map[part]error
 	// readOnly has the disks that were read-only at their last check, and the servers that run read-only (readonly.go).
 	readOnly map[part]bool
+	// others is from the last status of the cluster.
+	others otherMachines
 
 	// client is set before connected is closed. ready is closed when the roles have started.
 	client           *client.Client

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // witnessSuffix ends the name of the witness's file, which is beside the machine record in Config.Memory.
@@ -81,14 +82,66 @@ func (m *Machine) servesOnlyReads() bool {
 	return false
 }
 
-// needsReadOnly reports whether a role must run read-only on d, because no other disk has one that can write. Otherwise
+// otherMachines says what the rest of the cluster can serve without this machine.
+type otherMachines struct{ haveQuorum, haveBlocks bool }
+
+func (o otherMachines) serve(role string) bool {
+	return o.haveQuorum && (role == roleMeta || o.haveBlocks)
+}
+
+func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	here, elsewhere := 0, 0
+	for _, member := range status.GetMembers() {
+		switch {
+		case !member.GetVoter():
+		case member.GetMachine() == m.record.Name:
+			here++
+		default:
+			elsewhere++
+		}
+	}
+	m.others.haveQuorum = elsewhere > here
+	// Only a leader counts unreadable blocks. Its count includes those that only a read-only disk has.
+	switch {
+	case !slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader):
+		m.others.haveBlocks = false
+	case status.GetUnreadableBlocks() <= status.GetLostBlocks():
+		m.others.haveBlocks = true
+	case !status.GetAtRiskAtMost():
+		m.others.haveBlocks = false
+	}
+}
+
+// awaitsRepair reports whether a disk was last seen read-only, in a cluster that has a quorum without this machine. The
+// caller holds m.mu.
+func (m *Machine) awaitsRepair(id string) bool {
+	return m.others.haveQuorum && m.readOnly[part{disk: id}]
+}
+
+func (m *Machine) allAwaitRepair(disks []entry) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !slices.ContainsFunc(disks, func(e entry) bool { return !m.awaitsRepair(e.ID) })
+}
+
+func (m *Machine) adviseOnReadOnlyRole() string {
+	if len(m.otherMetaservers()) > 0 {
+		return "It is closed as soon as the other machines serve everything without it. " +
+			"If `ashlar status` shows that they do not, copy your data off before you stop this server"
+	}
+	return "Copy your data off now, for example with `ashlar cp -r`. Then stop this server, and check the file system"
+}
+
+// needsReadOnly reports whether a role must run read-only on d, because no other disk or machine does its work. Otherwise
 // a read-only disk counts as failed, and stays closed, so that it can be unmounted.
 func (m *Machine) needsReadOnly(d *disk, role string) bool {
 	isReadOnly := readonly.IsFile(d.file(lockFile))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.readOnly[part{disk: d.id}] = isReadOnly
-	return isReadOnly && !slices.ContainsFunc(m.record.Disks, func(e entry) bool {
+	return isReadOnly && !m.others.serve(role) && !slices.ContainsFunc(m.record.Disks, func(e entry) bool {
 		hasRole := role == roleBlock && !e.MetadataOnly || role == roleMeta && e.Meta.Number != 0
 		return e.ID != d.id && hasRole && m.troubleOf(e.ID) == nil && !m.readOnly[part{disk: e.ID}]
 	})
@@ -113,8 +166,7 @@ func (m *Machine) runOrServeReads(ctx context.Context, d *disk, role string, run
 		isReadOnly := m.needsReadOnly(d, role)
 		m.setReadOnly(d, role, isReadOnly)
 		if isReadOnly {
-			m.log.Error("a disk is read-only, so its "+role+" can serve only reads. Copy your data off now, for example with `ashlar cp -r`. "+
-				"Then stop this server, and check the file system", "disk", d.id, "folder", d.path)
+			m.log.Error("a disk is read-only, so its "+role+" can serve only reads. "+m.adviseOnReadOnlyRole(), "disk", d.id, "folder", d.path)
 		}
 		running, restart := context.WithCancel(ctx)
 		// Nobody waits for this goroutine, because the disk may hang.

@@ -5,7 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestAVolatileWitnessIsReported(t *testing.T) {
@@ -41,6 +44,34 @@ func TestAdviceForOneOfTwoVotersThatServesNoReads(t *testing.T) {
 	defer m.Close()
 	said := m.advise([]entry{{ID: "a", Meta: metaEntry{ID: "m1"}}}, []string{"m1", "m2"}, nil)
 	if !strings.Contains(said.text, "mount it") || !strings.Contains(said.text, "older copy") {
+		t.Errorf("the advice is %q", said.text)
+	}
+}
+
+func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
+	m, err := Open(configWithDisks(t, 1))
+	require(t, err)
+	defer m.Close()
+	expect := func(what string, status *pb.ClusterStatus, meta, blocks bool) {
+		t.Helper()
+		m.noteOtherMachines(status)
+		if m.others.serve(roleMeta) != meta || m.others.serve(roleBlock) != blocks {
+			t.Errorf("%s: %+v", what, m.others)
+		}
+	}
+	two := []*pb.MetaMember{{Machine: m.Name(), Voter: true, Leader: true}, {Machine: "second"}}
+	three := []*pb.MetaMember{two[0], {Machine: "second", Voter: true}, {Machine: "third", Voter: true}}
+	expect("the only voter is here", &pb.ClusterStatus{Members: two}, false, false)
+	expect("no leader", &pb.ClusterStatus{Members: three[2:]}, true, false)
+	expect("three machines", &pb.ClusterStatus{Members: three}, true, true)
+	expect("the leader still counts", &pb.ClusterStatus{Members: three, UnreadableBlocks: 1, AtRiskAtMost: true}, true, true)
+	expect("a last copy", &pb.ClusterStatus{Members: three, UnreadableBlocks: 1}, true, false)
+
+	id := m.disks.all()[0].id
+	m.readOnly[part{disk: id}] = true
+	m.fail = func(err error) { t.Errorf("the server ends: %v", err) }
+	m.noteTrouble(part{id, roleBlock}, syscall.EROFS)
+	if said := m.advise(m.findTrouble(false), nil, nil); !strings.Contains(said.text, "Unmount it") {
 		t.Errorf("the advice is %q", said.text)
 	}
 }

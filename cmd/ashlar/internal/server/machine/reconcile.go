@@ -30,6 +30,9 @@ func (m *Machine) keepUp(ctx context.Context) {
 	}
 	for {
 		status, err := m.readStatus(ctx)
+		if err == nil {
+			m.noteOtherMachines(status)
+		}
 		started := err == nil && m.servesOnlyReads() // then nothing can be changed
 		if started {
 			m.probeSilentDisks(status.GetMembers())
