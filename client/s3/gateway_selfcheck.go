@@ -2,7 +2,10 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"maps"
+	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +30,8 @@ const (
 	surveyTimeout = rpc.DialTimeout + time.Second
 	// skewMemory is how long a request that was refused for its time counts against the gateway's clock.
 	skewMemory = 5 * time.Minute
+	// signedMemory is how long after a successful signed request such a refusal is blamed on the client.
+	signedMemory = 10 * time.Second
 )
 
 // selfCheck finds the faults of this gateway that the cluster's status does not show: a wrong clock, and a network that
@@ -34,6 +39,8 @@ const (
 type selfCheck struct {
 	// skewed is when a request was refused for its time; nil if a signed request has succeeded since.
 	skewed atomic.Pointer[time.Time]
+	// signed is when a signed request last succeeded, exact to a second.
+	signed atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// newest may still run, and finished does not.
@@ -60,12 +67,15 @@ func (g *Gateway) probeNode(ctx context.Context, address string) (time.Duration,
 
 func (c *selfCheck) noteRequest(s *Served) {
 	switch {
-	case s.Code == "RequestTimeTooSkewed":
+	case s.Code == "RequestTimeTooSkewed" && !isWithin(c.signed.Load(), signedMemory):
 		c.skewed.Store(new(time.Now()))
-	case s.Code == "" && s.KeyID != "" && c.skewed.Load() != nil:
+	case s.Code == "" && s.KeyID != "" && !isWithin(c.signed.Load(), time.Second):
+		c.signed.Store(new(time.Now()))
 		c.skewed.Store(nil)
 	}
 }
+
+func isWithin(t *time.Time, age time.Duration) bool { return t != nil && time.Since(*t) < age }
 
 // findFault returns an error if this gateway cannot serve, although the cluster can.
 func (c *selfCheck) findFault(status *pb.ClusterStatus, probe probeFunc) error {
@@ -77,10 +87,8 @@ func (c *selfCheck) findFault(status *pb.ClusterStatus, probe probeFunc) error {
 		return refuse("ServiceUnavailable",
 			"this gateway cannot connect to the blockservers, although the leader can; check the firewall, routes and DNS of its machine")
 	}
-	// One other machine does not show whose clock is wrong, and neither does a tie. Then the clients' clocks decide.
-	isOutvoted := s.otherTime > max(s.sameTime, 1)
-	skewed := c.skewed.Load()
-	if isOutvoted || s.otherTime >= max(s.sameTime, 1) && skewed != nil && time.Since(*skewed) < skewMemory {
+	// The clients must disagree too. Otherwise wrong clocks of blockservers would fail all gateways at once.
+	if s.otherTime >= max(s.sameTime, 1) && isWithin(c.skewed.Load(), skewMemory) {
 		return refuse("ServiceUnavailable",
 			"the clock of this gateway differs so much from those of the other machines that it refuses valid signatures; set it, and synchronize it with NTP")
 	}
@@ -147,7 +155,7 @@ func (s *survey) run(probe probeFunc) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case protocol.KindOf(err) == protocol.Unavailable:
+			case protocol.KindOf(err) == protocol.Unavailable && !isSlowHandshake(err):
 				s.unreachable++
 			case err != nil: // it may only be busy
 			case ahead.Abs() > sigv4.MaxSkew:
@@ -158,6 +166,15 @@ func (s *survey) run(probe probeFunc) {
 		})
 	}
 	probes.Wait()
+}
+
+// isSlowHandshake reports whether a blockserver has accepted the connection, and then not responded in time. Under load,
+// that happens to all gateways at once.
+func isSlowHandshake(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return false
+	}
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 func probeAny(addresses []string, probe probeFunc) (ahead time.Duration, err error) {

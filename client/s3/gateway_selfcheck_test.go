@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,20 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+func TestRefusalsCountOnceNoSignatureSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var check selfCheck
+		check.noteRequest(&Served{KeyID: "key"})
+		for _, want := range []bool{false, true} {
+			check.noteRequest(&Served{Code: "RequestTimeTooSkewed"})
+			if got := check.skewed.Load() != nil; got != want {
+				t.Errorf("the refusal counts: %v, want %v", got, want)
+			}
+			time.Sleep(signedMemory)
+		}
+	})
+}
 
 func TestSelfCheck(t *testing.T) {
 	skewed, signed := Served{Code: "RequestTimeTooSkewed"}, Served{KeyID: "key"}
@@ -21,16 +36,20 @@ func TestSelfCheck(t *testing.T) {
 	}{
 		{"", []Served{skewed}, ""},
 		{"same", []Served{skewed}, ""},
-		{"same ahead1 ahead2", nil, "clock"},
-		{"behind1 behind2 closed", nil, "clock"},
+		{"same ahead1 ahead2", nil, ""},
+		{"same ahead1 ahead2", []Served{signed, skewed}, ""},
+		{"same ahead1 ahead2", []Served{skewed}, "clock"},
+		{"behind1 behind2 closed", []Served{skewed}, "clock"},
 		{"same1 same2 ahead", []Served{skewed}, ""},
-		{"same ahead ahead ahead", nil, ""},
+		{"same1 same2 ahead ahead ahead", []Served{skewed}, ""},
 		{"ahead", nil, ""},
 		{"same ahead", []Served{skewed, {}}, "clock"},
 		{"same ahead", []Served{skewed, signed}, ""},
 		{"closed1 closed2", nil, "cannot connect"},
 		{"closed same", nil, ""},
 		{"slow1 slow2", nil, ""},
+		{"handshake1 handshake2", nil, ""},
+		{"dropped1 dropped2", nil, "cannot connect"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			probe := func(ctx context.Context, address string) (time.Duration, error) {
@@ -41,6 +60,10 @@ func TestSelfCheck(t *testing.T) {
 					return -time.Hour, nil
 				case "closed":
 					return 0, protocol.Errorf(protocol.Unavailable, "refused")
+				case "handshake":
+					return 0, &protocol.Error{Kind: protocol.Unavailable, Err: context.DeadlineExceeded}
+				case "dropped":
+					return 0, &protocol.Error{Kind: protocol.Unavailable, Err: &net.OpError{Op: "dial", Err: context.DeadlineExceeded}}
 				case "slow":
 					<-ctx.Done()
 					return 0, protocol.Errorf(protocol.UnknownOutcome, "no response")
