@@ -103,10 +103,12 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 	if !lead.Leader {
 		return
 	}
+	refusal, resting := r.watcher.handovers.state()
 	failed := r.watcher.reach.failed.Load()
 	if failed.isLasting() && failed.lead == lead {
-		// A transfer that cannot succeed would only interrupt the clients that still have a connection.
-		if best := r.findFittest(now.others, link.Ready, link.Resting); best.known && best.hasQuorum || best.silent {
+		// A transfer that cannot succeed would only interrupt the clients that still have a connection. If nobody
+		// reports, all may be cut off, and only the cooldown keeps leadership from going round.
+		if best := r.findFittest(now.others, link.Ready, link.Resting); best.known && best.hasQuorum || best.silent && !resting {
 			r.transferTo(best.server, failed.why)
 			return
 		}
@@ -123,7 +125,6 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 		suitable = append(suitable, link.CutOff) // it is no worse than this one
 	}
 	best := r.findFittest(now.others, suitable...)
-	refusal, resting := r.watcher.handovers.state()
 	switch {
 	case own.Level == link.None && best.known:
 		r.transferTo(best.server, "its disk has no space for metadata")

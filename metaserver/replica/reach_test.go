@@ -121,6 +121,26 @@ func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 	}
 }
 
+func TestALeaderWithoutReportsKeepsItsCooldown(t *testing.T) {
+	t.Parallel()
+	l := newGroup(t, 3, nil).leader()
+	wait.Until(t, "it leads", func() bool { return l.lead.now.Load().Leader })
+	w := &l.watcher
+	w.room.measuring.Lock()
+	defer w.room.measuring.Unlock()
+	w.reach.checking.Lock()
+	defer w.reach.checking.Unlock()
+	w.reach.failed.Store(&failedChecks{count: cutOffChecks, why: "cut off", lead: *l.lead.now.Load()})
+	defer w.reach.failed.Store(nil)
+	w.handovers.mu.Lock()
+	w.handovers.rest = time.Now().Add(time.Hour)
+	w.handovers.mu.Unlock()
+	l.handOverIfUnfit(link.Room{}, &rooms{})
+	if why, count := l.LastHandover(); count > 0 {
+		t.Errorf("it has handed over: %s", why)
+	}
+}
+
 func TestOneBrokenLinkMovesTheLeadToTheThirdMember(t *testing.T) {
 	t.Parallel()
 	g := newGroupWithPorts(t)
