@@ -64,9 +64,6 @@ func (s *Site) addHost() (*Host, error) {
 	h.S3 = &s3test.Client{Endpoint: "http://" + h.Address + ":7480", Key: firstKey, HTTP: client}
 	// A cache would hide lost blocks.
 	h.Args = []string{"--listen", name + machines.Domain, "--zone", name, "--allow-http", "--no-console", "--cache", "0", "--buckets", Bucket}
-	if s.cfg.Layout.Code != "" {
-		h.Args = append(h.Args, "--code", s.cfg.Layout.Code)
-	}
 	for range s.cfg.Layout.Disks {
 		if err := h.AddDrive(); err != nil {
 			return nil, err

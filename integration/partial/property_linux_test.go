@@ -105,7 +105,7 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 		must(t, s.Verify(want.Hosts[0], written))
 	}
 	if sc.isLong {
-		awaitSpareVote(t, s)
+		awaitSpareVote(t, s, part)
 	}
 
 	must(t, end())
@@ -158,13 +158,13 @@ func (sc scenario) checkExits(t *testing.T, s *Site, part Part, want Service) {
 	}
 }
 
-func awaitSpareVote(t *testing.T, s *Site) {
+func awaitSpareVote(t *testing.T, s *Site, struck Part) {
 	_, err := s.AwaitStatus("a spare to take the vote", func(st Status) error {
 		voters, responding := st.Voters()
 		if len(voters) < seats {
 			t.Fatalf("the number of voters has fallen: %+v", st.Metaservers)
 		}
-		if len(voters) != seats || responding != seats {
+		if len(voters) != seats || responding != seats || slices.Contains(voters, struck.Member) {
 			return fmt.Errorf("the metaservers are %+v", st.Metaservers)
 		}
 		return nil

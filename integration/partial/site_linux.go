@@ -93,6 +93,17 @@ func (s *Site) Start() (err error) {
 	if _, err := s.AwaitProtection(); err != nil {
 		return err
 	}
+	// The first machine has made the bucket when no code fitted its nodes.
+	if code := s.cfg.Layout.Code; code != "" {
+		if _, err := s.Command("bucket", "set", Bucket, "--code", code, "--code-writes", "on"); err != nil {
+			return err
+		}
+		for _, h := range s.Hosts {
+			if err := s.Await("a coded write", func() error { return s.Ledger.Put(s.ctx, h.S3, s.newName(), largeSize) }); err != nil {
+				return err
+			}
+		}
+	}
 	if err := s.WriteObjects(mostExpendable / 2); err != nil {
 		return err
 	}

@@ -145,6 +145,8 @@ type Part struct {
 	Host  *Host
 	Drive *machines.Drive
 	Role  Role
+	// Member is the id of the drive's metaserver, if it has one.
+	Member string
 }
 
 // FindPart returns the first drive with this role. If possible, a Spare is on a machine without a vote. No drive may hang.
@@ -153,10 +155,11 @@ func (s *Site) FindPart(st Status, role Role) (Part, error) {
 	votes := map[*Host]bool{}
 	for _, h := range s.Hosts {
 		for _, d := range h.Drives {
-			has := findRole(st, d)
+			member := readMember(d)
+			has := findRole(st, member)
 			votes[h] = votes[h] || has != Spare
 			if has == role {
-				found = append(found, Part{h, d, role})
+				found = append(found, Part{h, d, role, member})
 			}
 		}
 	}
@@ -166,12 +169,16 @@ func (s *Site) FindPart(st Status, role Role) (Part, error) {
 	return found[max(0, slices.IndexFunc(found, func(p Part) bool { return !votes[p.Host] }))], nil
 }
 
-func findRole(st Status, d *machines.Drive) Role {
+func readMember(d *machines.Drive) string {
 	var identity struct{ Server string }
 	text, _ := os.ReadFile(filepath.Join(d.Dir, "meta", "ashlar-meta.json"))
 	_ = json.Unmarshal(text, &identity)
+	return identity.Server
+}
+
+func findRole(st Status, member string) Role {
 	for _, m := range st.Metaservers {
-		if role := Role(m.Role); m.ID == identity.Server && (role == Leader || role == Voter) {
+		if role := Role(m.Role); m.ID == member && (role == Leader || role == Voter) {
 			return role
 		}
 	}
