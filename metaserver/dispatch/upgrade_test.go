@@ -35,21 +35,17 @@ type upgradeBed struct {
 	trouble sync.Map
 }
 
-func runUpgradeBed(t *testing.T, name string, test func(*upgradeBed)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			rows := table.NewMemory()
-			m, err := state.Open(rows)
-			if err != nil {
-				t.Fatal(err)
-			}
-			b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Automatic, 1), stop: func() {}}
-			b.announce("a", featurelevel.Automatic)
-			b.announce("b", featurelevel.Automatic)
-			b.changeLeader()
-			test(b)
-		})
-	})
+func newUpgradeBed(t *testing.T) *upgradeBed {
+	rows := table.NewMemory()
+	m, err := state.Open(rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &upgradeBed{bed: newBedAt(t, m, rows, featurelevel.Automatic, 1), stop: func() {}}
+	b.announce("a", featurelevel.Automatic)
+	b.announce("b", featurelevel.Automatic)
+	b.changeLeader()
+	return b
 }
 
 func (b *upgradeBed) announce(id string, level uint32) {
@@ -129,80 +125,101 @@ func TestBlockserversReportThisLevel(t *testing.T) {
 
 func TestUpgradeWeek(t *testing.T) {
 	tier.Need(t, tier.Full)
-	runUpgradeBed(t, "outlasts leaders and outages", func(b *upgradeBed) {
-		b.expectAfter(upgradeWeek/2, pb.Upgrade_PENDING)
-		b.trouble.Store("b:1", "down")
-		b.changeLeader()
-		b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
-		b.trouble.Clear()
-		b.expectAfter(upgradeWeek/2-4*time.Hour, pb.Upgrade_PENDING)
-		b.trouble.Store(nodeAddress(1), "down")
-		b.expectAfter(5*time.Hour, pb.Upgrade_PENDING)
-		b.trouble.Clear()
-		b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
+	t.Run("outlasts leaders and outages", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.expectAfter(upgradeWeek/2, pb.Upgrade_PENDING)
+			b.trouble.Store("b:1", "down")
+			b.changeLeader()
+			b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
+			b.trouble.Clear()
+			b.expectAfter(upgradeWeek/2-4*time.Hour, pb.Upgrade_PENDING)
+			b.trouble.Store(nodeAddress(1), "down")
+			b.expectAfter(5*time.Hour, pb.Upgrade_PENDING)
+			b.trouble.Clear()
+			b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
+		})
 	})
 	for _, server := range []string{"b:1", nodeAddress(1)} {
-		runUpgradeBed(t, "begins again after "+server+" went back", func(b *upgradeBed) {
-			b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
-			for _, trouble := range []string{"old", "down"} {
-				b.trouble.Store(server, trouble)
-				b.expectRefusal(pb.Upgrade_FINALIZING, server)
-				if u := b.expectAfter(time.Hour, pb.Upgrade_PENDING); u.LeftMs != nil || !strings.Contains(u.GetObstacle(), server) {
-					b.t.Fatalf("while it is %s: %v", trouble, u)
+		t.Run("begins again after "+server+" went back", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newUpgradeBed(t)
+				b.expectAfter(3*time.Hour, pb.Upgrade_PENDING)
+				for _, trouble := range []string{"old", "down"} {
+					b.trouble.Store(server, trouble)
+					b.expectRefusal(pb.Upgrade_FINALIZING, server)
+					if u := b.expectAfter(time.Hour, pb.Upgrade_PENDING); u.LeftMs != nil || !strings.Contains(u.GetObstacle(), server) {
+						t.Fatalf("while it is %s: %v", trouble, u)
+					}
 				}
-			}
-			b.trouble.Clear()
-			b.expectNewWeek()
+				b.trouble.Clear()
+				b.expectNewWeek()
+			})
 		})
 	}
-	runUpgradeBed(t, "begins again after all went back", func(b *upgradeBed) {
-		b.expectNewWeek()
-		b.stop()
-		time.Sleep(2 * upgradeWeek)
-		b.changeLeader()
-		b.expectNewWeek()
+	t.Run("begins again after all went back", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.expectNewWeek()
+			b.stop()
+			time.Sleep(2 * upgradeWeek)
+			b.changeLeader()
+			b.expectNewWeek()
+		})
 	})
-	runUpgradeBed(t, "is held", func(b *upgradeBed) {
-		b.expectNewWeek()
-		b.mustApply(b.plan(pb.Upgrade_HELD))
-		b.changeLeader()
-		b.expectAfter(upgradeWeek+time.Hour, pb.Upgrade_HELD)
-		b.mustApply(b.plan(pb.Upgrade_PENDING))
-		b.expectNewWeek()
+	t.Run("is held", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.expectNewWeek()
+			b.mustApply(b.plan(pb.Upgrade_HELD))
+			b.changeLeader()
+			b.expectAfter(upgradeWeek+time.Hour, pb.Upgrade_HELD)
+			b.mustApply(b.plan(pb.Upgrade_PENDING))
+			b.expectNewWeek()
+		})
 	})
 }
 
 func TestFinalization(t *testing.T) {
-	runUpgradeBed(t, "waits for every server", func(b *upgradeBed) {
-		b.mustApply(b.plan(pb.Upgrade_FINALIZING))
-		b.expectRefusal(pb.Upgrade_HELD, "can no longer go back")
-		b.announce("a", state.FeatureLevel)
-		b.changeLeader()
-		if u := b.expectAfter(time.Hour, pb.Upgrade_FINALIZING); !strings.Contains(u.GetObstacle(), "b:1") {
-			b.t.Fatalf("b is not named: %v", u)
-		}
-		b.trouble.Store(nodeAddress(1), "old")
-		b.announce("b", state.FeatureLevel)
-		b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
-		b.trouble.Clear()
-		b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
-		if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
-			b.t.Fatalf("the record is left: %v, %v", row.GetCounters(), err)
-		}
+	t.Run("waits for every server", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.mustApply(b.plan(pb.Upgrade_FINALIZING))
+			b.expectRefusal(pb.Upgrade_HELD, "can no longer go back")
+			b.announce("a", state.FeatureLevel)
+			b.changeLeader()
+			if u := b.expectAfter(time.Hour, pb.Upgrade_FINALIZING); !strings.Contains(u.GetObstacle(), "b:1") {
+				t.Fatalf("b is not named: %v", u)
+			}
+			b.trouble.Store(nodeAddress(1), "old")
+			b.announce("b", state.FeatureLevel)
+			b.expectAfter(time.Hour, pb.Upgrade_FINALIZING)
+			b.trouble.Clear()
+			b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
+			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
+				t.Fatalf("the record is left: %v, %v", row.GetCounters(), err)
+			}
+		})
 	})
-	runUpgradeBed(t, "loses to an earlier hold", func(b *upgradeBed) {
-		finalize := b.plan(pb.Upgrade_FINALIZING)
-		b.mustApply(b.plan(pb.Upgrade_HELD))
-		if r, err := b.Propose(b.t.Context(), finalize); err != nil || protocol.Kind(r.GetKind()) != protocol.PreconditionFailed {
-			b.t.Fatalf("%v, %v", r, err)
-		}
-		b.expectAfter(time.Hour, pb.Upgrade_HELD)
+	t.Run("loses to an earlier hold", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			finalize := b.plan(pb.Upgrade_FINALIZING)
+			b.mustApply(b.plan(pb.Upgrade_HELD))
+			if r, err := b.Propose(t.Context(), finalize); err != nil || protocol.Kind(r.GetKind()) != protocol.PreconditionFailed {
+				t.Fatalf("%v, %v", r, err)
+			}
+			b.expectAfter(time.Hour, pb.Upgrade_HELD)
+		})
 	})
 	for before, after := range map[pb.Upgrade_State]pb.Upgrade_State{pb.Upgrade_FINALIZING: pb.Upgrade_PENDING, pb.Upgrade_HELD: pb.Upgrade_HELD} {
-		runUpgradeBed(t, "a recovery while "+before.String(), func(b *upgradeBed) {
-			b.mustApply(b.plan(before))
-			b.mustApply(&record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2}}})
-			b.expectAfter(time.Hour, after)
+		t.Run("a recovery while "+before.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newUpgradeBed(t)
+				b.mustApply(b.plan(before))
+				b.mustApply(&record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2}}})
+				b.expectAfter(time.Hour, after)
+			})
 		})
 	}
 }
