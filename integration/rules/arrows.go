@@ -21,7 +21,7 @@ func withSDK(more ...string) []string { return append(more, "protocol/...", "cli
 func inCLI(more ...string) []string {
 	return withSDK(append(more,
 		program+"app", program+"apply", program+"bucketsetting", program+"cli/cmdutil", program+"config", program+"keyfile",
-		program+"literal", program+"query", program+"report", program+"terminal", program+"transfer/...",
+		program+"bandwidth", program+"literal", program+"query", program+"report", program+"terminal", program+"transfer/...",
 	)...)
 }
 
@@ -73,7 +73,7 @@ var rooms = []room{
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},
 	{program + "server/lostlines", nil},
-	{program + "server", withSDK("metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"server/...")},
+	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
 	{program + "console/web", withSDK()},
@@ -94,12 +94,13 @@ var rooms = []room{
 		program + "apply", withSDK("metaserver/api/findings", program+"bucketsetting", program+"config",
 			program+"identitysetting", program+"keyfile", program+"report", program+"spell", program+"literal"),
 	},
-	{program + "identitysetting", withSDK(program+"bucketsetting", program+"report", program+"literal")},
+	{program + "identitysetting", withSDK(program+"bandwidth", program+"bucketsetting", program+"report", program+"literal")},
 	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},
 	{program + "keyfile", withSDK()},
 	{program + "query", withSDK()},
+	{program + "bandwidth", []string{"protocol"}},
 	{program + "literal", []string{"protocol", "protocol/access"}},
 	{program + "spell", nil},
 	{"cmd/ashlar/internal", nil},
@@ -150,13 +151,14 @@ var rooms = []room{
 	{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/dispatch/...", "metaserver/api/...",
-			"metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc",
+			"metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
 		},
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
 	{"metaserver/internal/iam", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"metaserver/internal/upgrade", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
+	{"metaserver/internal/reservation", []string{"protocol"}},
 	{"metaserver/internal/suffrage", nil},
 	{
 		"metaserver/internal/credentials",
@@ -166,7 +168,7 @@ var rooms = []room{
 
 	{"blockserver/durable", []string{"protocol", "blockserver/durable/..."}},
 	{"blockserver/store", []string{"protocol", "blockserver/durable/...", "blockserver/store/..."}},
-	{"blockserver/internal/pieces", []string{"protocol/...", "blockserver/store"}},
+	{"blockserver/internal/pieces", []string{"protocol/...", "blockserver/store", "blockserver/store/blockfile"}},
 	{"blockserver/orders", []string{"protocol/...", "blockserver/store", "blockserver/internal/pieces"}},
 	{"blockserver", []string{"protocol/...", "blockserver/..."}},
 

@@ -1,4 +1,5 @@
-// Package featurelevel says how a cluster reaches a feature level, in the same words for servers and clients.
+// Package featurelevel says how a cluster reaches a feature level, in the same words for servers and clients. Levels up
+// to 5 rise when all metaservers are upgraded, and later ones when the upgrade is finalized.
 package featurelevel
 
 import "github.com/ashlar/ashlar/protocol"

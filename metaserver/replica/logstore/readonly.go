@@ -9,7 +9,6 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore/segments"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -69,7 +68,7 @@ func (cfg Config) checkStored() error {
 		}
 	}
 	for _, path := range paths {
-		if err := readonly.CheckStored(path); err != nil {
+		if err := checkStored(path); err != nil {
 			return protocol.Errorf(protocol.Disk, "the last write to %s may not be on the disk (%w); unmount the disk, and mount it again, read-only if need be", path, err)
 		}
 	}

@@ -1,4 +1,5 @@
-// Package bandwidth reads rates as people type them: in bytes as for disks, or in bits as for networks.
+// Package bandwidth reads rates as people type them: in bytes as for disks, or in bits as for networks. Flags, setup
+// files and the console share it, so a rate means the same in each.
 package bandwidth
 
 import (

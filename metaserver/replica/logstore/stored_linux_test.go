@@ -1,4 +1,4 @@
-package readonly
+package logstore
 
 import (
 	"bytes"
@@ -37,7 +37,7 @@ func TestAFailedSyncIsNotRead(t *testing.T) {
 	_, err = f.Write(make([]byte, comparedAtOnce+100))
 	must(err)
 	must(f.Sync())
-	must(CheckStored(path))
+	must(checkStored(path))
 
 	run("fallocate", "--dig-holes", image)
 	_ = os.WriteFile(filepath.Join(below, "filler"), make([]byte, 8<<20), 0o600)
@@ -52,7 +52,7 @@ func TestAFailedSyncIsNotRead(t *testing.T) {
 	if f.Sync() == nil || !isRead() {
 		t.Skip("this kernel leaves no failed write in the page cache")
 	}
-	if CheckStored(path) == nil && isRead() {
+	if checkStored(path) == nil && isRead() {
 		t.Error("the file passes the check, and shows bytes that the disk lacks")
 	}
 }

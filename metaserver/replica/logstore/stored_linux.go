@@ -1,4 +1,4 @@
-package readonly
+package logstore
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 // comparedAtOnce is a multiple of every block size that direct I/O may require.
 const comparedAtOnce = 1 << 20
 
-// CheckStored returns nil if reads of a file return what its disk has. It takes the place of a sync on a read-only file
+// checkStored returns nil if reads of a file return what its disk has. It takes the place of a sync on a read-only file
 // system: after a failed write, the page cache shows bytes that are gone at the next mount.
-func CheckStored(path string) error {
+func checkStored(path string) error {
 	cached, err := os.Open(path)
 	if err != nil {
 		return err
