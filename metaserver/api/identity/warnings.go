@@ -50,9 +50,6 @@ func warnOfMirror(r state.Reader, group *pb.Identity) (warnings []string, err er
 			"%s has no path, so at Keycloak it also matches a subgroup such as %s; turn on \"Full group path\" in the client's mapper, and mirror %s",
 			protocol.Quote(name), protocol.Quote("/sales/"+name), protocol.Quote("/"+name)))
 	}
-	if state.GrantsFromPB(group.Grants).AllowSomewhere(access.Identity) {
-		warnings = append(warnings, "the members' keys can change identities only in the first minutes after a sign-in to the console; give a program a key of its own with the grant identity")
-	}
 	if slices.Equal(group.Attached, []string{"readonly"}) && len(group.Grants)+len(group.InlinePolicies) == 0 {
 		warnings = append(warnings, "the policy readonly allows no listing, so the members see no object in the console; attach AmazonS3ReadOnlyAccess, or allow read,list:BUCKET")
 	}
