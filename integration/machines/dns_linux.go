@@ -65,13 +65,16 @@ func (n *Network) StartResolvers(m *Machine) (all []*Resolver, err error) {
 func (m *Machine) listenUDP(address string) (net.PacketConn, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	here, errHere := os.Open("/proc/thread-self/ns/net")
-	defer here.Close()
-	there, errThere := os.Open("/run/netns/" + m.space)
-	defer there.Close()
-	if err := errors.Join(errHere, errThere); err != nil {
+	here, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
 		return nil, err
 	}
+	defer here.Close()
+	there, err := os.Open("/run/netns/" + m.space)
+	if err != nil {
+		return nil, err
+	}
+	defer there.Close()
 	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
 		return nil, err
 	}
