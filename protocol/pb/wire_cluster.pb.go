@@ -2455,8 +2455,14 @@ type Finding struct {
 	// The kind of finding, for programs, such as "metaserver-silent".
 	Code string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
 	What string `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
-	// The command or page that helps; empty if nothing needs to be done.
-	Next          string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// The steps in one line; empty if nothing needs to be done.
+	Next string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// The thing concerned, such as a node or a bucket. Code and subject identify a finding for as long as it lasts.
+	Subject string `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The observations that led to the finding, one per line.
+	Evidence []string `protobuf:"bytes,6,rep,name=evidence,proto3" json:"evidence,omitempty"`
+	// What to do, in order. Harmless steps come first.
+	Steps         []*Step `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2515,6 +2521,172 @@ func (x *Finding) GetWhat() string {
 func (x *Finding) GetNext() string {
 	if x != nil {
 		return x.Next
+	}
+	return ""
+}
+
+func (x *Finding) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Finding) GetEvidence() []string {
+	if x != nil {
+		return x.Evidence
+	}
+	return nil
+}
+
+func (x *Finding) GetSteps() []*Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+// Step is one thing that an operator does about a finding.
+type Step struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of: run, wait, start-server, stop-server, restart-server, check-disk, insert-disk, free-space, open-link,
+	// fix-dns, set-clock, read.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	Text   string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// A complete shell command without placeholders. Always set for "run".
+	Command string `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
+	// The machine on which the step is done; empty for here or anywhere.
+	Host string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	// The folder of the disk concerned.
+	Path string `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
+	// The address that must be reachable.
+	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
+	// Arguments that the server must be started with from now on.
+	ServerFlags []string `protobuf:"bytes,7,rep,name=server_flags,json=serverFlags,proto3" json:"server_flags,omitempty"`
+	LosesData   bool     `protobuf:"varint,8,opt,name=loses_data,json=losesData,proto3" json:"loses_data,omitempty"`
+	// The step begins an alternative, which applies only if the steps before it were impossible or did not help.
+	Otherwise bool `protobuf:"varint,9,opt,name=otherwise,proto3" json:"otherwise,omitempty"`
+	// The arguments of the command, if it is a call of ashlar. The program that prints the step builds the command from
+	// them, with its own login, user and credentials.
+	Args []string `protobuf:"bytes,10,rep,name=args,proto3" json:"args,omitempty"`
+	// The command opens a server's folders, so it runs on that machine, as their owner and with the server's secrets.
+	OnFolders bool `protobuf:"varint,11,opt,name=on_folders,json=onFolders,proto3" json:"on_folders,omitempty"`
+	// The page of the manual that says more, such as "docs/recover/disk.md".
+	Page          string `protobuf:"bytes,12,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Step) Reset() {
+	*x = Step{}
+	mi := &file_wire_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Step) ProtoMessage() {}
+
+func (x *Step) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Step.ProtoReflect.Descriptor instead.
+func (*Step) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Step) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *Step) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Step) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+func (x *Step) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Step) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Step) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Step) GetServerFlags() []string {
+	if x != nil {
+		return x.ServerFlags
+	}
+	return nil
+}
+
+func (x *Step) GetLosesData() bool {
+	if x != nil {
+		return x.LosesData
+	}
+	return false
+}
+
+func (x *Step) GetOtherwise() bool {
+	if x != nil {
+		return x.Otherwise
+	}
+	return false
+}
+
+func (x *Step) GetArgs() []string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Step) GetOnFolders() bool {
+	if x != nil {
+		return x.OnFolders
+	}
+	return false
+}
+
+func (x *Step) GetPage() string {
+	if x != nil {
+		return x.Page
 	}
 	return ""
 }
@@ -2773,17 +2945,36 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04Data\x12\b\n" +
 	"\x04LOST\x10\x00\x12\x12\n" +
 	"\x0eALL_BUT_NEWEST\x10\x01\x12\b\n" +
-	"\x04KEPT\x10\x02\"\xbc\x01\n" +
+	"\x04KEPT\x10\x02\"\x99\x02\n" +
 	"\aFinding\x127\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1b.ashlar.v1.Finding.SeverityR\bseverity\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"<\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\x12\x18\n" +
+	"\asubject\x18\x05 \x01(\tR\asubject\x12\x1a\n" +
+	"\bevidence\x18\x06 \x03(\tR\bevidence\x12%\n" +
+	"\x05steps\x18\a \x03(\v2\x0f.ashlar.v1.StepR\x05steps\"<\n" +
 	"\bSeverity\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bCRITICAL\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\b\n" +
-	"\x04NOTE\x10\x03B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x04NOTE\x10\x03\"\xb5\x02\n" +
+	"\x04Step\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
+	"\acommand\x18\x03 \x01(\tR\acommand\x12\x12\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\x12!\n" +
+	"\fserver_flags\x18\a \x03(\tR\vserverFlags\x12\x1d\n" +
+	"\n" +
+	"loses_data\x18\b \x01(\bR\tlosesData\x12\x1c\n" +
+	"\totherwise\x18\t \x01(\bR\totherwise\x12\x12\n" +
+	"\x04args\x18\n" +
+	" \x03(\tR\x04args\x12\x1d\n" +
+	"\n" +
+	"on_folders\x18\v \x01(\bR\tonFolders\x12\x12\n" +
+	"\x04page\x18\f \x01(\tR\x04pageB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_cluster_proto_rawDescOnce sync.Once
@@ -2798,7 +2989,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_wire_cluster_proto_goTypes = []any{
 	(Upgrade_State)(0),            // 0: ashlar.v1.Upgrade.State
 	(LossOutcome_Data)(0),         // 1: ashlar.v1.LossOutcome.Data
@@ -2825,45 +3016,46 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*Survival)(nil),              // 22: ashlar.v1.Survival
 	(*LossOutcome)(nil),           // 23: ashlar.v1.LossOutcome
 	(*Finding)(nil),               // 24: ashlar.v1.Finding
-	(Level)(0),                    // 25: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 26: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 27: ashlar.v1.Version
-	(*BlockNode)(nil),             // 28: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 29: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 30: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 31: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 32: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 33: ashlar.v1.WrongParity
+	(*Step)(nil),                  // 25: ashlar.v1.Step
+	(Level)(0),                    // 26: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 27: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 28: ashlar.v1.Version
+	(*BlockNode)(nil),             // 29: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 30: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 31: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 32: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 33: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 34: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	25, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	26, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	27, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	27, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	27, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	26, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	27, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	28, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	28, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	28, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	4,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	5,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	28, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	27, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	29, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	30, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	31, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	32, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	33, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	29, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	28, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	30, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	31, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	32, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	33, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	34, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
 	7,  // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
 	0,  // 15: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	32, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	33, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	0,  // 17: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
 	10, // 18: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	10, // 19: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	27, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	32, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	28, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	33, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
 	7,  // 22: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	25, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	26, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	5,  // 24: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	25, // 25: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	26, // 25: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
 	24, // 26: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	27, // 27: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	28, // 27: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
 	22, // 28: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
 	22, // 29: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
 	20, // 30: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
@@ -2875,11 +3067,12 @@ var file_wire_cluster_proto_depIdxs = []int32{
 	23, // 36: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
 	1,  // 37: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
 	2,  // 38: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	25, // 39: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -2900,7 +3093,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
