@@ -123,6 +123,7 @@ var rooms = []room{
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
+	{"internal/metadamage", []string{"protocol", "internal/durablefile"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},

@@ -130,7 +130,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type Finding_Severity int32
@@ -184,7 +184,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -1629,8 +1629,10 @@ type MemberListAnswer struct {
 	// Those of the responding metaserver, as in BlockserverStatus.
 	Release        string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
+	Repairs       []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberListAnswer) Reset() {
@@ -1698,6 +1700,84 @@ func (x *MemberListAnswer) GetSupportedLevel() uint32 {
 	return 0
 }
 
+func (x *MemberListAnswer) GetRepairs() []*MetadataRepair {
+	if x != nil {
+		return x.Repairs
+	}
+	return nil
+}
+
+// MetadataRepair is damage in a metaserver's files that it has overcome by itself.
+type MetadataRepair struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	UnixMs int64                  `protobuf:"varint,1,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	// The metaserver's folder.
+	Folder string `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	Damage string `protobuf:"bytes,3,opt,name=damage,proto3" json:"damage,omitempty"`
+	// Where the damaged files were moved; empty if they were not, or are deleted by now.
+	OldFiles      string `protobuf:"bytes,4,opt,name=old_files,json=oldFiles,proto3" json:"old_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataRepair) Reset() {
+	*x = MetadataRepair{}
+	mi := &file_wire_cluster_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataRepair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataRepair) ProtoMessage() {}
+
+func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataRepair.ProtoReflect.Descriptor instead.
+func (*MetadataRepair) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *MetadataRepair) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
+}
+
+func (x *MetadataRepair) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *MetadataRepair) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *MetadataRepair) GetOldFiles() string {
+	if x != nil {
+		return x.OldFiles
+	}
+	return ""
+}
+
 // MemberRemoveRequest removes a metaserver from the group for good.
 type MemberRemoveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1711,7 +1791,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1803,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1816,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -1766,7 +1846,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1858,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1871,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -1826,7 +1906,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1918,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1931,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -1872,7 +1952,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +1964,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +1977,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -1924,7 +2004,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2016,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2029,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -1981,7 +2061,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2073,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2086,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -2089,7 +2169,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2181,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2194,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2200,7 +2280,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2292,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2305,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2256,7 +2336,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2348,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2361,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2323,7 +2403,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2415,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2428,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Survival) GetText() string {
@@ -2399,7 +2479,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2491,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2504,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2469,7 +2549,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2561,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2574,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2579,7 +2659,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2671,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2684,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Step) GetAction() string {
@@ -2874,7 +2954,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"autoQuorum\x12!\n" +
 	"\fquorum_zones\x18\x05 \x01(\rR\vquorumZones\";\n" +
 	"\x11MemberListRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xc1\x01\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf7\x01\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -2882,7 +2962,13 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x06device\x18\n" +
 	" \x01(\x04R\x06device\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
-	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\"F\n" +
+	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x124\n" +
+	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\"v\n" +
+	"\x0eMetadataRepair\x12\x17\n" +
+	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x16\n" +
+	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x16\n" +
+	"\x06damage\x18\x03 \x01(\tR\x06damage\x12\x1b\n" +
+	"\told_files\x18\x04 \x01(\tR\boldFiles\"F\n" +
 	"\x13MemberRemoveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vaccept_risk\x18\x02 \x01(\bR\n" +
@@ -2989,7 +3075,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_wire_cluster_proto_goTypes = []any{
 	(Upgrade_State)(0),            // 0: ashlar.v1.Upgrade.State
 	(LossOutcome_Data)(0),         // 1: ashlar.v1.LossOutcome.Data
@@ -3004,75 +3090,77 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*RedundancySettings)(nil),    // 10: ashlar.v1.RedundancySettings
 	(*MemberListRequest)(nil),     // 11: ashlar.v1.MemberListRequest
 	(*MemberListAnswer)(nil),      // 12: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),   // 13: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),    // 14: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil), // 15: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),  // 16: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),       // 17: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),        // 18: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 19: ashlar.v1.LastExport
-	(*FreeSpace)(nil),             // 20: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 21: ashlar.v1.Fit
-	(*Survival)(nil),              // 22: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 23: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 24: ashlar.v1.Finding
-	(*Step)(nil),                  // 25: ashlar.v1.Step
-	(Level)(0),                    // 26: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 27: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 28: ashlar.v1.Version
-	(*BlockNode)(nil),             // 29: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 30: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 31: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 32: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 33: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 34: ashlar.v1.WrongParity
+	(*MetadataRepair)(nil),        // 13: ashlar.v1.MetadataRepair
+	(*MemberRemoveRequest)(nil),   // 14: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),    // 15: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil), // 16: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),  // 17: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),       // 18: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),        // 19: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 20: ashlar.v1.LastExport
+	(*FreeSpace)(nil),             // 21: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 22: ashlar.v1.Fit
+	(*Survival)(nil),              // 23: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 24: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 25: ashlar.v1.Finding
+	(*Step)(nil),                  // 26: ashlar.v1.Step
+	(Level)(0),                    // 27: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 28: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 29: ashlar.v1.Version
+	(*BlockNode)(nil),             // 30: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 31: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 32: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 33: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 34: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 35: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	26, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	27, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	28, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	28, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	28, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	27, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	28, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	29, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	29, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	29, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	4,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	5,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	29, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	28, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	30, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	31, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	32, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	33, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	34, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	30, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	29, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	31, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	32, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	33, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	34, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	35, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
 	7,  // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
 	0,  // 15: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	33, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	34, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	0,  // 17: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
 	10, // 18: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	10, // 19: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	28, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	33, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	29, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	34, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
 	7,  // 22: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	26, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	27, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	5,  // 24: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	26, // 25: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	24, // 26: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	28, // 27: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	22, // 28: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	22, // 29: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	20, // 30: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	19, // 31: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	21, // 32: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	23, // 33: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	23, // 34: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	23, // 35: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	23, // 36: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	1,  // 37: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	2,  // 38: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	25, // 39: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	13, // 25: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
+	27, // 26: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	25, // 27: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	29, // 28: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	23, // 29: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	23, // 30: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	21, // 31: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	20, // 32: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	22, // 33: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	24, // 34: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	24, // 35: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	24, // 36: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	24, // 37: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	1,  // 38: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	2,  // 39: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	26, // 40: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3093,7 +3181,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
