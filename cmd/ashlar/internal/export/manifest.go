@@ -29,6 +29,10 @@ type manifest struct {
 	Recipients    []string           `json:"recipients,omitempty"`
 	Runs          runList            `json:"runs,omitempty"`
 	Catalogs      map[string]catalog `json:"catalogs,omitempty"`
+	// KeepMs is the retention period. It is nil in an export of release 0.5, until a run states one.
+	KeepMs *int64 `json:"keep_ms,omitempty"`
+	// ContinuedAt is the first run since the cluster was last restored. Earlier log versions belong to another history.
+	ContinuedAt int64 `json:"continued_at,omitempty"`
 }
 
 // Run is one committed execution of the export.
@@ -48,6 +52,11 @@ type Run struct {
 	Problems   int64 `json:"problems,omitempty"`
 	Buckets    Ref   `json:"buckets"`
 	Identities *Ref  `json:"identities,omitempty"`
+	// Unreached is set until the run has ended. This bucket and those that sort after it are as in the previous run.
+	Unreached string `json:"unreached,omitempty"`
+	// Expired means that the run stays only for its identities and for the buckets in Retains.
+	Expired bool `json:"expired,omitempty"`
+	Retains []string `json:"retains,omitempty"`
 }
 
 // Ref names an immutable metadata file.
@@ -67,6 +76,8 @@ type Bucket struct {
 	// Versions includes delete markers.
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes"`
+	// Objects counts the current objects.
+	Objects int64 `json:"objects,omitempty"`
 	// Incomplete counts the versions whose content or table of parts could not be copied.
 	Incomplete int64 `json:"incomplete,omitempty"`
 	// Inexact means that the copy may include changes from after At, and that the run has warned of them.

@@ -45,6 +45,8 @@ type Result struct {
 	KeptRuns    int   `json:"kept_runs"`
 	PrunedFiles int64 `json:"pruned_files"`
 	PrunedBytes int64 `json:"pruned_bytes"`
+	// DamagedFiles counts the damaged or missing files that the run has found in the target, repaired or not.
+	DamagedFiles int64 `json:"damaged_files,omitempty"`
 }
 
 func (w *writer) count(change func(*Progress)) {

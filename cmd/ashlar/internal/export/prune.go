@@ -2,25 +2,10 @@ package export
 
 import (
 	"context"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 )
-
-// unexpired returns the runs to keep. A run expires when a later complete run is older than keep, because only that
-// run has noticed what was deleted. The cluster's counted time never runs fast, so a wrong wall clock cannot shorten
-// the period. A date in the future is ignored, or it would keep runs for ever.
-func (runs runList) unexpired(keep time.Duration, now time.Time, elapsedMs int64) runList {
-	for i, run := range slices.Backward(runs) {
-		age := now.Sub(run.Finished)
-		if run.Problems == 0 && elapsedMs-run.ElapsedMs >= keep.Milliseconds() && (age >= keep || age < 0) {
-			return runs[i:]
-		}
-	}
-	return runs
-}
 
 // prune deletes the files below .ashlar that the committed manifest does not need. The next run continues it.
 func (w *writer) prune(ctx context.Context) error {

@@ -73,6 +73,8 @@ type writer struct {
 	updated map[string]bool
 	// lastRunDamaged means that buckets began empty, so a bucket that is not updated would drop out of the export.
 	lastRunDamaged bool
+	// compareAll means that the cluster was restored since the last run.
+	compareAll bool
 
 	mu       sync.Mutex
 	progress Progress
