@@ -124,6 +124,8 @@ const (
 	AuditKind_AUDIT_KIND_SESSIONS_REVOKED AuditKind = 205
 	// A person has signed in at a provider.
 	AuditKind_AUDIT_KIND_SIGNED_IN AuditKind = 206
+	// An export has begun to copy a bucket; changed has the name of its snapshot, and upto its log version.
+	AuditKind_AUDIT_KIND_BUCKET_EXPORTED AuditKind = 207
 	// Stripes were sealed; hashes has their data blocks, whose surplus copies go without further rows.
 	AuditKind_AUDIT_KIND_SEALED AuditKind = 110
 	// Stripes were dissolved; hashes has the blocks that only they had kept.
@@ -194,6 +196,7 @@ var (
 		204: "AUDIT_KIND_IDENTITY_DELETED",
 		205: "AUDIT_KIND_SESSIONS_REVOKED",
 		206: "AUDIT_KIND_SIGNED_IN",
+		207: "AUDIT_KIND_BUCKET_EXPORTED",
 		110: "AUDIT_KIND_SEALED",
 		111: "AUDIT_KIND_DISSOLVED",
 	}
@@ -259,6 +262,7 @@ var (
 		"AUDIT_KIND_IDENTITY_DELETED":    204,
 		"AUDIT_KIND_SESSIONS_REVOKED":    205,
 		"AUDIT_KIND_SIGNED_IN":           206,
+		"AUDIT_KIND_BUCKET_EXPORTED":     207,
 		"AUDIT_KIND_SEALED":              110,
 		"AUDIT_KIND_DISSOLVED":           111,
 	}
@@ -1020,7 +1024,7 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\x04next\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x04next\x12#\n" +
 	"\rnext_sequence\x18\x04 \x01(\rR\fnextSequence\x12*\n" +
 	"\x06oldest\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x06oldest\x12,\n" +
-	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\x94\x0e\n" +
+	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\xb5\x0e\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -1083,7 +1087,8 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\x1bAUDIT_KIND_IDENTITY_CHANGED\x10\xcb\x01\x12 \n" +
 	"\x1bAUDIT_KIND_IDENTITY_DELETED\x10\xcc\x01\x12 \n" +
 	"\x1bAUDIT_KIND_SESSIONS_REVOKED\x10\xcd\x01\x12\x19\n" +
-	"\x14AUDIT_KIND_SIGNED_IN\x10\xce\x01\x12\x15\n" +
+	"\x14AUDIT_KIND_SIGNED_IN\x10\xce\x01\x12\x1f\n" +
+	"\x1aAUDIT_KIND_BUCKET_EXPORTED\x10\xcf\x01\x12\x15\n" +
 	"\x11AUDIT_KIND_SEALED\x10n\x12\x18\n" +
 	"\x14AUDIT_KIND_DISSOLVED\x10oB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 

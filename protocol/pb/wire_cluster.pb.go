@@ -130,7 +130,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type Finding_Severity int32
@@ -184,7 +184,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -2163,8 +2163,16 @@ type LastExport struct {
 	Versions            uint64  `protobuf:"varint,8,opt,name=versions,proto3" json:"versions,omitempty"`
 	Bytes               uint64  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Encrypted           bool    `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Why the latest run has failed or is incomplete; empty after a complete one.
+	Failure string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
+	// What recorded_unix_ms was before the first failure was recorded; 0 after a complete run.
+	CompletedUnixMs int64 `protobuf:"varint,12,opt,name=completed_unix_ms,json=completedUnixMs,proto3" json:"completed_unix_ms,omitempty"`
+	// The damaged or missing files that recent runs have found in the target, and when the last was found.
+	DamagedFiles  uint64          `protobuf:"varint,13,opt,name=damaged_files,json=damagedFiles,proto3" json:"damaged_files,omitempty"`
+	DamagedUnixMs int64           `protobuf:"varint,14,opt,name=damaged_unix_ms,json=damagedUnixMs,proto3" json:"damaged_unix_ms,omitempty"`
+	Shrunk        []*ShrunkBucket `protobuf:"bytes,15,rep,name=shrunk,proto3" json:"shrunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LastExport) Reset() {
@@ -2267,6 +2275,119 @@ func (x *LastExport) GetEncrypted() bool {
 	return false
 }
 
+func (x *LastExport) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *LastExport) GetCompletedUnixMs() int64 {
+	if x != nil {
+		return x.CompletedUnixMs
+	}
+	return 0
+}
+
+func (x *LastExport) GetDamagedFiles() uint64 {
+	if x != nil {
+		return x.DamagedFiles
+	}
+	return 0
+}
+
+func (x *LastExport) GetDamagedUnixMs() int64 {
+	if x != nil {
+		return x.DamagedUnixMs
+	}
+	return 0
+}
+
+func (x *LastExport) GetShrunk() []*ShrunkBucket {
+	if x != nil {
+		return x.Shrunk
+	}
+	return nil
+}
+
+// ShrunkBucket has lost most of its current objects between two runs of an export.
+type ShrunkBucket struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// The last run that has the objects.
+	Run           int64 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	ObjectsBefore int64 `protobuf:"varint,3,opt,name=objects_before,json=objectsBefore,proto3" json:"objects_before,omitempty"`
+	ObjectsAfter  int64 `protobuf:"varint,4,opt,name=objects_after,json=objectsAfter,proto3" json:"objects_after,omitempty"`
+	NoticedUnixMs int64 `protobuf:"varint,5,opt,name=noticed_unix_ms,json=noticedUnixMs,proto3" json:"noticed_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShrunkBucket) Reset() {
+	*x = ShrunkBucket{}
+	mi := &file_wire_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShrunkBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShrunkBucket) ProtoMessage() {}
+
+func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShrunkBucket.ProtoReflect.Descriptor instead.
+func (*ShrunkBucket) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ShrunkBucket) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *ShrunkBucket) GetRun() int64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *ShrunkBucket) GetObjectsBefore() int64 {
+	if x != nil {
+		return x.ObjectsBefore
+	}
+	return 0
+}
+
+func (x *ShrunkBucket) GetObjectsAfter() int64 {
+	if x != nil {
+		return x.ObjectsAfter
+	}
+	return 0
+}
+
+func (x *ShrunkBucket) GetNoticedUnixMs() int64 {
+	if x != nil {
+		return x.NoticedUnixMs
+	}
+	return 0
+}
+
 // FreeSpace says how much more the blockservers can store.
 type FreeSpace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2280,7 +2401,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2413,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2426,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2336,7 +2457,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2469,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2482,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2403,7 +2524,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2536,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2549,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Survival) GetText() string {
@@ -2479,7 +2600,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2612,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2625,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2549,7 +2670,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +2682,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +2695,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2659,7 +2780,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2792,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2805,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Step) GetAction() string {
@@ -2994,7 +3115,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"free_space\x18\xcc\x03 \x01(\v2\x14.ashlar.v1.FreeSpaceR\tfreeSpace\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x120\n" +
-	"\aexports\x18\xee\x05 \x03(\v2\x15.ashlar.v1.LastExportR\aexports\"\xd3\x02\n" +
+	"\aexports\x18\xee\x05 \x03(\v2\x15.ashlar.v1.LastExportR\aexports\"\x97\x04\n" +
 	"\n" +
 	"LastExport\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12&\n" +
@@ -3007,7 +3128,18 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\bversions\x18\b \x01(\x04R\bversions\x12\x14\n" +
 	"\x05bytes\x18\t \x01(\x04R\x05bytes\x12\x1c\n" +
 	"\tencrypted\x18\n" +
-	" \x01(\bR\tencrypted\"N\n" +
+	" \x01(\bR\tencrypted\x12\x18\n" +
+	"\afailure\x18\v \x01(\tR\afailure\x12*\n" +
+	"\x11completed_unix_ms\x18\f \x01(\x03R\x0fcompletedUnixMs\x12#\n" +
+	"\rdamaged_files\x18\r \x01(\x04R\fdamagedFiles\x12&\n" +
+	"\x0fdamaged_unix_ms\x18\x0e \x01(\x03R\rdamagedUnixMs\x12/\n" +
+	"\x06shrunk\x18\x0f \x03(\v2\x17.ashlar.v1.ShrunkBucketR\x06shrunk\"\xac\x01\n" +
+	"\fShrunkBucket\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\x03R\x03run\x12%\n" +
+	"\x0eobjects_before\x18\x03 \x01(\x03R\robjectsBefore\x12#\n" +
+	"\robjects_after\x18\x04 \x01(\x03R\fobjectsAfter\x12&\n" +
+	"\x0fnoticed_unix_ms\x18\x05 \x01(\x03R\rnoticedUnixMs\"N\n" +
 	"\tFreeSpace\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x01 \x01(\x04R\tfreeBytes\x12\"\n" +
@@ -3075,7 +3207,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_wire_cluster_proto_goTypes = []any{
 	(Upgrade_State)(0),            // 0: ashlar.v1.Upgrade.State
 	(LossOutcome_Data)(0),         // 1: ashlar.v1.LossOutcome.Data
@@ -3098,69 +3230,71 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*FindingsRequest)(nil),       // 18: ashlar.v1.FindingsRequest
 	(*FindingsAnswer)(nil),        // 19: ashlar.v1.FindingsAnswer
 	(*LastExport)(nil),            // 20: ashlar.v1.LastExport
-	(*FreeSpace)(nil),             // 21: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 22: ashlar.v1.Fit
-	(*Survival)(nil),              // 23: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 24: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 25: ashlar.v1.Finding
-	(*Step)(nil),                  // 26: ashlar.v1.Step
-	(Level)(0),                    // 27: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 28: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 29: ashlar.v1.Version
-	(*BlockNode)(nil),             // 30: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 31: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 32: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 33: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 34: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 35: ashlar.v1.WrongParity
+	(*ShrunkBucket)(nil),          // 21: ashlar.v1.ShrunkBucket
+	(*FreeSpace)(nil),             // 22: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 23: ashlar.v1.Fit
+	(*Survival)(nil),              // 24: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 25: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 26: ashlar.v1.Finding
+	(*Step)(nil),                  // 27: ashlar.v1.Step
+	(Level)(0),                    // 28: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 29: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 30: ashlar.v1.Version
+	(*BlockNode)(nil),             // 31: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 32: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 33: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 34: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 35: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 36: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	27, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	28, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	29, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	29, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	29, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	28, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	29, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	30, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	30, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	30, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	4,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	5,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	30, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	29, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	31, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	32, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	33, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	34, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	35, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	31, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	30, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	32, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	33, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	34, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	35, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	36, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
 	7,  // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
 	0,  // 15: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	34, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	35, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	0,  // 17: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
 	10, // 18: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	10, // 19: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	29, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	34, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	30, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	35, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
 	7,  // 22: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	27, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	28, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	5,  // 24: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
 	13, // 25: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	27, // 26: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	25, // 27: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	29, // 28: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	23, // 29: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	23, // 30: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	21, // 31: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	28, // 26: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	26, // 27: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	30, // 28: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	24, // 29: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	24, // 30: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	22, // 31: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
 	20, // 32: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	22, // 33: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	24, // 34: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	24, // 35: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	24, // 36: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	24, // 37: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	1,  // 38: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	2,  // 39: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	26, // 40: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	21, // 33: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	23, // 34: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	25, // 35: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	25, // 36: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	25, // 37: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	25, // 38: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	1,  // 39: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	2,  // 40: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	27, // 41: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3181,7 +3315,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
