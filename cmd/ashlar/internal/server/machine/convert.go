@@ -114,7 +114,7 @@ func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
 func (m *Machine) recordReplaced(d *disk) error {
 	// Clearing LoginDisk gives the machine's client certificate a new private key, which is never written to the
 	// retired disk.
-	if err := m.update(func(r *record) { find(r.Disks, d.id).Replaced, r.LoginDisk = true, "" }); err != nil {
+	if err := m.update(func(r *record) { r.disk(d.id).Replaced, r.LoginDisk = true, "" }); err != nil {
 		return err
 	}
 	// Stop all writers of the disk before the operator is told to erase it.

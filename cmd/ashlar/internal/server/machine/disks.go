@@ -2,7 +2,6 @@ package machine
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"math"
 	"slices"
@@ -93,6 +92,5 @@ func awaitAtMost(limit time.Duration, fn func()) bool {
 
 // useDisk adds d to the disks in use.
 func (m *Machine) useDisk(d *disk) {
-	d.blockserver.life, d.blockserver.end = context.WithCancel(m.blockservers.life)
 	m.disks.set(append(slices.Clone(m.disks.all()), d))
 }

@@ -90,8 +90,8 @@ type disk struct {
 	// isNew means that the disk was added during this startup, and isReplaced that it has been retired (convert.go).
 	isNew      bool
 	isReplaced atomic.Bool
-	// blockserver keeps the disk's blockserver running. It is a part of Machine.blockservers.
-	blockserver crew
+	// blockserver and metaserver keep the disk's roles running.
+	blockserver, metaserver supervisor
 
 	// reads and writes run the machine's own I/O on the disk, and checks the periodic checks of its roles (disks.go).
 	reads, writes, checks hung.Guard

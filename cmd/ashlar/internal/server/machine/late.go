@@ -95,7 +95,7 @@ func (m *Machine) adoptDisk(ctx context.Context, f folder) error {
 	// The roles start even if no disk takes the record, as they do on full disks at a start.
 	err = m.save(true, func(r *record) {
 		r.Revision = max(r.Revision, f.marker.Revision)
-		e := find(r.Disks, d.id)
+		e := r.disk(d.id)
 		e.Path, e.Mount = f.path, f.mount
 	})
 	if err != nil {

@@ -170,7 +170,7 @@ func (m *Machine) recoverMetadata(ctx context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		for _, d := range m.disks.all() {
-			if find(m.record.Disks, d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil {
+			if m.record.disk(d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil {
 				return protocol.Errorf(protocol.Unavailable, "the blockserver of %s has not started", d.path)
 			}
 		}

@@ -263,7 +263,10 @@ func (m *Machine) snapshot() record {
 	return m.record.clone()
 }
 
-func (m *Machine) entry(d *disk) entry { return *find(m.snapshot().Disks, d.id) }
+func (m *Machine) entry(d *disk) entry {
+	r := m.snapshot()
+	return *r.disk(d.id)
+}
 
 // addresses returns where metaservers may be, those of this machine first.
 func (m *Machine) addresses() (all join.Servers) {
@@ -272,7 +275,7 @@ func (m *Machine) addresses() (all join.Servers) {
 	for _, d := range m.disks.all() {
 		if s := m.metas[d]; s != nil {
 			all.Client, all.Admin = append(all.Client, s.ClientAddr()), append(all.Admin, s.AdminAddr())
-		} else if n := find(m.record.Disks, d.id).Meta.Number; n > 0 {
+		} else if n := m.record.disk(d.id).Meta.Number; n > 0 {
 			all.Client, all.Admin = append(all.Client, m.cfg.address(clientPorts+n-1)), append(all.Admin, m.cfg.address(adminPorts+n-1))
 		}
 	}

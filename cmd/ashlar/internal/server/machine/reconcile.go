@@ -120,7 +120,7 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, l
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that should run several metaservers is the only one with voters, so wait until each is a voter.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
-		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable, level) && m.takesMetaserver(d):
+		case r.disk(d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable, level) && m.takesMetaserver(d):
 			spare = d
 		}
 	}

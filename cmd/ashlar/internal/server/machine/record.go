@@ -117,6 +117,15 @@ func find(entries []entry, id string) *entry {
 	return nil
 }
 
+// disk returns the entry of a disk that this process has used. A role that hangs may outlast its disk's entry. It then
+// gets one that is not part of the record.
+func (r *record) disk(id string) *entry {
+	if e := find(r.Disks, id); e != nil {
+		return e
+	}
+	return &entry{ID: id}
+}
+
 // formerDisk returns the disk that was last at path; nil if there was none.
 func (r *record) formerDisk(path string) *entry {
 	for _, e := range slices.Backward(slices.Concat(r.Lost, r.Disks)) {

@@ -145,8 +145,7 @@ func (m *Machine) closeServer(d *disk, role string, close func(context.Context) 
 var errOtherCA = errors.New("the blockserver's certificate is from a CA that the cluster no longer uses")
 
 func (m *Machine) keepBlockserver(d *disk) {
-	d.blockserver.start(func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
-	m.blockservers.running.Go(d.blockserver.running.Wait)
+	d.blockserver.start(&m.blockservers, func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
 }
 
 func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
@@ -188,7 +187,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 			return err
 		}
 		m.noteTrouble(part{d.id, roleBlock}, nil)
-		return m.update(func(r *record) { find(r.Disks, d.id).Node = uint32(s.Node()) })
+		return m.update(func(r *record) { r.disk(d.id).Node = uint32(s.Node()) })
 	})
 }
 
@@ -314,7 +313,7 @@ func (m *Machine) startMetaservers(ctx context.Context) error {
 		for _, d := range m.disks.all() {
 			// A metaserver whose folder was deleted stays in the machine record, because the Raft quorum may still
 			// depend on its vote.
-			if e := find(r.Disks, d.id); !slices.Contains(present, d) && e.Meta.ID == "" {
+			if e := r.disk(d.id); !slices.Contains(present, d) && e.Meta.ID == "" {
 				e.Meta = metaEntry{}
 			}
 		}
@@ -342,7 +341,7 @@ func (m *Machine) hasMetaserver(d *disk) bool {
 
 func (m *Machine) assignMetaNumber(d *disk) error {
 	err := m.update(func(r *record) {
-		if e := find(r.Disks, d.id); e.Meta.Number == 0 {
+		if e := r.disk(d.id); e.Meta.Number == 0 {
 			e.Meta.Number = r.freeMetaNumber()
 		}
 	})
@@ -355,7 +354,7 @@ func (m *Machine) assignMetaNumber(d *disk) error {
 // keepMetaserver supervises the metaserver of a disk until it is retired. s is nil unless it runs already.
 func (m *Machine) keepMetaserver(d *disk, s *metaserver.Server) {
 	m.setMetaserver(d, s)
-	m.metaservers.start(func(ctx context.Context) {
+	d.metaserver.start(&m.metaservers, func(ctx context.Context) {
 		m.keepRunning(ctx, d, roleMeta, func(ctx context.Context, d *disk) error {
 			running := s
 			s = nil
@@ -401,7 +400,7 @@ func (m *Machine) runMetaserver(ctx context.Context, d *disk, s *metaserver.Serv
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := m.update(func(r *record) { find(r.Disks, d.id).Meta = metaEntry{} }); err != nil {
+	if err := m.update(func(r *record) { r.disk(d.id).Meta = metaEntry{} }); err != nil {
 		return err
 	}
 	return clearMetaFolder(d, server, held, present, m.log)
@@ -441,7 +440,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*met
 	if cluster := m.snapshot().Cluster; !cluster.IsZero() && cluster != s.Cluster() {
 		err = refuse("%s is a metaserver of cluster %s, and its disk belongs to cluster %s; move that folder away", cfg.Dir, s.Cluster(), cluster)
 	} else {
-		err = m.update(func(r *record) { find(r.Disks, d.id).Meta.ID = s.ID() })
+		err = m.update(func(r *record) { r.disk(d.id).Meta.ID = s.ID() })
 	}
 	if err != nil {
 		m.closeServer(d, roleMeta, s.Close)
