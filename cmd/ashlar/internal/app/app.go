@@ -83,6 +83,8 @@ type App struct {
 	login string
 	// serverLogin is the client certificate file that this process, if it is a server, has stored for local commands.
 	serverLogin claimedLogin
+	// givenClientFlags and givenKeyFlags are the parts of the command line that advised commands repeat.
+	givenClientFlags, givenKeyFlags []string
 	// finish flushes the buffered output. It is nil until DetachOutput is called.
 	finish func()
 	// server is set by DetachOutput. Errors then get hints for operators of servers.
@@ -114,6 +116,7 @@ func (a *App) BindFlags(root *cobra.Command) {
 // ApplySettings fills the flags of cmd from the environment and the configuration file,
 // and checks the flags that BindFlags made.
 func (a *App) ApplySettings(cmd *cobra.Command) error {
+	a.givenClientFlags, a.givenKeyFlags = repeatFlags(cmd, clientFlags), repeatFlags(cmd, keyFlags)
 	var warnings []string
 	places := a.Places()
 	places.Warn = func(text string) { warnings = append(warnings, text) }

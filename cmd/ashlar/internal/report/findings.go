@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -16,8 +18,42 @@ type Finding struct {
 	// Wrong is true for a problem and false for a note.
 	Wrong bool   `json:"wrong"`
 	What  string `json:"what"`
-	// Next is the command or page that helps; empty if nothing needs to be done.
+	// Next is the steps in one line; empty if nothing needs to be done.
 	Next string `json:"next,omitempty"`
+	// Subject is the thing concerned; empty for the whole store.
+	Subject  string        `json:"subject,omitempty"`
+	Evidence []string      `json:"evidence,omitempty"`
+	Steps    []advice.Step `json:"steps,omitempty"`
+}
+
+// Complete changes the commands of the findings so that they work at a place.
+func Complete(found []Finding, at advice.Place) {
+	for i, f := range found {
+		found[i].Steps = at.CompleteSteps(f.Steps...)
+		found[i].Next = advice.Line(found[i].Steps...)
+	}
+}
+
+// Lines returns the finding as `ashlar doctor` prints it. Each command has a line of its own, so that it can be copied.
+func (f Finding) Lines() []string {
+	const indent = "        "
+	mark := "note    "
+	if f.Wrong {
+		mark = "WRONG   "
+	}
+	lines := []string{mark + text.SafeName(f.What)}
+	for _, seen := range f.Evidence {
+		lines = append(lines, indent+text.SafeName(seen))
+	}
+	for _, s := range f.Steps {
+		line := indent + "-> " + text.SafeName(s.Sentence())
+		if s.Command == "" {
+			lines = append(lines, line)
+		} else {
+			lines = append(lines, line+":", indent+"     "+text.SafeName(s.Command))
+		}
+	}
+	return lines
 }
 
 // FindingsOf converts findings from the wire format and keeps their order: the worst
@@ -28,6 +64,7 @@ func FindingsOf(list []*pb.Finding) []Finding {
 		out = append(out, Finding{
 			Severity: strings.ToLower(f.GetSeverity().String()), Code: f.GetCode(),
 			Wrong: f.GetSeverity() != pb.Finding_NOTE, What: f.GetWhat(), Next: f.GetNext(),
+			Subject: f.GetSubject(), Evidence: f.GetEvidence(), Steps: advice.StepsOf(f),
 		})
 	}
 	return out

@@ -1,0 +1,130 @@
+package advice
+
+import (
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+const (
+	// shippedUnit and shippedCredential are those of the unit that comes with Ashlar.
+	shippedUnit       = "ashlar-server.service"
+	shippedCredential = "LoadCredential=root.key:/etc/ashlar/root.key"
+	// repairUnit is the transient unit in which a command gets the server's credentials.
+	repairUnit = "ashlar-repair.service"
+)
+
+// unitFolders are searched for the files of a unit. Later ones take precedence.
+var unitFolders = []string{"lib/systemd/system", "usr/lib/systemd/system", "usr/local/lib/systemd/system", "run/systemd/system", "etc/systemd/system"}
+
+// Unit is the systemd service that runs a server.
+type Unit struct {
+	Name string `json:"name"`
+	// OfUser is set for a unit of `systemctl --user`.
+	OfUser bool `json:"of_user,omitempty"`
+	// User, ExecStart and EnvironmentFile are the last values of these settings.
+	User            string `json:"user,omitempty"`
+	ExecStart       string `json:"-"`
+	EnvironmentFile string `json:"environment_file,omitempty"`
+	// Credentials are settings such as "LoadCredential=root.key:/etc/ashlar/root.key". The files that they make exist
+	// only while the unit runs.
+	Credentials []string `json:"credentials,omitempty"`
+}
+
+// readUnit reads the settings of a unit and its drop-ins. Unreadable files are skipped.
+func readUnit(root fs.FS, folders []string, name string) *Unit {
+	names := []string{name}
+	template, instance, isInstance := strings.Cut(strings.TrimSuffix(name, ".service"), "@")
+	if isInstance {
+		names = []string{template + "@.service", name}
+	}
+	files := map[string][]byte{}
+	for _, n := range names {
+		for _, folder := range folders {
+			if content, err := fs.ReadFile(root, path.Join(folder, n)); err == nil {
+				files[""] = content
+			}
+			dropIns, _ := fs.ReadDir(root, path.Join(folder, n+".d"))
+			for _, d := range dropIns {
+				if path.Ext(d.Name()) == ".conf" {
+					files[d.Name()], _ = fs.ReadFile(root, path.Join(folder, n+".d", d.Name()))
+				}
+			}
+		}
+	}
+	u := &Unit{Name: name}
+	expand := strings.NewReplacer("\\\n", " ", "%i", instance, "%n", name)
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		for line := range strings.Lines(expand.Replace(string(files[file]))) {
+			key, value, _ := strings.Cut(line, "=")
+			u.set(strings.TrimSpace(key), strings.TrimSpace(value))
+		}
+	}
+	return u
+}
+
+func (u *Unit) set(key, value string) {
+	switch key {
+	case "User":
+		u.User = value
+	case "ExecStart":
+		u.ExecStart = value
+	case "EnvironmentFile":
+		u.EnvironmentFile = strings.TrimPrefix(value, "-")
+	// SetCredential is left out, because its value is the secret itself.
+	case "LoadCredential", "LoadCredentialEncrypted", "ImportCredential":
+		if value == "" {
+			u.Credentials = nil
+		} else {
+			u.Credentials = append(u.Credentials, key+"="+value)
+		}
+	}
+}
+
+func (u *Unit) call(tool string, args ...string) string {
+	if u.OfUser {
+		tool += " --user"
+	}
+	return tool + " " + Join(args...)
+}
+
+func (u *Unit) control(verb string) string { return u.call("systemctl", verb, u.Name) }
+
+// runWithCredentials runs words in a transient unit that loads the credentials again.
+func (u *Unit) runWithCredentials(owner string, words []string) string {
+	args := []string{"--unit", repairUnit, "--pty", "--pipe", "--wait", "--collect"}
+	if user, _, _ := strings.Cut(owner, ":"); user != "" {
+		args = append(args, "--uid", user)
+	}
+	for _, credential := range u.Credentials {
+		args = append(args, "-p", credential)
+	}
+	// systemd expands variables in the arguments.
+	adapt := strings.NewReplacer("/credentials/"+u.Name+"/", "/credentials/"+repairUnit+"/", "$", "$$")
+	for _, word := range words {
+		args = append(args, adapt.Replace(word))
+	}
+	return u.call("systemd-run", args...)
+}
+
+// takes reports whether the unit's environment file can set these flags. It cannot override the command line, and
+// confirmations, which have no value, are never read from the environment.
+func (u *Unit) takes(flags []string) bool {
+	for pair := range slices.Chunk(flags, 2) {
+		if len(pair) < 2 || !isFlag(pair[0]) || isFlag(pair[1]) || !plainWord.MatchString(pair[1]) || strings.Contains(u.ExecStart, pair[0]) {
+			return false
+		}
+	}
+	return path.IsAbs(u.EnvironmentFile)
+}
+
+func (u *Unit) restartWith(flags []string) string {
+	words := []string{"printf", `\n%s\n`}
+	for pair := range slices.Chunk(flags, 2) {
+		name := strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(pair[0], "--"), "-", "_"))
+		words = append(words, "ASHLAR_SERVER_"+name+"="+pair[1])
+	}
+	return Join(words...) + " >>" + quote(u.EnvironmentFile) + " && " + u.control("restart")
+}

@@ -1,0 +1,50 @@
+package advice
+
+// These are the findings about metaservers and their quorum.
+var (
+	NotServing = define(Kind{
+		code: "not-serving", severity: critical, topic: topicMetadata, page: "recover/restore.md",
+		cause:  "The metaservers refuse all requests, for example because their metadata is older than the blocks.",
+		remedy: "Run `ashlar doctor` on a machine with a metaserver.",
+	})
+	OnlyReads = define(Kind{
+		code: "only-reads", severity: critical, topic: topicMetadata, page: "recover/disk.md",
+		cause:  "One of two voters is missing, so the metadata has no quorum. The other one serves reads.",
+		remedy: "Bring the missing disk back. Replace it only if it is dead.",
+	})
+	NoLeader = define(Kind{
+		code: "no-leader", severity: critical, topic: topicMetadata, page: "recover/quorum.md",
+		cause:  "No majority of the voters can reach each other.",
+		remedy: "Start the servers, and repair their links. `ashlar doctor` on each machine names the cause.",
+	})
+	NotTheLeader = define(Kind{
+		code: "not-the-leader", severity: note, topic: topicMetadata,
+		cause:  "A follower has responded. Only the leader monitors the blockservers.",
+		remedy: "Ask the leader.",
+	})
+	MetadataFull = define(Kind{
+		code: "metadata-full", severity: critical, topic: topicMetadata,
+		cause:  "The disks of the metaservers have no space for new objects.",
+		remedy: "Free space on those disks, or delete objects.",
+	})
+	MetaserverFull = define(Kind{
+		code: "metaserver-full", severity: warning, topic: topicMetadata,
+		cause:  "The disk of one metaserver has almost no space for the Raft log.",
+		remedy: "Free space on that disk. The metaserver then catches up.",
+	})
+	MetaserverSilent = define(Kind{
+		code: "metaserver-silent", severity: warning, topic: topicMetadata, page: "recover/machine.md",
+		cause:  "A metaserver does not respond: it is stopped, its link fails, or its disk does.",
+		remedy: "Remove the cause that the finding names. Replace the server only if it will not return.",
+	})
+	NoSpareMetaserver = define(Kind{
+		code: "no-spare-metaserver", severity: warning, topic: topicMetadata, page: "recover/quorum.md",
+		cause:  "The failure of one more voter would end the quorum. With fewer than three machines, this is a note.",
+		remedy: "Bring back the voters that do not respond, or add one.",
+	})
+	HandedOver = define(Kind{
+		code: "handed-over", severity: note, topic: topicMetadata,
+		cause:  "A leader has given way to another metaserver, for the reason that the finding names.",
+		remedy: "Nothing, unless it happens often.",
+	})
+)
