@@ -167,6 +167,8 @@ const (
 	PathContents = "/v1/contents"
 	// PathReferences lists the block references of a bucket, for `ashlar du --unique`.
 	PathReferences = "/v1/references"
+	// PathFingerprints returns fingerprints of ranges of names, with which `ashlar export` finds what has changed.
+	PathFingerprints = "/v1/version/fingerprints"
 	// PathDamaged lists the objects that cannot be read whole.
 	PathDamaged = "/v1/damaged"
 	// PathFindings lists what an operator should know about the cluster.

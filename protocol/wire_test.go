@@ -49,6 +49,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathBucketFork, "/v1/bucket/fork"},
 		{PathImport, "/v1/import"},
 		{PathReferences, "/v1/references"},
+		{PathFingerprints, "/v1/version/fingerprints"},
 		{PathCursorList, "/v1/import/cursors"},
 		{PathLastResort, "/v1/cluster/last-resort"},
 		{PathFirstLock, "/v1/first-lock"},

@@ -109,6 +109,7 @@ func checkScope(t *testing.T, how string, cl *client.Client) {
 	}{
 		{"write", putText(ctx, cl, "docs", "public/a"), false},
 		{"list block references", cl.Ask(ctx, protocol.PathReferences, &pb.ReferencesRequest{Bucket: "docs"}, &pb.ReferencesAnswer{}), true},
+		{"list fingerprints", cl.Ask(ctx, protocol.PathFingerprints, &pb.FingerprintRequest{Bucket: "docs", Ends: []string{""}}, &pb.FingerprintAnswer{}), true},
 		{"copy", copied(from("public/a"), "docs"), false},
 		{"copy to elsewhere", copied(from("public/a"), "other"), true},
 		{"copy from elsewhere", copied(from("private"), "docs"), true},

@@ -125,6 +125,7 @@ var rooms = []room{
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
 	{"internal/metadamage", []string{"protocol", "internal/durablefile"}},
+	{"internal/fingerprint", []string{"protocol", "protocol/pb"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},

@@ -132,6 +132,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathBlockList, (*API).blockList, inspects),
 	forOperators(protocol.PathContents, (*API).contents, inspects),
 	forOperators(protocol.PathReferences, (*API).references, inspects),
+	forOperators(protocol.PathFingerprints, (*API).fingerprints, inspects),
 	forOperators(protocol.PathAudit, (*API).audit, inspects, checkAuditKinds),
 	forOperators(protocol.PathExplain, (*API).explainBlock, inspects),
 	forOperators(protocol.PathDamaged, (*API).damaged, inspects),

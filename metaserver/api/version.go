@@ -20,3 +20,8 @@ func (a *API) versionList(ctx context.Context, q *pb.VersionListRequest) (*pb.Ve
 func (a *API) versionDelete(ctx context.Context, q *pb.DeleteRequest) (*pb.DeleteAnswer, error) {
 	return a.proposeDelete(ctx, &record.Command{Body: &record.Command_DeleteVersions{DeleteVersions: q}})
 }
+
+// fingerprints returns one page of the fingerprints of a bucket's versions.
+func (a *API) fingerprints(ctx context.Context, q *pb.FingerprintRequest) (*pb.FingerprintAnswer, error) {
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, state.ListFingerprints)
+}

@@ -2139,6 +2139,150 @@ func (x *ContentPage) GetDoubtful() []uint32 {
 	return nil
 }
 
+// FingerprintRequest asks for fingerprints of a bucket's versions, so that an export can find what has changed without
+// listing everything. It covers the names above after, up to and including the last of ends.
+type FingerprintRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	After  string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// The last names of consecutive ranges, in ascending order. An empty last one is the end of the bucket.
+	Ends []string `protobuf:"bytes,3,rep,name=ends,proto3" json:"ends,omitempty"`
+	// Return one fingerprint for each name instead of one for each range.
+	EachName bool `protobuf:"varint,4,opt,name=each_name,json=eachName,proto3" json:"each_name,omitempty"`
+	// If set, a name whose current object has changed since this version gets a fingerprint that matches no copy.
+	At            *Version `protobuf:"bytes,5,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FingerprintRequest) Reset() {
+	*x = FingerprintRequest{}
+	mi := &file_wire_object_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FingerprintRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FingerprintRequest) ProtoMessage() {}
+
+func (x *FingerprintRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_object_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FingerprintRequest.ProtoReflect.Descriptor instead.
+func (*FingerprintRequest) Descriptor() ([]byte, []int) {
+	return file_wire_object_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *FingerprintRequest) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *FingerprintRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *FingerprintRequest) GetEnds() []string {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+func (x *FingerprintRequest) GetEachName() bool {
+	if x != nil {
+		return x.EachName
+	}
+	return false
+}
+
+func (x *FingerprintRequest) GetAt() *Version {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+type FingerprintAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 bytes each.
+	Fingerprints [][]byte `protobuf:"bytes,1,rep,name=fingerprints,proto3" json:"fingerprints,omitempty"`
+	// Only for each_name.
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	// Not empty: the response covers only the names up to this one. The fingerprints of a range's pages add up.
+	Next          string `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FingerprintAnswer) Reset() {
+	*x = FingerprintAnswer{}
+	mi := &file_wire_object_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FingerprintAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FingerprintAnswer) ProtoMessage() {}
+
+func (x *FingerprintAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_object_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FingerprintAnswer.ProtoReflect.Descriptor instead.
+func (*FingerprintAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_object_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *FingerprintAnswer) GetFingerprints() [][]byte {
+	if x != nil {
+		return x.Fingerprints
+	}
+	return nil
+}
+
+func (x *FingerprintAnswer) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *FingerprintAnswer) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 var File_wire_object_proto protoreflect.FileDescriptor
 
 const file_wire_object_proto_rawDesc = "" +
@@ -2353,7 +2497,17 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x06holder\x18\x01 \x01(\v2\x11.ashlar.v1.HolderR\x06holder\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x121\n" +
 	"\acontent\x18\x03 \x01(\v2\x17.ashlar.v1.LookupAnswerR\acontent\x12\x1a\n" +
-	"\bdoubtful\x18\x04 \x03(\rR\bdoubtfulB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\bdoubtful\x18\x04 \x03(\rR\bdoubtful\"\x97\x01\n" +
+	"\x12FingerprintRequest\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x12\n" +
+	"\x04ends\x18\x03 \x03(\tR\x04ends\x12\x1b\n" +
+	"\teach_name\x18\x04 \x01(\bR\beachName\x12\"\n" +
+	"\x02at\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x02at\"a\n" +
+	"\x11FingerprintAnswer\x12\"\n" +
+	"\ffingerprints\x18\x01 \x03(\fR\ffingerprints\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\tR\x04nextB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_object_proto_rawDescOnce sync.Once
@@ -2367,7 +2521,7 @@ func file_wire_object_proto_rawDescGZIP() []byte {
 	return file_wire_object_proto_rawDescData
 }
 
-var file_wire_object_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_wire_object_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_wire_object_proto_goTypes = []any{
 	(*CommitRequest)(nil),      // 0: ashlar.v1.CommitRequest
 	(*BucketCondition)(nil),    // 1: ashlar.v1.BucketCondition
@@ -2391,87 +2545,90 @@ var file_wire_object_proto_goTypes = []any{
 	(*ContentsRequest)(nil),    // 19: ashlar.v1.ContentsRequest
 	(*ContentsAnswer)(nil),     // 20: ashlar.v1.ContentsAnswer
 	(*ContentPage)(nil),        // 21: ashlar.v1.ContentPage
-	(*Call)(nil),               // 22: ashlar.v1.Call
-	(*Precondition)(nil),       // 23: ashlar.v1.Precondition
-	(*Meta)(nil),               // 24: ashlar.v1.Meta
-	(*Blocks)(nil),             // 25: ashlar.v1.Blocks
-	(*Claim)(nil),              // 26: ashlar.v1.Claim
-	(*ObjectVersion)(nil),      // 27: ashlar.v1.ObjectVersion
-	(*Labels)(nil),             // 28: ashlar.v1.Labels
-	(*Attributes)(nil),         // 29: ashlar.v1.Attributes
-	(*LockChange)(nil),         // 30: ashlar.v1.LockChange
-	(*Import)(nil),             // 31: ashlar.v1.Import
-	(*BornStripe)(nil),         // 32: ashlar.v1.BornStripe
-	(*Version)(nil),            // 33: ashlar.v1.Version
-	(Level)(0),                 // 34: ashlar.v1.Level
-	(*ObjectLock)(nil),         // 35: ashlar.v1.ObjectLock
-	(*LockRefusal)(nil),        // 36: ashlar.v1.LockRefusal
-	(*Holder)(nil),             // 37: ashlar.v1.Holder
+	(*FingerprintRequest)(nil), // 22: ashlar.v1.FingerprintRequest
+	(*FingerprintAnswer)(nil),  // 23: ashlar.v1.FingerprintAnswer
+	(*Call)(nil),               // 24: ashlar.v1.Call
+	(*Precondition)(nil),       // 25: ashlar.v1.Precondition
+	(*Meta)(nil),               // 26: ashlar.v1.Meta
+	(*Blocks)(nil),             // 27: ashlar.v1.Blocks
+	(*Claim)(nil),              // 28: ashlar.v1.Claim
+	(*ObjectVersion)(nil),      // 29: ashlar.v1.ObjectVersion
+	(*Labels)(nil),             // 30: ashlar.v1.Labels
+	(*Attributes)(nil),         // 31: ashlar.v1.Attributes
+	(*LockChange)(nil),         // 32: ashlar.v1.LockChange
+	(*Import)(nil),             // 33: ashlar.v1.Import
+	(*BornStripe)(nil),         // 34: ashlar.v1.BornStripe
+	(*Version)(nil),            // 35: ashlar.v1.Version
+	(Level)(0),                 // 36: ashlar.v1.Level
+	(*ObjectLock)(nil),         // 37: ashlar.v1.ObjectLock
+	(*LockRefusal)(nil),        // 38: ashlar.v1.LockRefusal
+	(*Holder)(nil),             // 39: ashlar.v1.Holder
 }
 var file_wire_object_proto_depIdxs = []int32{
-	22, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
-	23, // 1: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
-	24, // 2: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
-	25, // 3: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
-	26, // 4: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
-	27, // 5: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
-	28, // 6: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
-	29, // 7: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
-	27, // 8: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
+	24, // 0: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
+	25, // 1: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
+	26, // 2: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
+	27, // 3: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
+	28, // 4: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
+	29, // 5: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
+	30, // 6: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
+	31, // 7: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
+	29, // 8: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
 	1,  // 9: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
-	27, // 10: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
-	30, // 11: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
-	31, // 12: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
-	32, // 13: ashlar.v1.CommitRequest.stripes:type_name -> ashlar.v1.BornStripe
-	33, // 14: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
-	33, // 15: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	33, // 16: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	33, // 17: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	25, // 18: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	33, // 19: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	33, // 20: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
-	34, // 21: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	33, // 22: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	33, // 23: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	33, // 24: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	33, // 25: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	24, // 26: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	28, // 27: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	29, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	33, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	35, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	29, // 10: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
+	32, // 11: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
+	33, // 12: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
+	34, // 13: ashlar.v1.CommitRequest.stripes:type_name -> ashlar.v1.BornStripe
+	35, // 14: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
+	35, // 15: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	35, // 16: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	35, // 17: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	27, // 18: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	35, // 19: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	35, // 20: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	36, // 21: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	35, // 22: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	35, // 23: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	35, // 24: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	35, // 25: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	26, // 26: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	30, // 27: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	31, // 28: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	35, // 29: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	37, // 30: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
 	7,  // 31: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	25, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	27, // 32: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
 	8,  // 33: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	33, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	33, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	34, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	33, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	33, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	35, // 34: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	35, // 35: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	36, // 36: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	35, // 37: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	35, // 38: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
 	7,  // 39: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	33, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	33, // 41: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	34, // 42: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	33, // 43: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	24, // 44: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	34, // 45: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	33, // 46: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	35, // 40: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	35, // 41: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	36, // 42: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	35, // 43: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	26, // 44: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	36, // 45: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	35, // 46: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
 	7,  // 47: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	33, // 48: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	22, // 49: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	35, // 48: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	24, // 49: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
 	16, // 50: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	23, // 51: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	33, // 52: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	25, // 51: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	35, // 52: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
 	18, // 53: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	36, // 54: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	38, // 54: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
 	21, // 55: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	37, // 56: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	39, // 56: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
 	9,  // 57: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	35, // 58: ashlar.v1.FingerprintRequest.at:type_name -> ashlar.v1.Version
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_wire_object_proto_init() }
@@ -2491,7 +2648,7 @@ func file_wire_object_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_object_proto_rawDesc), len(file_wire_object_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
