@@ -122,6 +122,7 @@ var rooms = []room{
 	{"internal/load", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"internal/exportaccess", nil},
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
 	{"internal/metadamage", []string{"protocol", "internal/durablefile"}},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/load"
+	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
@@ -165,6 +166,7 @@ type API struct {
 	roles   rolesCheck
 
 	ignoredACLWarning sync.Once
+	unauditedExports  repeats.Limiter[string]
 
 	replacedKeys replacedKeys
 	joins        joins

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/ashlar/ashlar/internal/exportaccess"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -24,6 +25,8 @@ type caller struct {
 	serves access.Request
 	// isVisitor marks the anonymous client of a website (authz_website.go).
 	isVisitor bool
+	// exportSnapshot is set in the requests of an export (authz_export.go).
+	exportSnapshot string
 }
 
 // The grants of clients without a key, by the role of their certificate. Without TLS, everybody is an operator.
@@ -36,6 +39,9 @@ var (
 // that name buckets or objects. In requests about client sessions, blocks and keys, it acts as itself.
 func (a *API) findCaller(ctx context.Context, namesObjects bool) (caller, error) {
 	if delegation := rpc.DelegationOf(ctx); delegation != "" && namesObjects {
+		if snapshot := exportaccess.Parse(delegation); snapshot != "" {
+			return caller{Principal: senderOf(ctx), exportSnapshot: snapshot}, nil
+		}
 		return a.findDelegate(ctx, senderOf(ctx), delegation)
 	}
 	return caller{Principal: senderOf(ctx)}, nil

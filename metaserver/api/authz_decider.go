@@ -39,6 +39,10 @@ type decider struct {
 	seesAttributes bool
 	// hidesUsage is set if a reservation of quota is authorized for the bucket, but not for the object that it names.
 	hidesUsage bool
+	// changesExportSnapshot is set if the request creates or deletes the snapshot of an export.
+	changesExportSnapshot bool
+	// holdsForRead is set if the request protects the blocks of a read from garbage collection.
+	holdsForRead bool
 	// encryption holds the encryption condition values for the puts that are being authorized (authz_encryption.go).
 	encryption access.Facts
 	// check is attached to the request's Raft command, so that the state machine can verify that the authorization
@@ -140,6 +144,12 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 		d.check.Buckets = append(d.check.Buckets, bucket)
 	}
 	switch {
+	case rules.isCreated && rules.Policy != nil:
+		var isExempt bool
+		if isExempt, err = d.isExemptExport(bucket); isExempt {
+			rules.Bucket = new(*rules.Bucket) // The cache shares the original.
+			rules.Policy = nil
+		}
 	case rules.isCreated:
 	case d.deleted.bucket == bucket:
 		rules.Bucket = d.deleted.rules

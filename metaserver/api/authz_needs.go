@@ -330,6 +330,7 @@ func needsOfDeleteItem(d *decider, q *pb.DeleteRequest, item *pb.DeleteItem) err
 // needsOfHold authorizes a request to protect blocks from garbage collection. A reader names an object version, and
 // needs permission to read it. A put protects only blocks that it has sent, and is fully authorized when it commits.
 func needsOfHold(d *decider, action access.Action, q *pb.HoldRequest) error {
+	d.holdsForRead = true
 	if q.GetVersion() != nil || q.GetAt() != nil {
 		return d.requireSource(action, q, q.GetAt())
 	}

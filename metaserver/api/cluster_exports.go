@@ -21,7 +21,7 @@ func LastExports(r state.Reader) (all []*pb.LastExport, err error) {
 		for _, o := range page.GetObjects() {
 			for _, m := range o.GetUserMetadata() {
 				if e := exportrecord.Decode(o.GetName(), m.GetValue()); e != nil && m.GetKey() == exportrecord.Key {
-					e.RecordedUnixMs = o.GetModifiedUnixMs()
+					e.RecordedUnixMs = cmp.Or(e.GetCompletedUnixMs(), o.GetModifiedUnixMs())
 					all = append(all, e)
 				}
 			}

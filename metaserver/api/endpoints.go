@@ -94,8 +94,8 @@ var endpoints = []endpoint{
 
 	// Endpoints for snapshots and history. Point-in-time lookups and listings use the regular endpoints, with a
 	// metadata version in the request.
-	forClients(protocol.PathSnapshotCreate, (*API).snapshotCreate, access.CreateSnapshot, effects{Changes: access.Snapshots}, onBucket),
-	forClients(protocol.PathSnapshotDelete, (*API).snapshotDelete, access.DeleteSnapshot, effects{Changes: access.Snapshots}, onBucket),
+	forClients(protocol.PathSnapshotCreate, (*API).snapshotCreate, access.CreateSnapshot, effects{Changes: access.Snapshots}, needsOfSnapshotCreate),
+	forClients(protocol.PathSnapshotDelete, (*API).snapshotDelete, access.DeleteSnapshot, effects{Changes: access.Snapshots}, needsOfSnapshotDelete),
 	forClients(protocol.PathSnapshotList, (*API).snapshotList, access.ListSnapshots, effects{Reveals: access.Snapshots}, onPastOfBucket),
 	forClients(protocol.PathPastCopy, (*API).copyPast, access.ReadPast,
 		effects{Reveals: access.Names, MayChange: access.Content | access.Buckets | access.Snapshots}, needsOfCopyPast),

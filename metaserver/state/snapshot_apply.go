@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/exportaccess"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -15,6 +16,9 @@ import (
 // rowsOfSnapshot is the most rows that takeSnapshot or dropSnapshot touches: the snapshot by name and by version, the
 // bucket's history summary (timeline), the cleanup marker of a deleted snapshot, and an audit row.
 const rowsOfSnapshot = 5
+
+// maxExportSnapshots may exceed protocol.MaxSnapshots, so that a bucket at its limit can be exported.
+const maxExportSnapshots = 8
 
 func keySnapshot(bucket, name string) []byte { return keyOfName(tableSnapshots, bucket, name) }
 
@@ -81,7 +85,11 @@ func (a *applier) takeSnapshot(bucket string, s *pb.Snapshot) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "bucket %s has a snapshot %s already, of version %s; choose another name",
 			bucket, s.Name, VersionFromPB(taken.At))
 	}
-	if t.Snapshots >= protocol.MaxSnapshots {
+	kind, limit := pb.AuditKind_AUDIT_KIND_SNAPSHOT_CREATED, uint32(protocol.MaxSnapshots)
+	if a.level() >= exportaccess.Level && exportaccess.IsSnapshotName(s.Name) {
+		kind, limit = pb.AuditKind_AUDIT_KIND_BUCKET_EXPORTED, limit+maxExportSnapshots
+	}
+	if t.Snapshots >= limit {
 		return protocol.Errorf(protocol.LimitExceeded, "bucket %s has %d snapshots, which is the limit; delete one with `ashlar snapshot rm`",
 			bucket, t.Snapshots)
 	}
@@ -102,7 +110,7 @@ func (a *applier) takeSnapshot(bucket string, s *pb.Snapshot) error {
 	t.Snapshots++
 	a.ensurePast().Snapshots++
 	a.storeTimeline(bucket, t)
-	a.auditSnapshot(pb.AuditKind_AUDIT_KIND_SNAPSHOT_CREATED, bucket, s)
+	a.auditSnapshot(kind, bucket, s)
 	return nil
 }
 
