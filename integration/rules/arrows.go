@@ -130,6 +130,7 @@ var rooms = []room{
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/ratelimit", []string{"protocol", "protocol/pb", "protocol/rpc"}},
+	{"internal/retry", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},
 	{"internal/setupkey", []string{"protocol", "protocol/access"}},
 	{"internal", []string{"protocol"}},

@@ -217,7 +217,7 @@ func (g *Group) NoteVersion(v protocol.Version) {
 // Read sends an idempotent request. The error has the kind that a server returned, Unavailable if no server responded,
 // or Canceled.
 func (g *Group) Read(ctx context.Context, path string, req, ans rpc.Message) error {
-	err, _ := g.callWithRetries(ctx, path, req, ans)
+	err, _ := g.call(ctx, path, req, ans)
 	if protocol.KindOf(err) == protocol.UnknownOutcome {
 		return protocol.Errorf(kindOfSilence(ctx), "%s: no response: %w", path, err)
 	}
@@ -233,12 +233,12 @@ func kindOfSilence(ctx context.Context) protocol.Kind {
 	return protocol.Unavailable
 }
 
-// callWithRetries sends req until a server responds to it. With an error, unknown reports
-// that some attempt may have been executed or may still be.
-func (g *Group) callWithRetries(ctx context.Context, path string, req, ans rpc.Message) (err error, unknown bool) {
+// callWithRetries sends req until a server responds to it. With an error, it reports whether some attempt may have been
+// executed or may still be. unknown says so of earlier calls with the same req.
+func (g *Group) callWithRetries(ctx context.Context, path string, req, ans rpc.Message, timeout time.Duration, unknown bool) (error, bool) {
 	defer trace.Begin(ctx, trace.Metaservers).End()
 	w := g.newWalk()
-	p := g.newRetryBudget()
+	p := g.newRetryBudget(timeout)
 	var last error
 	foreign, renewals := 0, 0
 	for ; ; p.attempts++ {

@@ -51,7 +51,7 @@ func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build 
 		if !low.IsZero() {
 			call.OldestUpload = pbversion.To(low)
 		}
-		err, unknown := g.callWithRetries(ctx, path, build(call), ans)
+		err, unknown := g.call(ctx, path, build(call), ans)
 		g.sessions.finishCall(s, call.GetSequence(), call.NoneUploading && !unknown)
 		g.closeIdleSoon()
 		kind := protocol.KindOf(err)

@@ -14,18 +14,21 @@ import (
 // retryBudget limits the retries of one request by time and not by count, because the number
 // of attempts during an election depends on how fast each is refused.
 type retryBudget struct {
-	group *Group
-	begun time.Time
+	group   *Group
+	begun   time.Time
+	timeout time.Duration
 	// paused is the sum of all pauses so far.
 	attempts, pauses int
 	paused           time.Duration
 }
 
-func (g *Group) newRetryBudget() retryBudget { return retryBudget{group: g, begun: time.Now()} }
+func (g *Group) newRetryBudget(timeout time.Duration) retryBudget {
+	return retryBudget{group: g, begun: time.Now(), timeout: timeout}
+}
 
 // isUsedUp reports whether the retry timeout has expired.
 func (p *retryBudget) isUsedUp() bool {
-	return p.attempts > 0 && p.elapsed() >= p.group.cfg.RetryTimeout
+	return p.attempts > 0 && p.elapsed() >= p.timeout
 }
 
 // elapsed returns the time since the first attempt. Pauses count at full length even if
@@ -59,8 +62,8 @@ func (p *retryBudget) timeoutError(last error, unknown bool) error {
 	}
 	e := protocol.AsError(last)
 	return &protocol.Error{
-		Kind: kind, RequestID: e.RequestID, Err: explainWait(last),
-		Detail: fmt.Sprintf("gave up after %d attempts in %s: %s", p.attempts, p.group.cfg.RetryTimeout, strings.TrimPrefix(e.Detail, "nothing was sent: ")),
+		Kind: kind, RequestID: e.RequestID, Err: unanswered{explainWait(last)},
+		Detail: fmt.Sprintf("gave up after %d attempts in %s: %s", p.attempts, p.timeout, strings.TrimPrefix(e.Detail, "nothing was sent: ")),
 	}
 }
 

@@ -204,7 +204,7 @@ func (g *Group) openSession(ctx context.Context) (*Session, error) {
 		id = drawn[:]
 	}
 	var ans pb.SessionOpenAnswer
-	err, unknown := g.callWithRetries(ctx, protocol.PathSessionOpen, &pb.SessionOpenRequest{Session: id}, &ans)
+	err, unknown := g.call(ctx, protocol.PathSessionOpen, &pb.SessionOpenRequest{Session: id}, &ans)
 	if err == nil {
 		return &Session{id: ans.GetSession(), opened: ans.GetVersion()}, nil
 	}
@@ -261,7 +261,7 @@ func (g *Group) closeSessions(ctx context.Context, sessions []*Session, tries in
 		wg.Go(func() {
 			var err error
 			for range tries {
-				err, _ = g.callWithRetries(ctx, protocol.PathSessionClose, &pb.SessionCloseRequest{Session: s.id}, &pb.SessionCloseAnswer{})
+				err, _ = g.call(ctx, protocol.PathSessionClose, &pb.SessionCloseRequest{Session: s.id}, &pb.SessionCloseAnswer{})
 				if err == nil || ctx.Err() != nil || !mayRetry(err) {
 					break
 				}
