@@ -107,13 +107,13 @@ type Content struct {
 // Open begins to read a version. Errors of Open and Read may be ErrGone or ErrChanged.
 func (s *Store) Open(ctx context.Context, v Version) (*Content, error) {
 	c := &Content{ctx: ctx, store: s, version: v}
-	return c, s.retry(ctx, c.connect)
+	return c, c.retry(c.connect)
 }
 
 // OpenCurrent is Current and Open, normally in one request. A missing object is ErrGone.
 func (s *Store) OpenCurrent(ctx context.Context, bucket, name string) (*Content, error) {
 	c := &Content{ctx: ctx, store: s, version: Version{Bucket: bucket, Name: name}}
-	err := s.retry(ctx, func() error {
+	err := c.retry(func() error {
 		response, err := c.get(false)
 		if err == nil {
 			c.Header, c.body = response.Header, response.Body
@@ -131,6 +131,10 @@ func (s *Store) OpenCurrent(ctx context.Context, bucket, name string) (*Content,
 		return nil, cmp.Or(err, ErrGone)
 	}
 	return s.Open(ctx, v)
+}
+
+func (c *Content) retry(try func() error) error {
+	return c.store.retry(c.ctx, call{name: c.version.Name}, try)
 }
 
 func (c *Content) get(acceptsGzip bool) (*http.Response, error) {
@@ -215,7 +219,7 @@ func (c *Content) Read(p []byte) (n int, err error) {
 		}
 		return 0, io.EOF
 	}
-	err = c.store.retry(c.ctx, func() (err error) {
+	err = c.retry(func() (err error) {
 		if c.body == nil {
 			if err := c.connect(); err != nil {
 				return err
@@ -233,6 +237,9 @@ func (c *Content) Read(p []byte) (n int, err error) {
 		}
 		return fmt.Errorf("the object is truncated after %d of %d bytes: %v", c.done, c.version.Size, err) // An io.EOF must not be passed on.
 	})
+	if err == nil && c.done == c.version.Size {
+		c.store.lastDownload.Store(new(c.version.call(http.MethodGet)))
+	}
 	return n, err
 }
 

@@ -1,6 +1,6 @@
 // Package remote is the client of another S3 store, for imports and exports. A [Store] sends only GET and HEAD, and a
 // [Writer] also changes objects. Both send only to the endpoint that they were given. They pass on names, ids, headers
-// and documents as the store sends them, and retry temporary errors.
+// and documents as the store sends them, and outlast outages as package retry lays out.
 package remote
 
 import (
@@ -19,15 +19,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
-	// maxAttempts bounds how many times a request is sent. The backoff starts at Config.Backoff and doubles.
-	maxAttempts    = 6
-	defaultBackoff = 500 * time.Millisecond
+	// maxProbeBytes bounds what a probe reads of an object.
+	maxProbeBytes = 1 << 20
 	// maxSilence is the idle timeout: how long the store may send nothing.
 	maxSilence = 2 * time.Minute
 	// maxDocument bounds a listing or a setting, and maxErrorText the body of a refusal, in bytes.
@@ -61,6 +60,11 @@ type Store struct {
 	region   atomic.Pointer[string]
 	isMinIO  atomic.Bool
 	http     *http.Client
+
+	budget       retry.Budget
+	hasResponded atomic.Bool
+	// lastRead and lastDownload are requests that have succeeded, for probes.
+	lastRead, lastDownload atomic.Pointer[call]
 }
 
 // New checks cfg, and sends nothing.
@@ -79,6 +83,7 @@ func New(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}}
 	s.http = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	s.region.Store(&cfg.Region)
+	s.budget = retry.Budget{Side: "the " + cfg.Role + " " + u.Host, Probe: s.probe, HasResponded: s.hasResponded.Load, FirstPause: cfg.Backoff}
 	return s, nil
 }
 
@@ -123,21 +128,6 @@ func StatusOf(err error) int {
 // IsRefusal reports whether err is an error response that a retry would get again.
 func IsRefusal(err error) bool { return StatusOf(err) != 0 && !mayPass(err) }
 
-// lasting is an error that a retry cannot fix.
-type lasting struct{ error }
-
-func (e lasting) Unwrap() error { return e.error }
-
-func mayPass(err error) bool {
-	if r, refused := errors.AsType[*Refusal](err); refused {
-		return r.Status >= 500 && r.Status != http.StatusNotImplemented && r.Status != http.StatusInsufficientStorage ||
-			r.Status == http.StatusTooManyRequests || r.Code == "RequestTimeout"
-	}
-	_, lasts := errors.AsType[lasting](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return !lasts && !untrusted && !errors.Is(err, http.ErrSchemeMismatch)
-}
-
 // call is one request.
 type call struct {
 	method, bucket, name string
@@ -150,23 +140,8 @@ type call struct {
 	result string
 	// onServerError, if set, runs before the retry of a status 500. Its error replaces that of the request.
 	onServerError func() error
-}
-
-// retry runs try until it succeeds or fails permanently. If all errors were temporary, it returns Unavailable.
-func (s *Store) retry(ctx context.Context, try func() error) error {
-	backoff := sleep.Backoff{First: cmp.Or(s.cfg.Backoff, defaultBackoff)}
-	for attempt := 1; ; attempt++ {
-		switch err := try(); {
-		case err != nil && ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err == nil || !mayPass(err):
-			return err
-		case attempt == maxAttempts:
-			return protocol.Errorf(protocol.Unavailable, "the %s has failed %d times: %v", s.cfg.Role, attempt, err)
-		case !backoff.Wait(ctx, attempt-1):
-			return context.Cause(ctx)
-		}
-	}
+	// isDone, if set, runs before the retry of a change that has got no response.
+	isDone func() (bool, error)
 }
 
 // send sends a request once, or twice if the store names its region. The caller closes the body of the response.
@@ -200,6 +175,7 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 		}
 		return nil, err
 	}
+	s.hasResponded.Store(true)
 	body.ReadCloser, response.Body = response.Body, body
 	if strings.HasPrefix(response.Header.Get("Server"), "MinIO") || response.Header.Get("X-Minio-Error-Code") != "" {
 		s.isMinIO.Store(true)
@@ -265,7 +241,7 @@ func (b *watchedBody) Close() error {
 
 // fetch returns the whole body of a response.
 func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Header, err error) {
-	err = s.retry(ctx, func() error {
+	err = s.retry(ctx, c, func() error {
 		response, err := s.send(ctx, c)
 		if c.onServerError != nil && StatusOf(err) == http.StatusInternalServerError {
 			return cmp.Or(c.onServerError(), err)
@@ -285,6 +261,9 @@ func (s *Store) fetch(ctx context.Context, c call) (text []byte, header http.Hea
 		}
 		return err
 	})
+	if err == nil && c.isRead() {
+		s.lastRead.Store(&c)
+	}
 	return text, header, err
 }
 

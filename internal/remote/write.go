@@ -71,13 +71,15 @@ func (w Writer) copyHeaders(from string) []string {
 
 // Put stores an object in one request. mtime is as in Version, or empty.
 func (w Writer) Put(ctx context.Context, name, mtime string, content []byte) error {
-	_, _, err := w.send(ctx, call{method: http.MethodPut, name: name, header: objectHeaders(mtime), body: content})
+	isDone := func() (bool, error) { return w.isStored(ctx, name, mtime, content) }
+	_, _, err := w.send(ctx, call{method: http.MethodPut, name: name, header: objectHeaders(mtime), body: content, isDone: isDone})
 	return err
 }
 
 // Copy makes a server-side copy of an object and its metadata in one request.
 func (w Writer) Copy(ctx context.Context, from, to string) error {
-	_, _, err := w.send(ctx, call{method: http.MethodPut, name: to, header: w.copyHeaders(from), result: "CopyObjectResult"})
+	isDone := func() (bool, error) { return w.isCopied(ctx, from, to) }
+	_, _, err := w.send(ctx, call{method: http.MethodPut, name: to, header: w.copyHeaders(from), result: "CopyObjectResult", isDone: isDone})
 	return err
 }
 
@@ -85,7 +87,11 @@ func (w Writer) Copy(ctx context.Context, from, to string) error {
 func (w Writer) Delete(ctx context.Context, name string) error { return w.delete(ctx, name) }
 
 func (w Writer) delete(ctx context.Context, name string, query ...string) error {
-	if _, _, err := w.send(ctx, call{method: http.MethodDelete, name: name, query: query}); StatusOf(err) != http.StatusNotFound {
+	c := call{method: http.MethodDelete, name: name, query: query}
+	if len(query) == 0 {
+		c.isDone = func() (bool, error) { return w.isDeleted(ctx, name) }
+	}
+	if _, _, err := w.send(ctx, c); StatusOf(err) != http.StatusNotFound {
 		return err
 	}
 	return nil
