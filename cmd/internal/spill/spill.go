@@ -15,8 +15,10 @@ import (
 )
 
 const (
-	// maxMemory is how much may be written before a table moves to disk. It is also the least size of its cache there.
+	// maxMemory is how much may be written before a table moves to disk.
 	maxMemory = 8 << 20
+	// maxCache lets the bloom filters of millions of rows fit beside the memtables. It is used only as the table grows.
+	maxCache = 48 << 20
 	// rowOverhead is about what a row takes in memory beyond its key and value.
 	rowOverhead = 100
 )
@@ -24,9 +26,6 @@ const (
 // Table is an ordered key-value table that spills from memory to disk. After a failure it may lack any row, so callers
 // check Err before relying on what they read. Reads may run concurrently with each other.
 type Table struct {
-	// CacheBytes may enlarge the cache, if it is set before the first Put.
-	CacheBytes int64
-
 	parent, dir string
 	rows        state.Table
 	disk        *table.Pebble
@@ -57,7 +56,7 @@ func (t *Table) moveToDisk() (err error) {
 		return err
 	}
 	t.disk, err = table.OpenPebble(table.PebbleConfig{
-		Dir: t.dir, Create: true, Key: atrest.NewKey(), CacheBytes: max(t.CacheBytes, maxMemory), MemTableBytes: maxMemory / 4,
+		Dir: t.dir, Create: true, Key: atrest.NewKey(), CacheBytes: maxCache, MemTableBytes: maxMemory / 4,
 	})
 	if err != nil {
 		return err

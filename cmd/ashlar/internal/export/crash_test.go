@@ -148,7 +148,6 @@ func TestLeftoversOfAKilledFirstRun(t *testing.T) {
 		}
 		killed := &writer{Config: w.cfg, Reader: w.open()}
 		killed.Target = killed.files
-		check(killed.makeTempDir())
 		must(w.c.CreateSnapshot(w.Context(), "plain", killed.snapshotName()))
 		w.delete("short-lived/a")
 		must(w.c.DeleteBucket(w.Context(), "short-lived"))

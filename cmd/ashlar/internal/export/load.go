@@ -75,7 +75,7 @@ type outcome struct {
 
 // exportBucket writes everything that the next manifest needs for a bucket. from is nil for a deleted bucket.
 func (w *writer) exportBucket(ctx context.Context, name string, from *source) (Bucket, catalog, error) {
-	s, folder := newScratch(w.tempDir), w.folderOf(name)
+	s, folder := newScratch(w.TempDir), w.folderOf(name)
 	defer s.close()
 	b := &bucketRun{
 		writer: w, name: name, source: from, scratch: s,

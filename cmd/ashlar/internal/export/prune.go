@@ -46,7 +46,7 @@ func (w *writer) pruneJournals(ctx context.Context, buckets map[string]string) (
 }
 
 func (w *writer) pruneVersions(ctx context.Context, buckets map[string]string, resumable map[string]bool) error {
-	needed := table[bool]{newScratch(w.tempDir), "n"}
+	needed := table[bool]{newScratch(w.TempDir), "n"}
 	defer needed.close()
 	intact := map[string]bool{}
 	return w.removeUnless(ctx, versionsFolder, func(f target.File) (bool, error) {

@@ -3,34 +3,10 @@ package export
 import (
 	"cmp"
 	"encoding/json"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 
 	"github.com/ashlar/ashlar/cmd/internal/spill"
-	"github.com/ashlar/ashlar/protocol"
 )
-
-// makeTempDir also deletes the temporary files of killed runs, so the target must be locked.
-func (w *writer) makeTempDir() (err error) {
-	if w.TempDir == "" {
-		return nil
-	}
-	prefix := "ashlar-export-" + w.hashName("temp "+w.Target.Name()) + "-"
-	entries, _ := os.ReadDir(w.TempDir)
-	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), prefix) {
-			_ = os.RemoveAll(filepath.Join(w.TempDir, entry.Name())) // It may belong to another user.
-		}
-	}
-	if w.tempDir, err = os.MkdirTemp(w.TempDir, prefix); err != nil {
-		return protocol.Errorf(protocol.Disk, "cannot create temporary files; name a writable folder with --temp-dir: %w", err)
-	}
-	return nil
-}
-
-func (w *writer) removeTempDir() { _ = os.RemoveAll(w.tempDir) } // Otherwise the next run does it.
 
 // scratch holds the intermediate results of a run. After a failure any row may be missing, so callers check err before
 // they change the target.
@@ -40,12 +16,7 @@ type scratch struct {
 	failed error
 }
 
-func newScratch(parent string) *scratch {
-	rows := spill.New(parent)
-	// Planning looks up several rows for each object, so the bloom filters must fit into the cache beside the memtables.
-	rows.CacheBytes = 48 << 20
-	return &scratch{rows: rows}
-}
+func newScratch(parent string) *scratch { return &scratch{rows: spill.New(parent)} }
 
 func (s *scratch) err() error {
 	s.mu.Lock()

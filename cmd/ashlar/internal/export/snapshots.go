@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -70,7 +71,7 @@ func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 }
 
 func (w *writer) releaseSnapshot(ctx context.Context, bucket, name string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	ctx, cancel := retry.ForCleanup(ctx, releaseTimeout)
 	defer cancel()
 	if _, err := w.Client.DeleteSnapshot(ctx, bucket, name); err != nil && !errors.Is(err, client.ErrNotFound) {
 		w.warnf(bucket, "snapshot %s takes space until the next run, or `ashlar snapshot rm`, deletes it: %v", name, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -149,11 +150,19 @@ func (s *source) describe(ctx context.Context, e *Entry) (purged bool, err error
 }
 
 // readPartTable returns nil if the version has no separate table of parts. The gateways serve it without one.
-func (s *source) readPartTable(ctx context.Context, e Entry) ([]byte, error) {
+func (s *source) readPartTable(ctx context.Context, e Entry) (table []byte, err error) {
 	name := protocol.PartTableName(s.bucket, e.Name, e.Metadata[protocol.PartTableKey])
 	if name == "" {
 		return nil, nil
 	}
+	err = retry.ForCluster(s.client).Do(ctx, func() (err error) {
+		table, err = s.fetchPartTable(ctx, name)
+		return err
+	})
+	return table, err
+}
+
+func (s *source) fetchPartTable(ctx context.Context, name string) ([]byte, error) {
 	r, err := s.client.Get(ctx, protocol.GatewayBucket, name)
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil

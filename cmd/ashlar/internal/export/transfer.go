@@ -9,16 +9,37 @@ import (
 	"hash"
 	"io"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxUnavailable is how many reads may fail, other than for lost blocks, before a bucket is given up. Each may have
-// waited for a timeout.
+// maxUnavailable is how many reads may fail, other than for lost blocks and while the cluster responds, before a bucket
+// is given up. Each may have waited for several timeouts.
 const maxUnavailable = 100
 
 // readError is a failure of the cluster to return content.
 type readError struct{ error }
+
+// inParallel calls work for each item that produce submits, n at a time. The first error cancels the rest.
+func inParallel[T any](ctx context.Context, n int, produce func(submit func(T) error) error, work func(context.Context, T) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(n + 1)
+	group.Go(func() error {
+		return produce(func(item T) error {
+			group.Go(func() error {
+				if ctx.Err() != nil {
+					return context.Cause(ctx)
+				}
+				return work(ctx, item)
+			})
+			return context.Cause(ctx)
+		})
+	})
+	return group.Wait()
+}
 
 func (b *bucketRun) runTransfers(ctx context.Context) error {
 	if err := inParallel(ctx, b.Parallel, b.transfers.scan, b.runTransfer); err != nil {
@@ -92,31 +113,54 @@ func (b *bucketRun) send(ctx context.Context, e Entry, exists bool) (string, err
 	return sum, err
 }
 
+// readContent calls consume again, with the content from its start, if the cluster fails in between.
 func (b *bucketRun) readContent(ctx context.Context, e Entry, consume func(*contentReader) error) (sum string, err error) {
-	content, err := b.source.open(ctx, e)
-	if err != nil {
+	var consumeErr error
+	err = retry.ForCluster(b.Client).Do(ctx, func() error {
+		content, err := b.source.open(ctx, e)
+		if err != nil {
+			return err
+		}
+		defer content.Close()
+		r := &contentReader{content: content, hash: sha256.New()}
+		consumeErr = consume(r)
+		if read, failed := errors.AsType[readError](consumeErr); failed {
+			r.count(-r.done)
+			return read.error
+		}
+		sum = hex.EncodeToString(r.hash.Sum(nil))
+		return nil
+	})
+	switch {
+	case errors.Is(err, retry.ErrGaveUp):
+		return "", err // The journal resumes the run.
+	case err != nil:
 		return "", readError{err}
+	case consumeErr != nil:
+		return "", consumeErr
 	}
-	defer content.Close()
-	r := &contentReader{content: content, hash: sha256.New()}
-	if err := consume(r); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(r.hash.Sum(nil)), nil
+	return sum, nil
 }
 
 type contentReader struct {
 	content  io.Reader
 	hash     hash.Hash
+	done     int64
 	progress func(n int64)
+}
+
+func (r *contentReader) count(n int64) {
+	r.done += n
+	if r.progress != nil {
+		r.progress(n)
+	}
 }
 
 // Read marks its errors, so that they can be told from those of the target.
 func (r *contentReader) Read(p []byte) (int, error) {
 	n, err := r.content.Read(p)
-	if _, _ = r.hash.Write(p[:n]); r.progress != nil {
-		r.progress(int64(n))
-	}
+	_, _ = r.hash.Write(p[:n])
+	r.count(int64(n))
 	if err != nil && err != io.EOF {
 		err = readError{err}
 	}

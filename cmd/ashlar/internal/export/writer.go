@@ -64,7 +64,6 @@ type writer struct {
 	Config
 	*Reader
 	run      Run
-	tempDir  string
 	journals map[string][]segment
 	// buckets and catalogs begin as those of the previous run.
 	buckets  map[string]Bucket
@@ -101,10 +100,6 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 	if err := w.lock(ctx, status, true); err != nil {
 		return Result{}, err
 	}
-	if err := w.makeTempDir(); err != nil {
-		return Result{}, err
-	}
-	defer w.removeTempDir()
 	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
 	if err := w.exportBuckets(ctx, live); err != nil {
 		return Result{}, err
@@ -133,13 +128,9 @@ func Prune(ctx context.Context, cfg Config) (Result, error) {
 	if err == nil {
 		err = w.lock(ctx, status, false)
 	}
-	if err == nil {
-		err = w.makeTempDir()
-	}
 	if err != nil {
 		return Result{}, err
 	}
-	defer w.removeTempDir()
 	next := w.manifest
 	next.Runs = next.Runs.unexpired(w.Keep, time.Now(), int64(status.GetElapsedMs()))
 	if err = w.commit(ctx, next); err == nil {

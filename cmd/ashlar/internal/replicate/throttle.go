@@ -4,18 +4,18 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 )
 
 // throttle applies Config.BytesPerSecond to the blocks of all buckets, one block at a time. If they all waited in the
 // rate limiter, the bandwidth reserved for the unsent blocks of a failed batch would delay the next batch.
 type throttle struct {
-	limiter *transfer.Limiter
+	limiter *bwlimit.Limiter
 	turn    chan struct{}
 }
 
 func newThrottle(bytesPerSecond int64) throttle {
-	return throttle{transfer.NewLimiter(bytesPerSecond), make(chan struct{}, 1)}
+	return throttle{bwlimit.New(bytesPerSecond), make(chan struct{}, 1)}
 }
 
 // awaitBandwidth waits until the rate limit allows n more bytes. The wait never triggers the stall timeout, however low

@@ -181,7 +181,7 @@ func (d *download) writeItem(ctx context.Context, it localfs.Item, r io.Reader) 
 		return d.target.AddLink(it)
 	}
 	err := d.target.WriteFile(it, func(w io.Writer) error {
-		_, err := io.Copy(d.limit.limitWrites(ctx, d.Progress.CountWrites(w)), r)
+		_, err := io.Copy(d.limit.Writer(ctx, d.Progress.CountWrites(w)), r)
 		return err
 	})
 	if err == nil {

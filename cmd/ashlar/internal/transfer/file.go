@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -45,7 +46,7 @@ type File struct {
 	// Options returns the put options for the file's current attributes, which may have changed since it was listed.
 	Options func(localfs.Item) []client.Option
 
-	limit *Limiter
+	limit *bwlimit.Limiter
 }
 
 // PutFile stores a consistent copy of a file. If the file changes while it is read, nothing is stored, and it is read
@@ -205,4 +206,18 @@ func (s *steadyFile) endGrowing() error {
 	}
 	s.grew = true
 	return io.EOF
+}
+
+// limitedFile is a file whose Read waits for a limiter.
+type limitedFile struct {
+	*steadyFile
+	wait func(n int) error
+}
+
+func (f limitedFile) Read(p []byte) (int, error) {
+	n, err := f.steadyFile.Read(p)
+	if stopped := f.wait(n); stopped != nil {
+		return n, stopped
+	}
+	return n, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -108,7 +109,7 @@ type mover struct {
 	}
 
 	files, links, folders, bytes, failed, skipped, deleted atomic.Int64
-	limit                                                  *Limiter
+	limit                                                  *bwlimit.Limiter
 
 	// Only the listing goroutine accesses these fields. special counts the items that failed because they are devices,
 	// pipes or sockets. hasExtra means that the target has an object to delete.
@@ -129,7 +130,7 @@ func newMover(cfg Config, direction string) (*mover, error) {
 	if cfg.DryRun {
 		cfg.Parallel = 1 // The steps come in the order of their names.
 	}
-	return &mover{Config: cfg, direction: direction, start: time.Now(), limit: NewLimiter(cfg.BytesPerSecond)}, nil
+	return &mover{Config: cfg, direction: direction, start: time.Now(), limit: bwlimit.New(cfg.BytesPerSecond)}, nil
 }
 
 // runWorkers calls produce and passes each item that it emits to one of the workers.

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,10 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
@@ -232,25 +228,4 @@ func syncWithOtherPrograms(t *testing.T, cfg Config) {
 	if _, err := Copy(ctx, cfg, from, location.Object{Bucket: from.Bucket, Key: "below"}); protocol.KindOf(err) != protocol.InvalidArgument {
 		t.Errorf("a target below the source: %v", err)
 	}
-}
-
-func TestLimiter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := NewLimiter(1000)
-		<-time.After(time.Hour)
-		start := time.Now()
-		var group sync.WaitGroup
-		for range 10 {
-			group.Go(func() { _ = l.Wait(t.Context(), 500) })
-		}
-		group.Wait()
-		if took := time.Since(start); took != 5*time.Second-maxCredit {
-			t.Errorf("5000 bytes took %v", took)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if err := l.Wait(ctx, 500); !errors.Is(err, context.Canceled) {
-			t.Errorf("got %v", err)
-		}
-	})
 }

@@ -57,7 +57,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 			case pruneOnly && len(cfg.Buckets) > 0:
 				return protocol.Errorf(protocol.InvalidArgument, "--prune-only deletes expired runs of all buckets; leave out --bucket")
 			}
-			if cfg.TempDir = cmp.Or(cfg.TempDir, cmdutil.DefaultScratch()); keys {
+			if keys {
 				cfg.Identities = replicate.CollectIdentities
 			}
 			if cfg.Target, cfg.Keys, err = where.Open(a, args[0]); err != nil {
@@ -73,6 +73,9 @@ func ExportCommand(a *app.App) *cobra.Command {
 	}
 	where.Bind(cmd, "target")
 	where.BindWriter(cmd)
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &where.BytesPerSecond)
+	cmdutil.BindScratch(cmd, a, &cfg.TempDir)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&cfg.Buckets, "bucket", nil, "export only these `buckets`; the others stay as the last run has them")
 	flags.DurationVar(&cfg.Keep, "keep", defaultExportKeep, "keep deleted and replaced data for this `time`; 0 keeps only the latest run")
@@ -83,7 +86,6 @@ func ExportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
 	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
 	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
-	flags.StringVar(&cfg.TempDir, "temp-dir", "", "`folder` for temporary files (default $TMPDIR, or /var/tmp)")
 	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
 	cmd.AddCommand(exportRunsCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
 	return cmd

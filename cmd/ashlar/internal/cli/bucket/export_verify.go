@@ -40,6 +40,8 @@ func exportVerifyCommand(a *app.App) *cobra.Command {
 	}
 	from.Bind(cmd, "target")
 	cmd.Flags().IntVar(&parallel, "parallel", 4, "read this many files at once")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &from.BytesPerSecond)
 	return cmd
 }
 

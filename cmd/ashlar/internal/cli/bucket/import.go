@@ -100,6 +100,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	f.source.Bind(cmd, "source")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &f.source.BytesPerSecond)
 	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
 	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
 	flags.BoolVar(&f.allKeys, "all-keys", false, "like --keys, if only some buckets are named; it restores the keys of the whole cluster")

@@ -60,7 +60,7 @@ func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-var flagsOfBucketImport = strings.Fields("at keys all-keys accept-old-keys age-identity " +
+var flagsOfBucketImport = strings.Fields("bwlimit at keys all-keys accept-old-keys age-identity " +
 	"source-key from-env source-ca source-region into parallel verify quick delete ignore-failed allow-unencrypted forget")
 
 func importIdentities(ctx context.Context, a *app.App, file string, m minio.Import) (err error) {

@@ -62,9 +62,11 @@ func (f *StoreFlags) Read(a *app.App, endpoint string) (s3.ImportSource, error) 
 type TargetFlags struct {
 	StoreFlags
 	IdentityFile string
-	recipients   []string
-	breakLock    bool
-	cmd          *cobra.Command
+	// BytesPerSecond limits the throughput to and from the export. 0 sets no limit.
+	BytesPerSecond int64
+	recipients     []string
+	breakLock      bool
+	cmd            *cobra.Command
 }
 
 // Bind adds the flags that reading needs.
@@ -99,7 +101,7 @@ func (f *TargetFlags) Open(a *app.App, arg string) (t target.Target, keys *targe
 	}
 	if !target.IsURL(arg) {
 		t, err = target.OpenFolder(arg)
-		return t, keys, err
+		return target.Throttle(t, f.BytesPerSecond), keys, err
 	}
 	store, err := f.Read(a, "")
 	if err != nil {
@@ -112,5 +114,5 @@ func (f *TargetFlags) Open(a *app.App, arg string) (t target.Target, keys *targe
 		cfg.StateFolder = filepath.Join(filepath.Dir(a.ConfigFile), "export-locks")
 	}
 	t, err = target.OpenS3(cfg)
-	return t, keys, err
+	return target.Throttle(t, f.BytesPerSecond), keys, err
 }

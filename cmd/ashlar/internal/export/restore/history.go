@@ -54,13 +54,22 @@ func (h *history) findNewest(ctx context.Context) error {
 	if h.continues = true; h.wasEmpty {
 		return nil
 	}
-	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1)) {
-		if err == nil && v.Name == h.object {
-			h.newest, h.after, h.continues = &v, cmp.Or(v.First, v.Version), false
-		}
-		return err
+	v, err := h.readNewest(ctx)
+	if v != nil {
+		h.newest, h.after, h.continues = v, cmp.Or(v.First, v.Version), false
 	}
-	return nil
+	return err
+}
+
+// readNewest returns the newest version in the cluster, or nil.
+func (h *history) readNewest(ctx context.Context) (*client.VersionEntry, error) {
+	for v, err := range h.Client.ListVersions(ctx, h.name, client.WithPrefix(h.object), client.WithPageSize(1)) {
+		if err != nil || v.Name != h.object {
+			return nil, err
+		}
+		return &v, nil
+	}
+	return nil, nil
 }
 
 // noteOutcome reports the failure of a version. It returns the errors that end the import of the bucket.

@@ -118,15 +118,13 @@ func (v *verification) checkCounts(ctx context.Context, run export.Run) error {
 }
 
 func (v *verification) checkContent(ctx context.Context, e export.Entry) error {
-	return retry(ctx, func() error {
-		content, err := v.reader.Open(ctx, e)
-		if err != nil {
-			return err
-		}
-		defer content.Close()
-		_, err = io.Copy(io.Discard, content)
+	content, err := v.reader.Open(ctx, e)
+	if err != nil {
 		return err
-	})
+	}
+	defer content.Close()
+	_, err = io.Copy(io.Discard, content)
+	return err
 }
 
 // note counts the outcome for one file. It returns the errors that say nothing about the file.

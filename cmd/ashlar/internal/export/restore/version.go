@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -12,13 +13,14 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // write stores e as the newest version of its name.
 func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
-	err := retry(ctx, func() (err error) {
+	err := retry.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
 		switch m := (client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after}); {
 		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):
 		case e.DeleteMarker:
@@ -27,6 +29,14 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 			stored, err = h.putContent(ctx, e, m)
 		}
 		return err
+	}, func() (bool, error) {
+		newest, err := h.readNewest(ctx)
+		if !isSameVersion(newest, e) {
+			return false, err
+		}
+		stored = cmp.Or(newest.First, newest.Version)
+		h.count(func(p *s3.ImportProgress) { p.Bytes += e.Size })
+		return true, nil
 	})
 	if err != nil {
 		return err
@@ -75,8 +85,11 @@ func (b *bucket) storePartTable(ctx context.Context, e export.Entry) error {
 		return nil
 	}
 	key, value := protocol.NameAsMetadata(protocol.GatewayNameKey, e.Name)
-	_, err := b.Client.Put(ctx, protocol.GatewayBucket, name, bytes.NewReader(e.PartTable),
-		client.WithUserMetadata(map[string]string{key: value}), client.WithBlockSize(protocol.DefaultBlockSize), client.IfAbsent())
+	err := retry.ForCluster(b.Client).DoWrite(ctx, func() error {
+		_, err := b.Client.Put(ctx, protocol.GatewayBucket, name, bytes.NewReader(e.PartTable),
+			client.WithUserMetadata(map[string]string{key: value}), client.WithBlockSize(protocol.DefaultBlockSize), client.IfAbsent())
+		return err
+	}, retry.Idempotent)
 	if errors.Is(err, client.ErrPreconditionFailed) {
 		return nil
 	}

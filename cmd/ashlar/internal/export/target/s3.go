@@ -51,6 +51,8 @@ type store struct {
 	localLock            *os.File
 	// lockName is this run's lock object, or empty.
 	lockName string
+	// lockContext lets Close wait out an outage, like the run that has taken the lock.
+	lockContext context.Context
 }
 
 // IsURL reports whether an argument names something other than a folder.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -50,7 +51,7 @@ func (s *store) Lock(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	s.lockName = locksFolder + "/" + rand.Text()
+	s.lockName, s.lockContext = locksFolder+"/"+rand.Text(), ctx
 	if f := s.localLock; f != nil {
 		_, err := f.WriteAt([]byte(s.lockName), 0)
 		if err = cmp.Or(err, f.Truncate(int64(len(s.lockName))), f.Sync(), durablefile.SyncDir(s.cfg.StateFolder)); err != nil {
@@ -129,7 +130,7 @@ func (s *store) Sync(ctx context.Context) error {
 
 func (s *store) unlock() (err error) {
 	if s.lockName != "" {
-		ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
+		ctx, cancel := retry.ForCleanup(s.lockContext, cleanupTimeout)
 		defer cancel()
 		err = s.remove(ctx, s.lockName)
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 )
 
 const (
@@ -136,7 +137,7 @@ func (s *store) upload(ctx context.Context, file File, addParts func(*remote.Upl
 	if err = addParts(u); err == nil {
 		err = u.Complete(ctx)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	ctx, cancel := retry.ForCleanup(ctx, cleanupTimeout)
 	defer cancel()
 	if err == nil || u.Abort(ctx) == nil {
 		_ = s.remove(ctx, record) // Likewise.

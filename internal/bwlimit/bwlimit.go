@@ -1,6 +1,9 @@
-package transfer
+// Package bwlimit enforces the --bwlimit of a command. All transfers of the command share one [Limiter], which makes
+// each of them pause until its bytes are due.
+package bwlimit
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync"
@@ -21,8 +24,8 @@ type Limiter struct {
 	due time.Time
 }
 
-// NewLimiter returns a bandwidth limiter, or nil (no limit) if bytesPerSecond is 0.
-func NewLimiter(bytesPerSecond int64) *Limiter {
+// New returns a bandwidth limiter, or nil (no limit) if bytesPerSecond is 0.
+func New(bytesPerSecond int64) *Limiter {
 	if bytesPerSecond <= 0 {
 		return nil
 	}
@@ -47,8 +50,8 @@ func (l *Limiter) Wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// limitWrites returns a writer that waits before it writes to w.
-func (l *Limiter) limitWrites(ctx context.Context, w io.Writer) io.Writer {
+// Writer returns a writer that waits before it writes to w.
+func (l *Limiter) Writer(ctx context.Context, w io.Writer) io.Writer {
 	if l == nil {
 		return w
 	}
@@ -64,16 +67,18 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// limitedFile is a file whose Read waits for a limiter.
-type limitedFile struct {
-	*steadyFile
-	wait func(n int) error
+// Reader returns a reader that waits after it has read from r.
+func (l *Limiter) Reader(ctx context.Context, r io.Reader) io.Reader {
+	if l == nil {
+		return r
+	}
+	return readerFunc(func(p []byte) (int, error) {
+		// Short pauses keep a slow stream within the sender's idle timeout.
+		n, err := r.Read(p[:min(int64(len(p)), l.bytesPerSecond)])
+		return n, cmp.Or(l.Wait(ctx, n), err)
+	})
 }
 
-func (f limitedFile) Read(p []byte) (int, error) {
-	n, err := f.steadyFile.Read(p)
-	if stopped := f.wait(n); stopped != nil {
-		return n, stopped
-	}
-	return n, err
-}
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }

@@ -1,0 +1,45 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// BindRetry adds --retry-for, and makes the context of cmd that of a retry.Run. cmd.RunE must be set.
+func BindRetry(cmd *cobra.Command, a *app.App) {
+	cfg := retry.Config{Notef: func(format string, args ...any) { a.Screen.Notef("ashlar: "+format, args...) }}
+	cmd.Flags().DurationVar(&cfg.Limit, "retry-for", retry.DefaultLimit, "wait this `time` for a store that has stopped responding; 0 makes only a few attempts")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cfg.Limit < 0 {
+			return protocol.Errorf(protocol.InvalidArgument, "--retry-for must be 0 or more, not %s", cfg.Limit)
+		}
+		defer cmd.SetContext(cmd.Context())
+		err := retry.Run(cmd.Context(), cfg, func(ctx context.Context) error {
+			cmd.SetContext(ctx)
+			return run(cmd, args)
+		})
+		if errors.Is(err, retry.ErrGaveUp) {
+			return app.WithHint(err, "check that it runs and can be reached at its address, then repeat the command to resume")
+		}
+		return err
+	}
+}
+
+// BindBandwidth adds --bwlimit, and sets bytesPerSecond before the command runs. cmd.RunE must be set.
+func BindBandwidth(cmd *cobra.Command, a *app.App, bytesPerSecond *int64) {
+	rate := cmd.Flags().String("bwlimit", "", "limit the throughput to this `rate` per second, as in 10MiB or 100Mbit")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if *bytesPerSecond, err = ParseBandwidth(a, *rate); err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+}
