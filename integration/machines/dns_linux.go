@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"net"
@@ -119,7 +120,7 @@ func (r *Resolver) respond(query []byte) []byte {
 	binary.BigEndian.PutUint16(response[2:], isResponse)
 	clear(response[6:header])
 	known := r.network.otherMachines(nil, nil)
-	i := slices.IndexFunc(known, func(m *Machine) bool { return m.Name+Domain == strings.Join(labels, ".") })
+	i := slices.IndexFunc(known, func(m *Machine) bool { return *cmp.Or(m.newName.Load(), &m.Name)+Domain == strings.Join(labels, ".") })
 	switch {
 	case i < 0:
 		response[3] |= noSuchName

@@ -208,6 +208,18 @@ func (d *Drive) pageOut(pid int) error {
 	return nil
 }
 
+// Replace pulls the drive out, even if it is in use, and mounts an empty one in its place.
+func (d *Drive) Replace(size int64) error {
+	if err := d.Close(); err != nil {
+		return err
+	}
+	empty, err := NewDrive(d.Dir, size)
+	if err == nil {
+		*d = *empty
+	}
+	return err
+}
+
 // Close discards the drive. No process may use it.
 func (d *Drive) Close() error {
 	if d.fuse != nil {

@@ -29,6 +29,8 @@ type Machine struct {
 	// Address is its IP address.
 	Address string
 
+	// newName replaces Name in DNS.
+	newName atomic.Pointer[string]
 	// space is its network namespace; empty for the test process.
 	space string
 	// cuts are the addresses whose packets are dropped, loss is the percentage of
@@ -101,6 +103,9 @@ func (n *Network) Close() error {
 	}
 	return err
 }
+
+// Rename gives m another name in DNS. The old one is no longer found.
+func (m *Machine) Rename(name string) { m.newName.Store(&name) }
 
 // EnterCommand returns the prefix that makes a command line run on m.
 func (m *Machine) EnterCommand() []string {

@@ -118,6 +118,17 @@ func (s *Site) startClients(h *Host) {
 	})
 }
 
+// keepWriting creates an object now and then, until stop is called.
+func (s *Site) keepWriting() (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	s.clients.Go(func() {
+		for n := 0; sleep.For(ctx, checkPause); n++ {
+			_ = s.Ledger.Put(ctx, s.Hosts[n%len(s.Hosts)].S3, s.newName(), blockSize)
+		}
+	})
+	return cancel
+}
+
 func (s *Site) newName() string { return fmt.Sprint("object", s.objects.Add(1)) }
 
 func (s *Site) putExpendable(h *Host, size int) error {

@@ -153,10 +153,14 @@ func cutOneLink(s *Site, p Part) (func() error, error) {
 	return s.Network.Heal, s.Network.Cut(s.listOthers(p.Host)[0].Port, p.Host.Port)
 }
 
-// dropNewConnections also restarts another machine, which then has no old connections.
+// dropNewConnections also takes the old connections of another machine away, by a restart. If only two machines exist, a
+// restart would be a second fault: meanwhile, all copies of a new block would go behind the firewall.
 func dropNewConnections(s *Site, p Part) (func() error, error) {
 	err := s.Network.Drop(p.Host.Port, "tcp dport "+clusterPorts+" tcp flags & (syn|ack) == syn")
 	other := s.listOthers(p.Host)[0]
+	if len(s.Hosts) < seats {
+		return s.Network.Heal, errors.Join(err, machines.CloseConnections(other.PID(), firstPort, lastPort))
+	}
 	other.SwitchOff()
 	other.SwitchOn()
 	return s.Network.Heal, err

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/server"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 const (
@@ -32,6 +35,7 @@ type Host struct {
 	Name      string
 	Port      *machines.Machine
 	Drives    []*machines.Drive
+	SSD       *machines.Drive
 	Resolvers []*machines.Resolver
 	S3        *s3test.Client
 	// Binary and Args are used at the next start.
@@ -69,6 +73,12 @@ func (s *Site) addHost() (*Host, error) {
 			return nil, err
 		}
 	}
+	if s.cfg.Layout.HasSSD {
+		if h.SSD, err = machines.NewDrive(filepath.Join(h.Dir, "ssd"), driveSize); err != nil {
+			return nil, err
+		}
+		h.setFlags("--metadata-dir", h.SSD.Dir)
+	}
 	h.Resolvers, err = s.Network.StartResolvers(port)
 	return h, err
 }
@@ -82,6 +92,39 @@ func (h *Host) AddDrive() error {
 	h.Drives = append(h.Drives, d)
 	h.Args = append(h.Args, d.Dir)
 	return nil
+}
+
+func (h *Host) listDrives() []*machines.Drive {
+	if h.SSD == nil {
+		return h.Drives
+	}
+	return append(slices.Clone(h.Drives), h.SSD)
+}
+
+// setFlags changes the command line of the next start. A flag that it has already gets the new value.
+func (h *Host) setFlags(words ...string) {
+	for i, word := range words[:max(0, len(words)-1)] {
+		if at := slices.Index(h.Args, word); at >= 0 && strings.HasPrefix(word, "--") && !strings.HasPrefix(words[i+1], "--") {
+			h.Args = slices.Delete(h.Args, at, at+2)
+		}
+	}
+	h.Args = append(h.Args, words...)
+}
+
+// shutDown stops the server as systemd does: with SIGTERM, and if that does not help, with SIGKILL.
+func (h *Host) shutDown() {
+	if h.IsRunning() {
+		_ = syscall.Kill(h.PID(), syscall.SIGTERM)
+		begun := time.Now()
+		wait.For(func() bool { return !h.IsRunning() || time.Since(begun) > commandTimeout })
+	}
+	if h.IsRunning() {
+		// A process cannot end while it waits for a disk. The kernel would reset the disk in the end.
+		for _, d := range h.listDrives() {
+			_ = d.Resume()
+		}
+	}
+	h.SwitchOff()
 }
 
 // SwitchOn starts the server, and does not wait.
@@ -136,12 +179,12 @@ func (h *Host) Ask(args ...string) (string, error) {
 }
 
 func (h *Host) close() (err error) {
-	for _, d := range h.Drives {
+	for _, d := range h.listDrives() {
 		err = errors.Join(err, d.Resume())
 	}
 	h.SwitchOff()
 	h.S3.HTTP.CloseIdleConnections()
-	for _, d := range h.Drives {
+	for _, d := range h.listDrives() {
 		err = errors.Join(err, d.Close())
 	}
 	for _, r := range h.Resolvers {

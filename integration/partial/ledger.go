@@ -146,6 +146,13 @@ func (l *Ledger) NamesSince(count int) []string {
 	return slices.Compact(slices.Sorted(slices.Values(l.acknowledged[count:])))
 }
 
+// GiveUpSince accepts the loss of the objects that were created since Count returned count.
+func (l *Ledger) GiveUpSince(count int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.acknowledged = l.acknowledged[:count]
+}
+
 // Violations returns the reads that have shown a lost write or stale content, or nil.
 func (l *Ledger) Violations() error {
 	l.mu.Lock()

@@ -64,3 +64,16 @@ func closeSite(t *testing.T, s *Site, showLogs bool) {
 		t.Error(err)
 	}
 }
+
+// judge returns the note at the end of a scenario's line in a report.
+func judge(t *testing.T, isAboveAim bool) string {
+	switch {
+	case t.Failed():
+		return "FAILED"
+	case t.Skipped():
+		return "skipped"
+	case isAboveAim:
+		return "above the aim"
+	}
+	return ""
+}

@@ -185,14 +185,6 @@ func (r result) format(t *testing.T, name string) string {
 		}
 		return fmt.Sprintf("%.0f s", d.Seconds())
 	}
-	note := ""
-	switch {
-	case t.Failed():
-		note = "FAILED"
-	case t.Skipped():
-		note = "skipped"
-	case r.service > aim:
-		note = "above the aim"
-	}
+	note := judge(t, r.service > aim)
 	return fmt.Sprintf("%-48s %-16s %6s %6s  %s", name, fmt.Sprint(r.operations), seconds(r.service), seconds(r.protection), note)
 }

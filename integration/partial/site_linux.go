@@ -24,6 +24,8 @@ const checkPause = time.Second
 type Layout struct {
 	Machines, Disks int
 	Code            string
+	// HasSSD gives each machine one more disk, for the metadata.
+	HasSSD bool
 }
 
 // The layouts of the tests.
@@ -37,7 +39,13 @@ var (
 )
 
 // String returns, for example, 4x2 for four machines with two disks each.
-func (l Layout) String() string { return fmt.Sprintf("%dx%d", l.Machines, l.Disks) }
+func (l Layout) String() string {
+	shape := fmt.Sprintf("%dx%d", l.Machines, l.Disks)
+	if l.HasSSD {
+		return shape + "-ssd"
+	}
+	return shape
+}
 
 // Config describes a site.
 type Config struct {
@@ -46,6 +54,8 @@ type Config struct {
 	Binary, Previous string
 	// Limit bounds each wait; zero means wait.Limit.
 	Limit time.Duration
+	// WithoutClients leaves the requests to the caller.
+	WithoutClients bool
 }
 
 // Site is a cluster with its clients. Its methods return errors, so that the subtests of one test can use it in turn.
@@ -104,7 +114,7 @@ func (s *Site) Start() (err error) {
 			}
 		}
 	}
-	if err := s.WriteObjects(mostExpendable / 2); err != nil {
+	if err := s.WriteObjects(mostExpendable / 2); err != nil || s.cfg.WithoutClients {
 		return err
 	}
 	for _, h := range s.Hosts {

@@ -1,0 +1,159 @@
+package partial
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// patience is how long the operator gives some steps to help, before she reads on.
+	patience = 30 * time.Second
+	// mostAttempts bounds the alternatives that she tries in all.
+	mostAttempts = 14
+)
+
+// Finding is a part of what `ashlar doctor -o json` prints.
+type Finding struct {
+	Code, Subject, What string
+	Wrong               bool
+	Steps               []Step
+
+	// at is the machine that has printed it.
+	at *Host
+}
+
+// Step is one thing that a finding asks for.
+type Step struct {
+	Action, Text, Command string
+	Host, Path, Address   string
+	ServerFlags           []string `json:"server_flags"`
+	LosesData             bool     `json:"loses_data"`
+	Otherwise             bool
+}
+
+func (f Finding) key() string { return f.Code + " " + f.Subject }
+
+// alternatives splits the steps where the text says "otherwise".
+func (f Finding) alternatives() (all [][]Step) {
+	for i, step := range f.Steps {
+		if i == 0 || step.Otherwise {
+			all = append(all, nil)
+		}
+		all[len(all)-1] = append(all[len(all)-1], step)
+	}
+	return all
+}
+
+// Operator knows nothing of the fault. She runs `ashlar doctor` on each machine, and does what it prints.
+type Operator struct {
+	Scene *Scene
+	// Steps counts what she has done, apart from waiting and looking.
+	Steps int
+	// Followed has the codes of the findings that she has acted on.
+	Followed []string
+
+	attempts map[string]int
+}
+
+// Attend returns when doctor finds nothing wrong on any machine, and the store takes a write.
+func (o *Operator) Attend() error {
+	o.attempts = map[string]int{}
+	for range mostAttempts {
+		var wrong []Finding
+		err := o.Scene.Await("a finding, or a store that works", func() (err error) {
+			if wrong, err = o.askDoctors(); len(wrong) > 0 {
+				return nil
+			}
+			return cmp.Or(err, o.Scene.checkService())
+		})
+		if err != nil || len(wrong) == 0 {
+			return err
+		}
+		// What the machines say first, and has been tried least.
+		f := slices.MinFunc(wrong, func(a, b Finding) int { return cmp.Compare(o.rank(a), o.rank(b)) })
+		if err := o.follow(f); err != nil {
+			return fmt.Errorf("following %s: %w", f.Code, err)
+		}
+	}
+	wrong, err := o.askDoctors()
+	return errors.Join(fmt.Errorf("after %d attempts, doctor says %+v", mostAttempts, wrong), err)
+}
+
+// rank is how often she has been through all the alternatives of a finding.
+func (o *Operator) rank(f Finding) int { return o.attempts[f.key()] / max(1, len(f.alternatives())) }
+
+// askDoctors returns what is wrong. The first findings of all machines come before the second ones.
+func (o *Operator) askDoctors() (wrong []Finding, err error) {
+	hosts := o.Scene.listReachable()
+	found, failures := make([][]Finding, len(hosts)), make([]error, len(hosts))
+	var running sync.WaitGroup
+	for i, h := range hosts {
+		running.Go(func() { found[i], failures[i] = askDoctor(h) })
+	}
+	running.Wait()
+	for place := range slices.Concat(found...) {
+		for _, list := range found {
+			if place < len(list) {
+				wrong = append(wrong, list[place])
+			}
+		}
+	}
+	return wrong, errors.Join(failures...)
+}
+
+func askDoctor(h *Host) (wrong []Finding, err error) {
+	var report struct{ Findings []Finding }
+	text, err := h.Ask("doctor", "-o", "json")
+	if invalid := json.Unmarshal([]byte(text), &report); invalid != nil {
+		return nil, cmp.Or(err, invalid)
+	}
+	for _, f := range report.Findings {
+		if f.Wrong {
+			f.at = h
+			wrong = append(wrong, f)
+		}
+	}
+	return wrong, err
+}
+
+// follow takes the next alternative of a finding, and waits for the advice to change.
+func (o *Operator) follow(f Finding) error {
+	alternatives := f.alternatives()
+	if len(alternatives) == 0 {
+		return fmt.Errorf("it has no step: %s", f.What)
+	}
+	o.Scene.log("%s says %s: %s", f.at.Name, f.Code, f.What)
+	o.Followed = append(o.Followed, f.Code)
+	steps := alternatives[o.attempts[f.key()]%len(alternatives)]
+	o.attempts[f.key()]++
+	for _, step := range steps {
+		err := o.Scene.perform(f.at, step)
+		o.Scene.log("  %s %s %s%s %s %v (%s): %v", step.Action, step.Host, step.Path, step.Address, step.Command, step.ServerFlags, step.Text, err)
+		switch {
+		case errors.Is(err, errImpossible):
+			return nil
+		case errors.Is(err, errNothingToDo):
+		case err != nil:
+			return err
+		default:
+			o.Steps++
+		}
+	}
+	begun := time.Now()
+	return o.Scene.Await("the effect", func() error {
+		wrong, _ := askDoctor(f.at)
+		isSame := func(now Finding) bool { return now.key() == f.key() && len(now.Steps) == len(f.Steps) }
+		switch {
+		case !slices.ContainsFunc(wrong, isSame):
+			delete(o.attempts, f.key())
+		case time.Since(begun) < patience:
+			return errors.New("the finding stays")
+		}
+		return nil
+	})
+}

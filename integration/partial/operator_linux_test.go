@@ -1,0 +1,166 @@
+package partial
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+var (
+	firstSeed = flag.Uint64("operator.seed", 0, "the first seed of the operator's tests; 0 draws one")
+	seeds     = flag.Int("operator.seeds", 100, "how many random incidents the operator attends to")
+)
+
+// stepsAim is the number of steps above which the report marks an incident.
+const stepsAim = 3
+
+var (
+	withSSD    = Layout{Machines: 1, Disks: 1, HasSSD: true}
+	threeDisks = Layout{Machines: 1, Disks: 3}
+	// These keep three copies after the loss of one machine, and of two.
+	fourSmall, fiveSmall = Layout{Machines: 4, Disks: 1}, Layout{Machines: 5, Disks: 1}
+)
+
+// incident is one accident, or two at different voters.
+type incident struct {
+	layout    Layout
+	accidents []Accident
+	// finding is a code whose steps the operator must come to follow, or is empty.
+	finding string
+}
+
+func (in incident) name() string {
+	var names []string
+	for _, a := range in.accidents {
+		names = append(names, a.Name)
+	}
+	return in.layout.String() + "/" + strings.Join(names, ",")
+}
+
+func after(l Layout, accidents ...Accident) incident {
+	return incident{layout: l, accidents: accidents}
+}
+
+// someIncidents is the full tier, the longest first.
+var someIncidents = []incident{
+	after(fiveSmall, MachineDestroyed, MachineDestroyed),
+	after(ThreeMachines, Renamed),
+	after(ThreeMachines, Firewall),
+	after(TwoDisks, DiskDestroyed),
+	after(threeDisks, DiskDestroyed),
+	after(threeDisks, DamagedVotes),
+	after(withSSD, SSDRolledBack),
+	after(withSSD, SSDDestroyed),
+	after(OneDisk, HungDisk),
+	after(OneDisk, ReadOnlyDisk),
+	after(OneDisk, DamagedTable),
+	after(OneDisk, LiveCopy),
+}
+
+// drawIncident returns an incident after which some disk still holds each object that the ledger asks for.
+func drawIncident(r *rand.Rand) incident {
+	layouts := []Layout{OneDisk, OneDisk, withSSD, TwoDisks, TwoDisks, threeDisks, FourDisks, TwoMachines, ThreeMachines, ThreeMachines, fourSmall}
+	l := layouts[r.IntN(len(layouts))]
+	mendable := []Accident{LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk, Stopped}
+	final := []Accident{Renamed}
+	if l.HasSSD {
+		final = append(final, SSDRolledBack, SSDDestroyed)
+	} else {
+		final = slices.Concat(final, []Accident{DamagedLog, DamagedVotes, DamagedTable}, DamagedOthers)
+	}
+	if l.Machines == 1 {
+		final = append(final, LiveCopy, LiveCopy)
+	} else {
+		mendable = append(mendable, PowerOff, Firewall, WrongClock)
+	}
+	if l.Machines*l.Disks > 1 {
+		final = append(final, DamagedBlock, DiskDestroyed, DiskDestroyed, DiskRolledBack)
+	}
+	if l == fourSmall {
+		final = append(final, MachineDestroyed, MachineDestroyed)
+	}
+	pair := []Accident{final[r.IntN(len(final))], mendable[r.IntN(len(mendable))]}
+	return after(l, [][]Accident{pair[:1], pair[:1], pair[1:], pair, pair}[r.IntN(5)]...)
+}
+
+func TestOperator(t *testing.T) {
+	needSites(t)
+	seed := cmp.Or(*firstSeed, rand.Uint64N(1<<32))
+	attendAll(t, len(someIncidents), func(i int) (incident, uint64) { return someIncidents[i], seed })
+}
+
+func TestRandomIncidents(t *testing.T) {
+	needSites(t)
+	tier.Need(t, tier.Release)
+	first := cmp.Or(*firstSeed, rand.Uint64N(1<<32))
+	attendAll(t, *seeds, func(i int) (incident, uint64) {
+		seed := first + uint64(i)
+		return drawIncident(rand.New(rand.NewPCG(seed, 0))), seed
+	})
+}
+
+func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
+	lines := make([]string, count)
+	places := make(chan struct{}, *atOnce)
+	var running sync.WaitGroup
+	for i := range count {
+		places <- struct{}{}
+		running.Go(func() {
+			defer func() { <-places }()
+			in, seed := choose(i)
+			name := fmt.Sprint(in.name(), "/seed", seed)
+			t.Run(name, func(t *testing.T) {
+				site := NewSite(t, Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true})
+				o := &Operator{Scene: &Scene{Site: site, Random: rand.New(rand.NewPCG(seed, 1))}}
+				defer func() {
+					closeSite(t, site, t.Failed())
+					lines[i] = fmt.Sprintf("%-60s %d steps %v %s\n", name, o.Steps, slices.Compact(o.Followed), judge(t, o.Steps > stepsAim))
+					t.Log(lines[i])
+				}()
+				in.run(t, o)
+			})
+		})
+	}
+	running.Wait()
+	t.Logf("what the operator did:\n%s", strings.Join(lines, ""))
+}
+
+func (in incident) run(t *testing.T, o *Operator) {
+	s := o.Scene
+	must(t, s.Start())
+	// The backup is older than some objects, so that a needless restore shows.
+	_, err := s.Command("cluster", "backup", "--into-blocks")
+	must(t, err)
+	must(t, s.WriteObjects(batch))
+	must(t, s.Ledger.Delete(s.ctx, s.Hosts[0].S3, s.Ledger.Name(0)))
+	st, err := s.AwaitProtection()
+	must(t, err)
+
+	parts := []Part{{Host: s.Hosts[0], Drive: s.Hosts[0].Drives[0]}}
+	if leader, err := s.FindPart(st, Leader); err == nil {
+		parts[0] = leader
+	}
+	if voter, err := s.FindPart(st, Voter); err == nil {
+		parts = slices.Insert(parts, s.Random.IntN(2), voter)
+	}
+	for i, a := range in.accidents {
+		p := parts[i%len(parts)]
+		must(t, a.Happen(s, p))
+		s.log("%s at %s, %s", a.Name, p.Host.Name, p.Drive.Dir)
+	}
+	stopWriting := s.keepWriting()
+	defer stopWriting()
+	must(t, o.Attend())
+	stopWriting()
+	must(t, s.Verify(s.listReachable()[0], 0))
+	if in.finding != "" && !slices.Contains(o.Followed, in.finding) {
+		t.Errorf("the operator has not met %s", in.finding)
+	}
+}

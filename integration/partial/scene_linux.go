@@ -1,0 +1,175 @@
+package partial
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+// The actions of steps that take a cause away.
+const (
+	checkDisk   = "check-disk"
+	freeSpace   = "free-space"
+	openLink    = "open-link"
+	fixDNS      = "fix-dns"
+	setClock    = "set-clock"
+	startServer = "start-server"
+)
+
+var (
+	errImpossible  = errors.New("that cannot be done")
+	errNothingToDo = errors.New("nothing to do")
+)
+
+// Scene is a site after accidents. It gives each step the effect that it would have in a server room, also a harmful one.
+type Scene struct {
+	*Site
+	Random *rand.Rand
+
+	causes []cause
+}
+
+// cause is a fault that lasts until somebody takes the right action at the right part. If end is nil, it lasts for ever.
+type cause struct {
+	action string
+	Part
+	end func() error
+}
+
+func (s *Scene) log(format string, args ...any) {
+	s.t.Logf("%s %s", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+// listReachable returns the machines at which somebody can log in.
+func (s *Scene) listReachable() []*Host {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(h *Host) bool {
+		return slices.ContainsFunc(s.causes, func(c cause) bool { return c.action == startServer && c.Host == h })
+	})
+}
+
+// checkService writes through each gateway. A fault that can be ended must not be left in place.
+func (s *Scene) checkService() error {
+	for _, h := range s.listReachable() {
+		if err := s.Ledger.Put(s.ctx, h.S3, s.newName(), blockSize); err != nil {
+			return fmt.Errorf("doctor finds nothing wrong, but at %s: %w", h.Name, err)
+		}
+	}
+	for _, c := range s.causes {
+		if c.end != nil {
+			return fmt.Errorf("doctor finds nothing wrong, but %s needs %s", c.Host.Name, c.action)
+		}
+	}
+	return nil
+}
+
+// findHost returns the machine with this name or address, or nil.
+func (s *Scene) findHost(name string) *Host {
+	if host, _, err := net.SplitHostPort(name); err == nil {
+		name = host
+	}
+	name = strings.TrimPrefix(strings.TrimSuffix(name, machines.Domain), renamedPrefix)
+	for _, h := range s.Hosts {
+		if name == h.Name || name == h.Address {
+			return h
+		}
+	}
+	return nil
+}
+
+func isOnDrive(path string, d *machines.Drive) bool { return strings.HasPrefix(path+"/", d.Dir+"/") }
+
+// perform takes a step that the machine h has printed.
+func (s *Scene) perform(h *Host, step Step) error {
+	if step.Host != "" {
+		if h = s.findHost(step.Host); h == nil {
+			return fmt.Errorf("there is no machine %q", step.Host)
+		}
+	}
+	if step.Action == "wait" || step.Action == "read" {
+		return errNothingToDo
+	}
+	if step.Action != startServer && !slices.Contains(s.listReachable(), h) {
+		return errImpossible
+	}
+	switch step.Action {
+	case "run":
+		return s.paste(h, step.Command)
+	case checkDisk, freeSpace, openLink, fixDNS, setClock:
+		return s.endCause(h, step)
+	case "insert-disk":
+		return s.insertDisk(h, step.Path)
+	case "stop-server":
+		h.shutDown()
+		return nil
+	case startServer, "restart-server":
+		if err := s.endCause(h, step); err != errNothingToDo {
+			return err
+		}
+		if step.Action == startServer && h.IsRunning() {
+			return errNothingToDo
+		}
+		h.shutDown()
+		h.setFlags(step.ServerFlags...)
+		h.SwitchOn()
+		return nil
+	}
+	return fmt.Errorf("the action %q is unknown", step.Action)
+}
+
+func (s *Scene) endCause(h *Host, step Step) error {
+	i := slices.IndexFunc(s.causes, func(c cause) bool {
+		isThere := c.Host == h || c.Host == s.findHost(step.Address) || c.action == fixDNS
+		return c.action == step.Action && isThere && (step.Path == "" || isOnDrive(step.Path, c.Drive))
+	})
+	if i < 0 {
+		return errNothingToDo
+	}
+	end := s.causes[i].end
+	if end == nil {
+		return errImpossible
+	}
+	s.causes = slices.Delete(s.causes, i, i+1)
+	return end()
+}
+
+// insertDisk throws the old disk away, whatever it holds.
+func (s *Scene) insertDisk(h *Host, path string) error {
+	drives := h.listDrives()
+	i := slices.IndexFunc(drives, func(d *machines.Drive) bool { return isOnDrive(path, d) })
+	if i < 0 {
+		return fmt.Errorf("%s has no disk at %q", h.Name, path)
+	}
+	s.causes = slices.DeleteFunc(s.causes, func(c cause) bool {
+		return c.Drive == drives[i] && (c.action == checkDisk || c.action == freeSpace)
+	})
+	return drives[i].Replace(driveSize)
+}
+
+// paste runs a printed command. It may refuse, but it must be a complete command.
+func (s *Scene) paste(h *Host, command string) error {
+	const usageError, notFound = 2, 127
+	limit := fmt.Sprint(wait.Limit.Seconds())
+	words := append(h.Port.EnterCommand(), "timeout", limit, "sh", "-c", `PATH="$0:$PATH"; `+command, filepath.Dir(h.Binary))
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Dir, cmd.Env = h.Dir, h.Env
+	cluster.EndWithTest(cmd)
+	out, err := cmd.CombinedOutput()
+	switch code := cmd.ProcessState.ExitCode(); {
+	case err == nil:
+		s.log("  %.1000s", out)
+		return nil
+	case code == usageError || code == notFound:
+		return fmt.Errorf("%s: %w: %s", command, err, out)
+	}
+	return fmt.Errorf("%w: %w: %.1000s", errImpossible, err, out)
+}
