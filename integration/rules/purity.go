@@ -9,7 +9,7 @@ import (
 
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
-	"internal/featurelevel", "internal/fork", "internal/identities", "internal/pbversion", "internal/text", "protocol", "protocol/access",
+	"internal/featurelevel", "internal/fingerprint", "internal/fork", "internal/identities", "internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
 	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage",
 }
@@ -65,7 +65,7 @@ func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state",
-			"metaserver/schedule", "internal/featurelevel", "internal/identities", "internal/pbversion", "internal/text",
+			"metaserver/schedule", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}
