@@ -7,6 +7,7 @@
 //
 //   - machine has the disks and roles of one machine.
 //   - peers agrees on which machine bootstraps a cluster.
+//   - control carries commands from the same machine.
 //   - gateway is the listener around the S3 gateway.
 //   - systemd sends readiness messages.
 //   - lostlines counts log lines that could not be written.
@@ -29,6 +30,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -100,6 +102,7 @@ type runningServer struct {
 	logger      *slog.Logger
 	machine     *machine.Machine
 	gateway     *Gateway
+	control     control.Server
 	createdKeys []apply.Secret
 	// setupChanges are the changes made by applying Config.Setup through client.
 	setupChanges []apply.Change
@@ -142,6 +145,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.withdrawLogin()
+	defer s.control.Close()
 	storing, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
 	group, serving := errgroup.WithContext(ctx)
 	group.Go(func() error { return explainMachinePort(s.machine.Run(storing)) })
@@ -256,7 +260,13 @@ func (s *runningServer) shareLogin(text []byte) {
 	if s.cfg.Machine.Keys.Root != nil {
 		encrypted = s.machine.Folders()
 	}
-	switch path, isExposed, err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text, encrypted); {
+	path, isExposed, err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text, encrypted)
+	if err == nil {
+		if err := s.control.Listen(path); err != nil {
+			s.logger.Warn("`ashlar disk forget` cannot reach this server; set XDG_CONFIG_HOME to a short path on a local file system", "error", err)
+		}
+	}
+	switch {
 	case isExposed:
 		s.logger.Warn("the login for commands is not encrypted, and is on a data disk: whoever gets that disk can use the cluster; move the home folder of this user to another disk", "file", path)
 	case err != nil && encrypted != nil: // commands cannot read the login on an encrypted disk
