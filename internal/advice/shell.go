@@ -39,3 +39,11 @@ func quote(word string) string {
 	}
 	return `"$(printf '` + format.String() + `')"`
 }
+
+// WithName returns the arguments of a command that ends with a name, which must not be taken for a flag.
+func WithName(name string, args ...string) []string {
+	if strings.HasPrefix(name, "-") {
+		args = append(args, "--")
+	}
+	return append(args, name)
+}

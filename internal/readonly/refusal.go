@@ -17,7 +17,7 @@ import (
 const prefix = "the store serves only reads, because "
 
 // Next is what an operator can do.
-const Next = "repair or mount the disk, and writes resume by themselves; the log of `ashlar server` names it, and says what to do if it is lost"
+const Next = "repair or mount the disk, and writes resume by themselves; `ashlar doctor` on that machine names it, and says what to do if it is lost"
 
 // Refuse returns the error for a write. Anybody may see cause, so it must name no folder or address.
 func Refuse(cause string) error { return protocol.Errorf(protocol.Unavailable, "%s", prefix+cause) }

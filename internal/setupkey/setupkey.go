@@ -4,8 +4,6 @@ package setupkey
 
 import (
 	"crypto/sha256"
-	"fmt"
-	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -20,12 +18,4 @@ const FirstName, ReplacedName = "first key", "replaced first key"
 func DeriveID(cluster protocol.ID, name string) string {
 	sum := sha256.Sum256([]byte("ashlar setup key 1\x00" + cluster.String() + name))
 	return access.MakeID([10]byte(sum[:]))
-}
-
-// AdviseOnReplaced says what to do about a key that has ReplacedName.
-func AdviseOnReplaced(id string) string {
-	if strings.ContainsAny(id, "$&;|<>()*?[]{}#~!`\\") { // An id has no quotes.
-		id = "'" + id + "'"
-	}
-	return fmt.Sprintf("revoke it with `ashlar key revoke %s`, or keep it with `ashlar key set %[1]s --name NAME`", id)
 }

@@ -159,10 +159,23 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 		return nil, err
 	}
 	facts.Releases = a.listReleases(ctx, status)
+	a.addDiskFacts(&facts)
 	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
 	return &pb.FindingsAnswer{
 		Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion(), Release: release.Name(), Exports: facts.Exports,
 	}, nil
+}
+
+func (a *API) addDiskFacts(facts *findings.Facts) {
+	facts.DiskPaths, facts.FailedDisks = map[uint32]string{}, map[uint32][]*pb.DiskStatus{}
+	for _, n := range facts.Nodes {
+		id := n.GetNode().GetNode()
+		seen := a.cfg.Observed(protocol.NodeID(id))
+		facts.FailedDisks[id] = seen.FailedDisks
+		if len(seen.Disks) == 1 && len(seen.FailedDisks) == 0 {
+			facts.DiskPaths[id] = seen.Disks[0].GetPath()
+		}
+	}
 }
 
 // unguardedNodes returns the addresses of the blockservers that report that they do not require block access tokens. It

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -70,6 +71,8 @@ type Sighting struct {
 	Devices []uint64
 	// Disks holds the reported status of the node's working data folders. The entries must not be modified.
 	Disks []*pb.DiskStatus
+	// FailedDisks holds that of the other data folders.
+	FailedDisks []*pb.DiskStatus
 	// SealsClaims means that the node authenticates its write acknowledgements with a MAC (package access).
 	SealsClaims bool
 	// LacksPieces is set if the node has responded, and its release does not support erasure coding operations.
@@ -104,6 +107,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces, s.ParityFormat, s.Release = !st.GetMakesPieces(), st.GetParityFormat(), st.GetRelease()
 	s.supportedLevel = st.GetSupportedLevel()
+	s.FailedDisks = nil
 	s.updateEncryption(st)
 	for _, d := range st.GetDisks() {
 		if d.GetShared() {
@@ -124,6 +128,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 			s.Scrub.Add(d.GetScrub())
 		} else {
 			s.BadDisks++
+			s.FailedDisks = append(s.FailedDisks, d)
 		}
 	}
 }
@@ -154,7 +159,7 @@ func checkDisks(st *pb.BlockserverStatus) error {
 	if len(st.GetDisks()) == 0 {
 		return nil
 	}
-	return protocol.Errorf(protocol.Disk, "none of its disks works: %s; `ashlar disk list` shows all", st.GetDisks()[0].GetFailure())
+	return protocol.Errorf(protocol.Disk, advice.SilenceDisk+"%s; `ashlar disk list` shows all", st.GetDisks()[0].GetFailure())
 }
 
 // sight is the observed health of all nodes. Its zero value is empty.
@@ -276,7 +281,7 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 	}
 	if n := protocol.NodeID(st.GetNode()); err == nil && st.GetRegistered() && n != p.node {
 		err = protocol.Errorf(protocol.NotFound,
-			"node %s responds at the address of node %s; start the right one there, or if the new one replaces it: `ashlar node remove %s`", n, p.node, p.node)
+			"node %s responds at the address of node %s; "+advice.SilenceReplaced, n, p.node)
 	}
 	if err == nil {
 		err = checkDisks(st)

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -11,7 +12,7 @@ import (
 const maxWhySilent = 1 << 10
 
 // WhySilent returns why a server counts as unreachable, followed by "; " and a remedy. err is the error of a request to
-// the server. The result is empty if no response came at all.
+// the server. The result is empty if err shows no cause.
 func WhySilent(err error) string {
 	why := explainSilence(err)
 	return strings.ToValidUTF8(why[:min(len(why), maxWhySilent)], "")
@@ -25,11 +26,11 @@ func explainSilence(err error) string {
 	case protocol.Unauthorized:
 		return "it refuses this metaserver: " + protocol.AsError(err).Detail
 	case protocol.WrongCluster:
-		return "a server of another cluster responds at its address; start the right one there"
+		return "a server of another cluster responds at its address; " + advice.SilenceReplaced
 	case protocol.Unsupported:
 		return "it runs another release, which this metaserver does not understand; install the same release everywhere"
 	case protocol.NotFound, protocol.Disk, protocol.Removed, protocol.PreconditionFailed:
 		return strings.TrimPrefix(protocol.AsError(err).Detail, "raft port: ")
 	}
-	return ""
+	return advice.ExplainSilence(err)
 }

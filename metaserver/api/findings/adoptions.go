@@ -1,8 +1,7 @@
 package findings
 
 import (
-	"strings"
-
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -10,8 +9,11 @@ import (
 // interrupted.
 func (j *judge) noteAdoptions() {
 	if n := len(j.Adopting); n > 0 {
-		j.add(note, "adoption-unfinished",
-			"`ashlar s3 adopt "+strings.Join(j.Adopting[:min(n, maxNamed)], " ")+"` finishes it; so does a gateway of this release, within an hour",
+		next := steps{
+			advice.Run("finish it", append([]string{"s3", "adopt"}, j.Adopting[:min(n, maxNamed)]...)...),
+			advice.Wait("or wait: a gateway of this release does that within an hour").Else(),
+		}
+		j.add(advice.AdoptionUnfinished, "", next,
 			"the adoption (migration of the S3 settings) of %s is not finished; until it is, gateways of earlier releases cannot change settings, tags or ACLs there",
 			text.Count(uint64(n), "bucket"))
 	}

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -26,8 +27,11 @@ func (j *judge) noteUnusableCapacity() {
 	}
 	// Use 49%, so that rounding does not trigger the finding at exactly one half.
 	if usable := perPlace * places; usable < capacity/100*49 {
-		j.add(note, "capacity-unusable",
-			"add a disk to the zone "+protocol.Quote(first.GetZone())+", or see whether `ashlar layout plan` finds a better layout",
+		next := steps{
+			advice.InsertDisk("add a disk to the zone "+protocol.Quote(first.GetZone()), "").On(j.hostOf(first)),
+			advice.Show("or look for a better layout", "layout", "plan").Else(),
+		}
+		j.add(advice.CapacityUnusable, "", next,
 			"copies can fill only %s of the %s of all nodes: they must be on different nodes and zones, so node %d is full first",
 			text.Size(usable), text.Size(capacity), first.GetNode())
 	}

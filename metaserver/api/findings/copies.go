@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -16,24 +17,30 @@ func (j *judge) judgeUnreadable() {
 		if j.Status.GetAtRiskAtMost() {
 			atLeast = "at least "
 		}
-		j.add(critical, "blocks-lost",
-			"`ashlar scrub damaged` lists them; `ashlar heal` repairs them from a second site, a disk that was given up, or the original files",
+		others := advice.Read("`ashlar heal` repairs them from a second site, a disk that was given up, or the original files").See("docs/recover/heal.md")
+		next := either(j.healFromExports(""), steps{advice.Show("keep all old disks, and list the damaged objects", "scrub", "damaged"), others})
+		j.add(advice.BlocksLost, "", next,
 			"%s%s no copy left: objects that need them are damaged", atLeast, countThatHave(lost, "block"))
 	}
 	unreadable := j.Status.GetUnreadableBlocks()
 	if unreadable <= lost {
 		return
 	}
-	next := "bring back the disks that are missing: `ashlar disk list`"
-	switch silent, broken := j.silentNodes(), j.brokenNodes(); {
-	case len(silent) > 0 && len(broken) > 0:
-		next = j.startAgain(silent) + "; " + next
-	case len(silent) > 0:
-		next = j.startAgain(silent)
-	case len(broken) == 0 && j.Status.GetAtRiskAtMost():
-		next = "the leader is still counting them"
+	r := j.reviveNodes(j.silentNodes())
+	for _, n := range j.brokenNodes() {
+		disks, _ := j.repairDisks(n.GetNode())
+		r.merge(disks)
 	}
-	j.add(critical, "blocks-unreadable", next+"; `ashlar scrub damaged` lists the objects",
+	switch {
+	case len(r.likely) > 0:
+	case j.Status.GetAtRiskAtMost():
+		r.likely = steps{advice.Wait("the leader is still counting them")}
+	default:
+		r.likely = steps{advice.Wait("wait until all blockservers have reported their disks"), advice.Show("see whether one is missing", "disk", "list")}
+	}
+	next := either(r.likely, r.possible, j.healFromExports("if the disks do not return, "),
+		append(r.replacement, advice.Show("list the objects", "scrub", "damaged")))
+	j.add(advice.BlocksUnreadable, "", next,
 		"%s%s no reachable copy: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
 }
 
@@ -67,7 +74,7 @@ func (j *judge) judgeCopies() {
 	}
 	why, next := j.whyTooFew()
 	if j.Status.GetPausedClasses()&(1<<classRedundancy) != 0 {
-		next = "re-replication is paused: `ashlar resync resume` continues it"
+		next = resume("re-replication is paused; resume it")
 	}
 	switch {
 	case lost > 0:
@@ -75,15 +82,15 @@ func (j *judge) judgeCopies() {
 	case j.Status.GetUnreadableBlocks() == 0 && j.leads:
 		why += "; all can still be read"
 	}
-	j.add(warning, "blocks-at-risk", next, "%s%s fewer copies than wanted%s", j.upTo(), countThatHave(missing, "block"), why)
+	j.add(advice.BlocksAtRisk, "", next, "%s%s fewer copies than wanted%s", j.upTo(), countThatHave(missing, "block"), why)
 }
 
-// whyTooFew returns two texts: why copies are missing, as the end of a sentence, and what
+// whyTooFew returns why copies are missing, as the end of a sentence, and what
 // the operator can do. Both are empty unless the leader responds, because only the leader
 // knows this.
-func (j *judge) whyTooFew() (why, next string) {
+func (j *judge) whyTooFew() (why string, next steps) {
 	if !j.leads {
-		return "", ""
+		return "", nil
 	}
 	silent, away := j.silentNodes(), 0
 	for _, n := range silent {
@@ -92,23 +99,28 @@ func (j *judge) whyTooFew() (why, next string) {
 		}
 	}
 	broken := j.brokenNodes()
-	next = "blocks are re-replicated automatically; `ashlar resync list` shows the work"
+	next = awaitWork("blocks are re-replicated automatically")
 	switch {
 	case len(silent) > 0:
 		why = ", because " + names(silent) + " " + doNotRespond(len(silent))
 		if away < len(silent) || !j.hasPlaceForCopies() {
-			next = j.startAgain(silent)
+			next = j.reviveNodes(silent).likely
 		}
 	case len(broken) > 0:
 		why = ", because of failed or missing disks on " + names(broken)
 	case !j.hasPlaceForCopies():
 		why, next = ", because there are too few blockservers", j.moreNodes()
 	case j.lacksNodesForOwnCopies():
-		why, next = ", because buckets ask for more copies than there are blockservers", "add blockservers"
+		why, next = ", because buckets ask for more copies than there are blockservers", steps{advice.InsertDisk("add blockservers", "")}
 	case j.lacksNodesForStripes():
-		why, next = ", because there are too few blockservers for their erasure code", moreNodesForCode
+		why, next = ", because there are too few blockservers for their erasure code", moreNodesForCode()
 	}
 	return why, next
+}
+
+// awaitWork returns the steps for a repair that needs no operator. flags select its class.
+func awaitWork(text string, flags ...string) steps {
+	return steps{advice.Wait(text), advice.Show("watch the work", append([]string{"resync", "list"}, flags...)...)}
 }
 
 // lacksNodesForOwnCopies reports whether any block requires more replicas than there are nodes. A block that cannot be

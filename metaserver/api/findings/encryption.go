@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -44,28 +45,31 @@ func (j *judge) judgeEncryption() {
 	case encrypted+declared == 0:
 		return
 	case len(plain) > 0:
-		j.add(warning, "plain-folders", "`ashlar cluster encrypt` replaces them by encrypted ones",
+		next := steps{advice.Run("replace them by encrypted ones", "cluster", "encrypt").See("docs/operate/encryption.md")}
+		j.add(advice.PlainFolders, "", next,
 			"only a part of the cluster is encrypted; these have unencrypted folders: %s", listServers(plain))
 	case !j.Status.GetEncryptionRequired():
-		j.add(note, "encryption-not-required", "`ashlar cluster set --encryption required`",
+		next := steps{advice.Run("require encryption, which cannot be undone", "cluster", "set", "--encryption", "required")}
+		j.add(advice.EncryptionNotRequired, "", next,
 			"all folders are encrypted, but an unencrypted server could still join, and S3 clients are refused SSE-S3")
 	}
 	if len(besideKey) > 0 {
-		j.add(warning, "root-key-on-data-disk",
-			"make a key on another disk with `ashlar root-key new`, and start once with it and --old-root-key-file; a deleted key can stay readable, so overwrite the disk before it leaves",
+		next := steps{advice.Read("make a key on another disk with `ashlar root-key new`, and start once with it and --old-root-key-file; a deleted key can stay readable, so overwrite the disk before it leaves")}
+		j.add(advice.RootKeyOnDataDisk, "", next,
 			"the root key is on the same disk as the data, so whoever gets that disk can read it: %s", listServers(besideKey))
 	}
 	switch {
 	case encrypted == 0:
 	case j.RecoveryKey == "":
-		j.add(warning, "root-key-only", "`ashlar cluster recovery-key` makes one; "+keepKeys,
+		next := steps{advice.Run("make one", "cluster", "recovery-key"), advice.Read(keepKeys)}
+		j.add(advice.RootKeyOnly, "", next,
 			"the cluster has no recovery key: if a root key is lost, the disks of its machine cannot be decrypted")
 	case len(withoutSlot) > 0:
-		j.add(warning, "no-recovery-slot",
-			"a running server updates its key files within a minute, or its log says why not; until then, keep the previous recovery key too",
+		next := steps{advice.Wait("a running server updates its key files within a minute, or its log says why not; until then, keep the previous recovery key too")}
+		j.add(advice.NoRecoverySlot, "", next,
 			"the recovery key that ends in %s does not open the folders of: %s", j.RecoveryKey, listServers(withoutSlot))
 	default:
-		j.add(note, "encryption-keys", keepKeys, "the disks open only with their root key, or with the recovery key that ends in %s", j.RecoveryKey)
+		j.add(advice.EncryptionKeys, "", steps{advice.Read(keepKeys)}, "the disks open only with their root key, or with the recovery key that ends in %s", j.RecoveryKey)
 	}
 }
 
@@ -75,14 +79,4 @@ func listServers(names []string) string {
 		list += fmt.Sprintf(", and %d more", more)
 	}
 	return list
-}
-
-// has reports whether a finding with this code was added.
-func (j *judge) has(code string) bool {
-	for _, f := range j.out {
-		if f.GetCode() == code {
-			return true
-		}
-	}
-	return false
 }

@@ -3,6 +3,7 @@ package findings
 import (
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -15,6 +16,7 @@ func (j *judge) judgeExports() {
 		}
 		target := text.QuoteIfNeeded(e.GetTarget())
 		next := "run the export by hand, or read `journalctl -u ashlar-export`; if the target is retired, run `ashlar export forget " + target + "`"
-		j.add(warning, "export-old", next, "no export to %s has completed for %s; there should be one every %s", target, text.Age(silent), text.Age(every))
+		j.add(advice.ExportOld, target, steps{advice.Read(next)},
+			"no export to %s has completed for %s; there should be one every %s", target, text.Age(silent), text.Age(every))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,12 +35,16 @@ func (j *judge) noteFeeds() {
 		}
 	}
 	if len(late) > 0 {
-		j.add(note, "feed-reader-behind",
-			fmt.Sprintf("start the reader again, or remove it with `ashlar feed release`; `ashlar feed show %s` says what it lacks", first),
+		next := steps{
+			advice.Show("see what the reader lacks", "feed", "show", first),
+			advice.Read("start it again, or remove it with `ashlar feed release`"),
+		}
+		j.add(advice.FeedReaderBehind, "", next,
 			"lifecycle rules keep object versions for readers that are behind: %s", nameSome(late, maxNamed))
 	}
 	if float64(j.FeedBytes) >= feedsNearlyFull*protocol.MaxFeedBytes {
-		j.add(note, "feeds-full", "give busy buckets a shorter time with `ashlar bucket set BUCKET --feed`; `ashlar feed show BUCKET` has the size of a feed",
+		next := steps{advice.Read("give busy buckets a shorter time with `ashlar bucket set --feed`; `ashlar feed show` has the size of a bucket's feed")}
+		j.add(advice.FeedsFull, "", next,
 			"the change feeds use %d%% of their limit; at the limit, the largest one loses events before their retention ends",
 			100*j.FeedBytes/protocol.MaxFeedBytes)
 	}

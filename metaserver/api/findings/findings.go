@@ -1,6 +1,6 @@
 // Package findings diagnoses the health of a cluster. From the facts that one metaserver knows,
 // it makes a list of what an operator should know. The worst finding comes first, and each
-// names the command that helps.
+// has the steps that fit its cause. Their kinds are rows of the table in internal/advice.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
@@ -10,17 +10,20 @@
 //
 // Invariants:
 //
-//   - A finding code keeps its meaning; new codes may be added.
+//   - No step gives up a disk that may hold the last copy of anything, and none that gives one up comes first.
 //   - Only block copies on reachable nodes and disks count towards redundancy.
 //   - Facts that only the leader observes are evaluated only if the responding server is the leader.
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -46,6 +49,9 @@ const (
 type Facts struct {
 	Status *pb.ClusterStatus
 	Nodes  []*pb.NodeInfo
+	// DiskPaths has the last known folder of each node with a single disk, and FailedDisks the disks that do not work.
+	DiskPaths   map[uint32]string
+	FailedDisks map[uint32][]*pb.DiskStatus
 	// ReadOnly says why the store serves only reads, or is empty.
 	ReadOnly string
 	// AutoLayout says that the leader adds joining nodes to the layout by itself.
@@ -147,7 +153,9 @@ type judge struct {
 	// nodes are the blockservers that were not removed. It is empty unless the leader responds,
 	// because only the leader observes them.
 	nodes []*pb.NodeInfo
-	out   []*pb.Finding
+	// running has the machines of `ashlar server` that respond.
+	running map[string]bool
+	out     []*pb.Finding
 }
 
 // List returns what an operator should know, the worst first. For a healthy cluster it
@@ -161,6 +169,7 @@ func List(f Facts) []*pb.Finding {
 	if j.leads {
 		j.nodes = slices.DeleteFunc(slices.Clone(f.Nodes), func(n *pb.NodeInfo) bool { return n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED })
 	}
+	j.running = j.findRunningMachines()
 	// Causes are listed before their consequences.
 	j.judgeService()
 	j.judgeMetadataRoom()
@@ -208,34 +217,50 @@ func List(f Facts) []*pb.Finding {
 	j.noteFullOwners()
 	j.noteFeeds()
 	j.judgeWebhooks()
-	slices.SortStableFunc(j.out, func(a, b *pb.Finding) int { return int(a.Severity) - int(b.Severity) })
+	advice.Sort(j.out)
 	return j.out
 }
 
-func (j *judge) add(severity pb.Finding_Severity, code, next, what string, args ...any) {
-	j.out = append(j.out, &pb.Finding{Severity: severity, Code: code, What: fmt.Sprintf(what, args...), Next: next})
+func (j *judge) add(kind *advice.Kind, subject string, next steps, what string, args ...any) *pb.Finding {
+	f := kind.New(subject, fmt.Sprintf(what, args...), next...)
+	j.out = append(j.out, f)
+	return f
 }
 
-const (
-	critical = pb.Finding_CRITICAL
-	warning  = pb.Finding_WARNING
-	note     = pb.Finding_NOTE
-)
+type steps = []advice.Step
+
+// either joins alternatives: each applies only if those before it do not help.
+func either(alternatives ...steps) (all steps) {
+	for _, next := range alternatives {
+		start := len(all)
+		all = append(all, next...)
+		if start > 0 && len(next) > 0 {
+			all[start] = all[start].Else()
+		}
+	}
+	return all
+}
 
 func (j *judge) judgeService() {
 	if why := j.Status.GetNotServing(); why != "" {
-		j.add(critical, "not-serving", "", "NOT SERVING: %s", why)
+		next := steps{advice.Show("find out which disks have the newest metadata, on a machine with a metaserver", "doctor").See("docs/recover/restore.md")}
+		j.add(advice.NotServing, "", next, "NOT SERVING: %s", why)
 	}
 	switch who := shortID(j.Status.GetAnsweredBy()); {
 	case j.ReadOnly != "":
-		j.add(critical, "only-reads", readonly.Next, "%s", j.ReadOnly)
+		j.add(advice.OnlyReads, "", steps{advice.CheckDisk(readonly.Next, "")}, "%s", j.ReadOnly)
 	case !j.led:
-		next := j.advise("start the metaservers that do not run; a leader needs more than half of them. If they are lost for good: `ashlar metaserver --recover-from-survivor`",
-			"start `ashlar server` on the machines where it does not run; a leader needs more than half of the voters; "+ifLostForGood)
-		j.add(critical, "no-leader", next,
+		last := j.advise("if there is still no leader, run `ashlar doctor` on each machine; if most voters are lost for good, `ashlar metaserver --recover-from-survivor` says what a recovery would lose",
+			"if there is still no leader, run `ashlar doctor` on each machine, where it checks the disks and links")
+		revive := j.reviveVoters().all()
+		if len(revive) == 0 {
+			revive = steps{advice.Wait("wait for the election")}
+		}
+		next := either(revive, steps{advice.Read(last).See("docs/recover/quorum.md")})
+		j.add(advice.NoLeader, "", next,
 			"there is no leader: nothing can be written. The rest is what metaserver %s knows", who)
 	case !j.leads:
-		j.add(note, "not-the-leader", "leave --stale out to ask the leader",
+		j.add(advice.NotTheLeader, "", steps{advice.Read("leave --stale out to ask the leader")},
 			"metaserver %s has responded, but it is not the leader and does not monitor the blockservers", who)
 	}
 }
@@ -245,13 +270,16 @@ func (j *judge) judgeMetadataRoom() {
 	if !j.leads {
 		return
 	}
-	const next = "delete objects, free space on that disk, or move the folder to a larger one"
 	if j.Refused != "" {
-		j.add(critical, "metadata-full", next, "new objects are refused: %s", j.Refused)
+		next := steps{
+			advice.FreeSpace("free space on that disk, or move the folder to a larger one", ""),
+			advice.Read("or delete objects that you no longer need").Else(),
+		}
+		j.add(advice.MetadataFull, "", next, "new objects are refused: %s", j.Refused)
 	}
 	for _, m := range j.Status.GetMembers() {
 		if left, found := j.WithoutRoom[m.GetId()]; found {
-			j.add(warning, "metaserver-full", "free space on that disk, or move the folder to a larger one; then it catches up",
+			j.add(advice.MetaserverFull, memberSubject(m), steps{freeMetadataSpace(m)},
 				"metaserver %s (%s) has almost no space left, and may stay behind: %s", shortID(m.GetId()), m.GetClientAddress(), left)
 		}
 	}
@@ -260,11 +288,12 @@ func (j *judge) judgeMetadataRoom() {
 func (j *judge) judgeSyncs() {
 	for _, m := range j.Status.GetMembers() {
 		if sync := j.Syncs[m.GetId()]; sync > MaxSync {
-			j.add(warning, "disk-slow", "look at that disk, and at what else uses it; the log and the data of a metaserver need a fast disk",
+			next := steps{advice.Read("look at that disk, and at what else uses it; the log and the data of a metaserver need a fast disk").On(hostOfMember(m))}
+			j.add(advice.DiskSlow, memberSubject(m), next,
 				"the disk of metaserver %s (%s) takes %s for each write of the log", shortID(m.GetId()), m.GetClientAddress(), sync.Round(time.Millisecond))
 		}
 		if why := j.HandedOver[m.GetId()]; why != "" {
-			j.add(note, "handed-over", "", "metaserver %s (%s) handed leadership over, %s", shortID(m.GetId()), m.GetClientAddress(), why)
+			j.add(advice.HandedOver, memberSubject(m), nil, "metaserver %s (%s) handed leadership over, %s", shortID(m.GetId()), m.GetClientAddress(), why)
 		}
 	}
 }
@@ -272,13 +301,12 @@ func (j *judge) judgeSyncs() {
 // judgeClocks compares every clock with the median, so that it finds the wrong one, even if
 // that is the leader's. With only two clocks, nobody knows which is right.
 func (j *judge) judgeClocks() {
-	const next = "set the clock of that machine, and synchronize it with NTP"
 	switch len(j.Clocks) {
 	case 0, 1:
 		return
 	case 2:
 		if off := (j.Clocks[0].Ahead - j.Clocks[1].Ahead).Abs(); off > MaxClockDifference {
-			j.add(warning, "clock-wrong", next, "the clocks of %s and %s differ by %s", j.Clocks[0].Server, j.Clocks[1].Server, off.Round(time.Second))
+			j.add(advice.ClockWrong, "", steps{j.setClock(j.Clocks[0]), j.setClock(j.Clocks[1])}, "the clocks of %s and %s differ by %s", j.Clocks[0].Server, j.Clocks[1].Server, off.Round(time.Second))
 		}
 		return
 	}
@@ -290,9 +318,26 @@ func (j *judge) judgeClocks() {
 			off, way = -off, "behind"
 		}
 		if off > MaxClockDifference {
-			j.add(warning, "clock-wrong", next, "the clock of %s is %s %s the others", c.Server, off.Round(time.Second), way)
+			j.add(advice.ClockWrong, c.Server, steps{j.setClock(c)}, "the clock of %s is %s %s the others", c.Server, off.Round(time.Second), way)
 		}
 	}
+}
+
+// setClock returns the step for the machine of c, whose name ends with its address.
+func (j *judge) setClock(c Clock) advice.Step {
+	_, address, _ := strings.Cut(strings.TrimSuffix(c.Server, ")"), "(")
+	host := hostport.Host(address)
+	for _, m := range j.Status.GetMembers() {
+		if m.GetClientAddress() == address {
+			host = hostOfMember(m)
+		}
+	}
+	for _, n := range j.Nodes {
+		if n.GetNode().GetAddress() == address {
+			host = j.hostOf(n.GetNode())
+		}
+	}
+	return advice.SetClock("set the clock of " + host + ", and synchronize it with NTP").On(host)
 }
 
 // judgeBackup reports metadata backups that are missing or too old. If there is no backup yet, a new leader gets a
@@ -305,19 +350,19 @@ func (j *judge) judgeBackup() {
 	age := j.Now.Sub(time.UnixMilli(made))
 	if every <= 0 {
 		if made != 0 && age > MaxAgeWithoutBackups {
-			j.add(note, "backup-off", "start "+j.advise("the metaservers", "`ashlar server`")+" without `--backup-every 0`",
+			next := steps{advice.Read("start " + j.advise("the metaservers", "`ashlar server`") + " without `--backup-every 0`")}
+			j.add(advice.BackupOff, "", next,
 				"the last backup of the metadata is %s old, and metaserver %s makes none", text.Age(age), shortID(j.Status.GetAnsweredBy()))
 		}
 		return
 	}
-	next := fmt.Sprintf("the leading metaserver tries again every %s, and its log says why that fails; `ashlar cluster backup FILE` makes one by hand",
-		text.Age(every/10))
+	next := steps{j.makeBackup()}
 	late := every + max(every, MinBackupDelay)
 	switch {
 	case made != 0 && age > late:
-		j.add(warning, "backup-old", next, "the last backup of the metadata is %s old; there should be one every %s", text.Age(age), text.Age(every))
+		j.add(advice.BackupOld, "", next, "the last backup of the metadata is %s old; there should be one every %s", text.Age(age), text.Age(every))
 	case made == 0 && j.Led > late:
-		j.add(warning, "backup-missing", next, "the metadata was never backed up; there should be a backup every %s", text.Age(every))
+		j.add(advice.BackupMissing, "", next, "the metadata was never backed up; there should be a backup every %s", text.Age(every))
 	}
 }
 
@@ -327,7 +372,8 @@ func (j *judge) judgePinnedGarbage() {
 	if j.BackupFailure == "" || !j.leads {
 		return
 	}
-	j.add(warning, "backup-holds-garbage", "remove that cause; then `ashlar gc run` makes a backup and frees the space",
+	next := steps{advice.Run("remove that cause; then make a backup and free the space", "gc", "run")}
+	j.add(advice.BackupHoldsGarbage, "", next,
 		"garbage collection waits for a new backup of the metadata (%s unreferenced), and the last attempt failed: %s",
 		text.Count(j.Status.GetCounters().GetUnreferencedBlocks(), "block"), j.BackupFailure)
 }
@@ -335,7 +381,8 @@ func (j *judge) judgePinnedGarbage() {
 // judgeKeys reports access keys that restrict nobody, because clients can connect without them.
 func (j *judge) judgeKeys() {
 	if j.OptionalKeys > 0 {
-		j.add(warning, "keys-not-required", "give each program with a client login a key, then start each metaserver with `--require-keys`",
+		next := steps{advice.Read("give each program with a client login a key, then start each metaserver with `--require-keys`")}
+		j.add(advice.KeysNotRequired, "", next,
 			"the cluster has %s, but metaserver %s does not require one: a program with a client login can leave its key out, and then read, write and delete all objects",
 			text.Count(uint64(j.OptionalKeys), "key"), shortID(j.Status.GetAnsweredBy()))
 	}
@@ -345,27 +392,29 @@ func (j *judge) judgeKeys() {
 // versions.
 func (j *judge) judgeBreakGlass() {
 	if left := time.UnixMilli(j.Status.GetLocks().GetLastResortUntilUnixMs()).Sub(j.Now); left > 0 {
-		j.add(warning, "last-resort", "`ashlar audit --kind last-resort` shows who began it; `ashlar cluster last-resort --dir DIR --end` ends it",
+		next := steps{
+			advice.Show("see who began it", "audit", "--kind", "last-resort"),
+			advice.Read("`ashlar cluster last-resort --end` ends it, with the folder of a metaserver as --dir"),
+		}
+		j.add(advice.LastResort, "", next,
 			"break-glass mode (last-resort) is active for %s: operators can lower the replication factor and accept the loss of locked versions", text.Age(left))
 	}
 }
 
 // noteRecoveryKey says if the newest backup cannot bring back the certificates and keys of the cluster.
 func (j *judge) noteRecoveryKey() {
-	next := "`ashlar cluster backup FILE` makes a backup with them"
-	if j.BackupEvery > 0 {
-		next = fmt.Sprintf("the next backup has them, at the latest in %s; ", text.Age(j.BackupEvery)) + next
-	}
+	next := steps{j.makeBackup()}
 	switch {
-	case j.has("root-key-only"):
+	case slices.ContainsFunc(j.out, advice.RootKeyOnly.Is):
 	case j.RecoveryKey == "" && j.MakesCertificates:
-		j.add(note, "no-recovery-key", "`ashlar cluster recovery-key` makes one",
+		next := steps{advice.Run("make one, and keep it outside the cluster", "cluster", "recovery-key")}
+		j.add(advice.NoRecoveryKey, "", next,
 			"the cluster has no recovery key: if all metaservers are lost, a backup does not bring back its certificates and keys")
 	case j.RecoveryKey == j.BackupKey || j.Status.GetLastBackupUnixMs() == 0:
 	case j.BackupKey == "":
-		j.add(note, "backup-without-secrets", next, "the last backup of the metadata does not have the certificates and keys of the cluster")
+		j.add(advice.BackupWithoutSecrets, "", next, "the last backup of the metadata does not have the certificates and keys of the cluster")
 	default:
-		j.add(note, "backup-needs-old-key", next,
+		j.add(advice.BackupNeedsOldKey, "", next,
 			"the certificates and keys in the last backup of the metadata need the old recovery key, which ends in %s", j.BackupKey)
 	}
 }
@@ -376,10 +425,11 @@ func (j *judge) noteAuthority() {
 	switch waits := change.GetWaitsFor(); {
 	case change == nil || !j.leads:
 	case len(waits) > 0:
-		j.add(note, "new-authority", "start them if they do not run; remove those that will not return",
+		j.add(advice.NewAuthority, "", steps{advice.Read("start them if they do not run")},
 			"the CA is being replaced, and %d servers do not use the new one yet: %s", len(waits), strings.Join(waits[:min(len(waits), 5)], ", "))
 	case change.GetComplete() && change.GetKeepOld():
-		j.add(note, "old-authority", "`ashlar certificate replace-authority` ends this",
+		next := steps{advice.Run("stop trusting the old one", "certificate", "replace-authority")}
+		j.add(advice.OldAuthority, "", next,
 			"all servers use the new CA of the certificates, and clients may still use the old one")
 	}
 }
@@ -388,7 +438,8 @@ func (j *judge) noteAuthority() {
 // it.
 func (j *judge) notePasses() {
 	if n := len(j.Unguarded); n > 0 && j.leads {
-		j.add(note, "no-passes", "if this lasts, give every metaserver the same file ashlar-secrets.key, and upgrade all servers",
+		next := steps{advice.Read("if this lasts, give every metaserver the same file ashlar-secrets.key, and upgrade all servers")}
+		j.add(advice.NoPasses, "", next,
 			"clients that know the hash of a block can read it without a block access token (pass) from %s: %s",
 			text.Count(uint64(n), "blockserver"), strings.Join(j.Unguarded[:min(n, 5)], ", "))
 	}
@@ -397,10 +448,10 @@ func (j *judge) notePasses() {
 func (j *judge) noteRefusedJoins() {
 	for _, r := range j.RefusedJoins {
 		why, next, _ := strings.Cut(r.Why, "; ")
-		if j.countLost() > 0 && strings.HasSuffix(why, " was removed") {
-			next = "do not empty its disks yet: `ashlar heal --from-disk DIR` repairs damaged objects from them"
+		if (j.countLost() > 0 || j.mayLackLastCopy()) && strings.Contains(why, " was removed") {
+			next = "do not empty its disks yet: `ashlar heal --from-disk` repairs damaged objects from them"
 		}
-		j.add(note, "join-refused", next, "a %s was refused %s ago: %s", r.Server, text.Age(j.Now.Sub(r.At)), why)
+		j.add(advice.JoinRefused, r.Server, steps{advice.Read(cmp.Or(next, "its log says more"))}, "a %s was refused %s ago: %s", r.Server, text.Age(j.Now.Sub(r.At)), why)
 	}
 }
 
@@ -426,12 +477,16 @@ func (j *judge) notePauses() {
 	if len(paused) == 0 {
 		return
 	}
-	next := "`ashlar resync resume " + strings.Join(paused, " ") + "`"
-	if j.Status.GetPausedClasses()&(1<<classDelete) != 0 {
-		next = "`ashlar gc resume`"
+	next := resume("resume it", paused...)
+	switch {
+	case j.Status.GetLocks().GetRestored():
+		next = steps{advice.Read("the restored metadata may lack locked versions. If no newer backup exists, turn on break-glass mode with `ashlar cluster last-resort`, then run `ashlar gc resume`").See("docs/recover/restore.md")}
+	case j.Status.GetPausedClasses()&(1<<classDelete) != 0:
+		next = steps{advice.Run("resume it, unless you have restored the metadata and still miss objects", "gc", "resume")}
 	}
-	if j.Status.GetLocks().GetRestored() {
-		next = "the restored metadata may lack locked versions. If no newer backup exists: `ashlar cluster last-resort --dir DIR --yes`, then `ashlar gc resume`"
-	}
-	j.add(note, "paused", next, "background work is paused: %s", strings.Join(paused, ", "))
+	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(paused, ", "))
+}
+
+func resume(text string, classes ...string) steps {
+	return steps{advice.Run(text, append([]string{"resync", "resume"}, classes...)...)}
 }

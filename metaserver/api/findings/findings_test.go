@@ -8,12 +8,14 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+const critical, warning, note = pb.Finding_CRITICAL, pb.Finding_WARNING, pb.Finding_NOTE
+
 var now = time.Unix(1_800_000_000, 0)
 
 func ago(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
 
 func reachableNode(n uint32) *pb.NodeInfo {
-	return &pb.NodeInfo{Node: &pb.BlockNode{Node: n, Address: "x:" + string(rune('0'+n)), State: pb.NodeState_NODE_STATE_UP, Reachable: true}}
+	return &pb.NodeInfo{Node: &pb.BlockNode{Node: n, Address: "x:" + string(rune('0'+n)), State: pb.NodeState_NODE_STATE_UP, Reachable: true, Answered: true}}
 }
 
 func healthyFacts() Facts {
@@ -293,6 +295,7 @@ func TestList(t *testing.T) {
 		c.spoil(&f)
 		var hit *pb.Finding
 		for _, one := range List(f) {
+			checkSteps(t, one)
 			if one.Code == c.code {
 				hit = one
 				break

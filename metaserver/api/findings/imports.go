@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/text"
 )
@@ -29,21 +30,32 @@ func (j *judge) noteImports() {
 		}
 	}
 	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
-		j.add(warning, "import-incomplete",
-			"the same `ashlar import`, without --quick, lists everything that is missing and copies what it can; differences found by --verify are reported until --verify passes; `ashlar import --forget BUCKET` accepts the rest",
+		next := steps{
+			advice.Read("the same `ashlar import`, without --quick, lists everything that is missing and copies what it can; differences found by --verify are reported until --verify passes"),
+			advice.Run("if you do not need the rest, accept that", "import", "--forget", buckets[0]).Else(),
+		}
+		j.add(advice.ImportIncomplete, "", next,
 			"the import into %s has left something out: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), problem)
 	}
 	if buckets := slices.Compact(warned); len(buckets) > 0 {
-		j.add(note, "import-warned", "the same `ashlar import` with --dry-run lists the warnings; `ashlar import --forget BUCKET` accepts them",
+		next := steps{
+			advice.Read("the same `ashlar import` with --dry-run lists the warnings"),
+			advice.Run("then accept them", "import", "--forget", buckets[0]),
+		}
+		j.add(advice.ImportWarned, "", next,
 			"the import into %s has ended with warnings: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), caution)
 	}
 	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] }); len(buckets) > 0 {
-		j.add(note, "import-unfinished", "if it is not running, the same `ashlar import` resumes it; `ashlar import --forget BUCKET` gives it up",
+		next := steps{
+			advice.Read("if it is not running, the same `ashlar import` resumes it"),
+			advice.Run("or give it up", "import", "--forget", buckets[0]).Else(),
+		}
+		j.add(advice.ImportUnfinished, "", next,
 			"the import into %s is not finished: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
 	if buckets := j.ClosedBuckets; len(buckets) > 0 {
-		j.add(note, "import-closed",
-			"if it is not running, repeat the same `ashlar import`, which finishes each bucket or says why it stays closed; or delete the bucket",
+		next := steps{advice.Read("if it is not running, repeat the same `ashlar import`, which finishes each bucket or says why it stays closed; or delete the bucket")}
+		j.add(advice.ImportClosed, "", next,
 			"the import of an export has closed %s to all but operators: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
 }

@@ -3,6 +3,7 @@ package findings
 import (
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -18,10 +19,12 @@ func (j *judge) judgeInventories() {
 		switch age := j.Now.Sub(time.UnixMilli(b.GetInventoryUnixMs())); {
 		case !b.GetReachable() || b.GetInventoryUnixMs() == 0:
 		case b.GetInventoryProblem() != "":
-			j.add(warning, "inventory-stuck", "`ashlar disk list` shows its disks; check them and their file systems",
+			next := steps{advice.Show("check its disks and their file systems", "disk", "list")}
+			j.add(advice.InventoryStuck, nodeSubject(b), next,
 				"%s cannot list its files, so missing ones go unnoticed: %s", nodeName(b), b.GetInventoryProblem())
 		case age > inventoryWithin:
-			j.add(warning, "inventory-late", "see whether it restarts often or has a slow disk; `ashlar verify` compares all files now",
+			next := steps{advice.Read("see whether it restarts often or has a slow disk"), advice.Run("compare all files now", "verify")}
+			j.add(advice.InventoryLate, nodeSubject(b), next,
 				"%s has not listed all its files for %s, so missing ones go unnoticed", nodeName(b), text.Age(age))
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -53,17 +55,21 @@ func (j *judge) judgeQuorum() {
 			}
 		}
 	}
-	const code, what = "no-spare-metaserver", "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
+	const what = "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
 	switch needed := voters/2 + 1; {
 	case responding != needed:
 	case responding < voters:
-		j.add(warning, code, "start those that do not respond", what, responding, voters, needed)
+		j.add(advice.NoSpareMetaserver, "", j.reviveVoters().all(), what, responding, voters, needed)
 	case j.countMachines() >= spareMachines:
-		next := j.advise("start another one: `ashlar metaserver --join`",
-			"`ashlar server` adds voters on three machines by itself; if this lasts, its log says why")
-		j.add(warning, code, next, what, responding, voters, needed)
+		next := advice.Read("start another one with `ashlar metaserver --join`")
+		if j.isRunByServer() {
+			next = advice.Wait("`ashlar server` adds voters on three machines by itself; if this lasts, its log says why")
+		}
+		j.add(advice.NoSpareMetaserver, "", steps{next}, what, responding, voters, needed)
 	case !j.isRunByServer():
-		j.add(note, code, "with three machines, run one on each: `ashlar metaserver --join`", what, responding, voters, needed)
+		next := advice.Read("with three machines, run one on each: `ashlar metaserver --join`")
+		f := j.add(advice.NoSpareMetaserver, "", steps{next}, what, responding, voters, needed)
+		f.Severity = pb.Finding_NOTE
 	}
 }
 
@@ -72,21 +78,16 @@ func (j *judge) judgeMembers() {
 		if !m.GetSilent() {
 			continue
 		}
-		silence, next := j.silence(m.GetSilentSinceUnixMs(), m.GetWhySilent())
-		if _, found := j.WithoutRoom[m.GetId()]; found {
-			next = "free space on its disk; then start it again if it does not run"
-		}
-		switch {
-		case m.GetMachine() != "":
-			next = cmp.Or(next, "see that `ashlar server` runs on "+m.GetMachine()+", and that its disks are mounted") + "; " + ifLostForGood
-		case j.led:
-			next = cmp.Or(next, "start it again") + "; if it will not return: `ashlar member remove " + m.GetId() + "`"
-		default:
-			next = cmp.Or(next, "start it again") + "; nothing can remove it without a leader"
-		}
-		j.add(warning, "metaserver-silent", next, "metaserver %s (%s) %s", shortID(m.GetId()), m.GetClientAddress(), silence)
+		what, evidence := j.describeSilence(j.describeSilentMember(m))
+		f := j.add(advice.MetaserverSilent, memberSubject(m), j.reviveMember(m).all(), "metaserver %s (%s) %s", shortID(m.GetId()), m.GetClientAddress(), what)
+		f.Evidence = evidence
 	}
 }
 
-// ifLostForGood is the advice for a disk or a machine of `ashlar server` that will not return.
-const ifLostForGood = "if a disk or a machine is lost for good: `ashlar server --lost`"
+func hostOfMember(m *pb.MetaMember) string {
+	return cmp.Or(m.GetMachine(), hostport.Host(m.GetClientAddress()))
+}
+
+func freeMetadataSpace(m *pb.MetaMember) advice.Step {
+	return advice.FreeSpace("free space on the disk of metaserver "+shortID(m.GetId())+", or move its folder to a larger one; then it catches up", "").On(hostOfMember(m))
+}

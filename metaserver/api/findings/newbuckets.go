@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,9 +47,9 @@ func findAutoCode(status *pb.ClusterStatus) protocol.Code {
 // operator has asked for the best code that the nodes allow.
 func (j *judge) judgeNewBuckets() {
 	asked := j.Status.GetNewBuckets()
-	severity, code, next := warning, protocol.Code(asked.GetCode()), "add disks or machines, or choose another --code for `ashlar cluster set` and `ashlar server`"
+	severity, code, next := pb.Finding_WARNING, protocol.Code(asked.GetCode()), "add disks or machines, or choose another --code for `ashlar cluster set` and `ashlar server`"
 	if asked.GetAutoCode() {
-		severity, code, next = note, findAutoCode(j.Status), "add disks or machines"
+		severity, code, next = pb.Finding_NOTE, findAutoCode(j.Status), "add disks or machines"
 	}
 	why := WhyCodeDoesNotFit(asked, j.Status)
 	isUsed := slices.ContainsFunc(j.Codes, func(use *pb.CodeUse) bool { return use.GetCode() == uint32(code) })
@@ -57,8 +58,8 @@ func (j *judge) judgeNewBuckets() {
 			len(j.Codes), code), "choose one of them with `ashlar cluster set --code`"
 	}
 	if why != "" {
-		j.add(severity, "code-not-in-force",
-			next+"; buckets that are created meanwhile keep their copies until `ashlar bucket set BUCKET --code CODE --code-writes on`",
-			"new buckets get copies, because %s", why)
+		later := advice.Read("buckets that are created meanwhile keep their copies until you give them --code and `--code-writes on` with `ashlar bucket set`")
+		f := j.add(advice.CodeNotInForce, "", steps{advice.Read(next), later}, "new buckets get copies, because %s", why)
+		f.Severity = severity
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -28,22 +29,23 @@ func (j *judge) judgeWrites() {
 		}
 	}
 	quorum := int(j.Status.GetQuorum())
-	var why, next string
+	var why string
+	var next steps
 	switch {
 	case j.isQuorum(left):
 		return
 	case !j.isQuorum(j.nodes):
 		why, next = fmt.Sprintf("the cluster has %d", len(j.nodes)), j.moreNodes()
 	case j.isQuorum(append(left, silent...)):
-		why, next = names(silent)+" "+doNotRespond(len(silent)), j.startAgain(silent)
+		why, next = names(silent)+" "+doNotRespond(len(silent)), j.reviveNodes(silent).all()
 	default:
-		why, next = "there is no free space on "+names(full), freeSpace
+		why, next = "there is no free space on "+names(full), j.freeSpace(full...)
 	}
 	needs := text.Count(uint64(quorum), "blockserver")
 	if zones := j.Status.GetQuorumZones(); zones > 1 {
 		needs += fmt.Sprintf(" in %d zones", zones)
 	}
-	j.add(critical, "no-write-quorum", next, "new blocks cannot be stored: a write needs %s, and %s", needs, why)
+	j.add(advice.NoWriteQuorum, "", next, "new blocks cannot be stored: a write needs %s, and %s", needs, why)
 }
 
 func (j *judge) isQuorum(nodes []*pb.NodeInfo) bool {
@@ -54,7 +56,15 @@ func (j *judge) isQuorum(nodes []*pb.NodeInfo) bool {
 	return len(nodes) >= int(j.Status.GetQuorum()) && len(zones) >= int(j.Status.GetQuorumZones())
 }
 
-const freeSpace = "add disks or blockservers; or delete objects, and free their space at once with `ashlar gc run`"
+func (j *judge) freeSpace(full ...*pb.NodeInfo) (next steps) {
+	for _, n := range full[:min(len(full), maxNamed)] {
+		path, host := j.DiskPaths[n.GetNode().GetNode()], j.hostOf(n.GetNode())
+		disk := cmp.Or(path, "the disks of blockserver "+numberOf(n.GetNode())) + " on " + host
+		next = append(next, advice.FreeSpace("move the files of other programs off "+disk, path).On(host))
+	}
+	return either(next, steps{advice.InsertDisk("or add disks or blockservers", "")},
+		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")})
+}
 
 // judgeNodes reports blockservers that are unreachable or lack a disk, and a cluster with too few blockservers.
 func (j *judge) judgeNodes() {
@@ -68,8 +78,9 @@ func (j *judge) judgeNodes() {
 		}
 		j.judgeLatency(b)
 		if bad := b.GetBadDisks(); bad > 0 {
-			j.add(warning, "disk-failed", "`ashlar disk list` shows which, and why; see \"A disk died\" in the documentation",
-				"%s runs without %s that failed or is missing", nodeName(b), text.Count(uint64(bad), "disk"))
+			r, evidence := j.repairDisks(b)
+			f := j.add(advice.DiskFailed, nodeSubject(b), r.all(), "%s runs without %s that failed or is missing", nodeName(b), text.Count(uint64(bad), "disk"))
+			f.Evidence = evidence
 		}
 	}
 	if placed := j.countPlaced(); placed < j.Status.GetRedundancy() {
@@ -77,7 +88,7 @@ func (j *judge) judgeNodes() {
 		if placed == 1 {
 			verb = "is"
 		}
-		j.add(warning, "too-few-blockservers", j.moreNodes(), "there %s %s for %d copies of each block",
+		j.add(advice.TooFewBlockservers, "", j.moreNodes(), "there %s %s for %d copies of each block",
 			verb, text.Count(uint64(placed), "blockserver"), j.Status.GetRedundancy())
 	}
 }
@@ -86,10 +97,12 @@ func (j *judge) judgeNodes() {
 func (j *judge) judgeLatency(b *pb.BlockNode) {
 	switch {
 	case b.GetSlow():
-		j.add(warning, "disk-slow", "check its SMART data, its cable, and what else uses it; if it is failing, see \"A disk is slow\" in the documentation",
+		next := steps{advice.Read("check its SMART data, its cable, and what else uses it").On(j.hostOf(b)).See("docs/recover/disk.md")}
+		j.add(advice.DiskSlow, nodeSubject(b), next,
 			"%s has a slow disk: %s; reads and writes avoid it where they can", nodeName(b), b.GetWhySlow())
 	case b.GetWhySlow() != "":
-		j.add(note, "disks-slow", "check what else uses the disks, and their SMART data",
+		next := steps{advice.Read("check what else uses the disks, and their SMART data")}
+		j.add(advice.DisksSlow, nodeSubject(b), next,
 			"%s has a slow disk: %s; too few other nodes are quick to avoid it", nodeName(b), b.GetWhySlow())
 	}
 }
@@ -107,34 +120,31 @@ func (j *judge) joinedNodes() (joined []*pb.NodeInfo) {
 	return joined
 }
 
-// planToAdd returns the command that plans adding the nodes to the layout.
-func planToAdd(nodes []*pb.NodeInfo) string {
-	command := "`ashlar layout plan"
+func planToAdd(nodes []*pb.NodeInfo) steps {
+	args := []string{"layout", "plan"}
 	for _, n := range nodes {
-		command += fmt.Sprintf(" --add %d", n.GetNode().GetNode())
+		args = append(args, "--add", numberOf(n.GetNode()))
 	}
-	return command + "`"
+	return steps{advice.Show("plan a layout with the new blockservers, and apply it as the plan says", args...)}
 }
 
-// moreNodes returns advice to the operator on how to add blockservers to the placement layout.
-func (j *judge) moreNodes() string {
+// moreNodes returns the steps that add blockservers to the placement layout.
+func (j *judge) moreNodes() steps {
 	if joined := j.joinedNodes(); len(joined) > 0 {
-		return planToAdd(joined) + " adds the new blockservers to the layout"
+		return planToAdd(joined)
 	}
 	if j.AutoLayout && slices.ContainsFunc(j.nodes, func(n *pb.NodeInfo) bool {
 		return n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetNode().GetReachable()
 	}) {
-		return "wait: a blockserver has joined, and gets its place in the layout automatically"
+		return steps{advice.Wait("wait: a blockserver has joined, and gets its place in the layout automatically")}
 	}
-	next := j.advise("start more: `ashlar blockserver --help`", "give `ashlar server` another disk, or add a machine with `ashlar server --join`")
+	add := advice.InsertDisk(j.advise("start more: `ashlar blockserver --help`", "give `ashlar server` another disk, or add a machine with `ashlar server --join`"), "")
 	placed := j.countPlaced()
-	switch {
-	case placed == 0:
-		return next
-	case j.isRunByServer():
-		return next + "; or keep fewer copies: `ashlar cluster set --copies auto --quorum auto`"
+	if placed == 0 {
+		return steps{add}
 	}
-	return next + fmt.Sprintf("; or keep fewer copies: `ashlar cluster set --copies %d --quorum %d`", placed, min(placed, j.Status.GetQuorum()))
+	copies, quorum := j.advise(fmt.Sprint(placed), "auto"), j.advise(fmt.Sprint(min(placed, j.Status.GetQuorum())), "auto")
+	return steps{add, advice.Run("or keep fewer copies", "cluster", "set", "--copies", copies, "--quorum", quorum).Else()}
 }
 
 func (j *judge) countPlaced() (placed uint32) {
@@ -169,25 +179,13 @@ func (j *judge) hasPlaceForCopies() bool {
 
 // addSilent adds the finding for a blockserver that does not respond.
 func (j *judge) addSilent(n *pb.NodeInfo) {
-	id := n.GetNode().GetNode()
-	what, known := j.silence(n.GetNode().GetSilentSinceUnixMs(), n.GetNode().GetWhySilent())
-	what = nodeName(n.GetNode()) + " " + what
-	next := "start it again; if it stays down, its blocks are re-replicated (`ashlar node settings` shows when)"
-	switch {
-	case j.isRunByServer():
-		next = cmp.Or(known, "see that `ashlar server` runs on its machine, and that its disk is mounted") + "; " + ifLostForGood
-	case known != "":
-		next = known
-	case n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING:
-		next = fmt.Sprintf("start it again; it holds nothing yet, so if it will not return: `ashlar node remove %d`", id)
-	case !j.hasPlaceForCopies():
-		next = fmt.Sprintf("start it again; if it will not return, start a new one: its blocks can only be re-replicated while %s respond",
-			text.Count(uint64(j.Status.GetRedundancy()), "blockserver"))
-	case n.GetAway():
+	s := j.describeSilentNode(n)
+	what, evidence := j.describeSilence(s)
+	if n.GetAway() && j.hasPlaceForCopies() {
 		what += "; its blocks are re-replicated"
-		next = fmt.Sprintf("start it again; if it will not return: `ashlar node remove %d`", id)
 	}
-	j.add(warning, "blockserver-silent", next, "%s", what)
+	f := j.add(advice.BlockserverSilent, nodeSubject(n.GetNode()), j.chooseRemedy(s).all(), "%s %s", nodeName(n.GetNode()), what)
+	f.Evidence = evidence
 }
 
 // judgeRoom finds full disks.
@@ -196,9 +194,10 @@ func (j *judge) judgeRoom() {
 		b := n.GetNode()
 		switch full := b.GetFullDisks(); {
 		case b.GetFull() || n.GetFull():
-			j.add(warning, "blockserver-full", freeSpace, "%s is full and takes no new blocks", nodeName(b))
+			j.add(advice.BlockserverFull, nodeSubject(b), j.freeSpace(n), "%s is full and takes no new blocks", nodeName(b))
 		case full > 0:
-			j.add(warning, "disk-full", "`ashlar disk list` shows which; free space on it, or add a disk",
+			next := steps{advice.Show("see which", "disk", "list"), advice.FreeSpace("free space on it, or add a disk", "").On(j.hostOf(b))}
+			j.add(advice.DiskFull, nodeSubject(b), next,
 				"%s has %s; new blocks go to its other disks", nodeName(b), text.Count(uint64(full), "full disk"))
 		}
 	}
@@ -215,19 +214,19 @@ func (j *judge) judgeScrub() {
 		age := j.Now.Sub(time.UnixMilli(s.GetUnverifiedUnixMs()))
 		switch {
 		case s.GetProblem() != "":
-			j.add(warning, "scrub-stuck", "`ashlar disk list` shows its disks", "%s cannot verify its blocks: %s", nodeName(b), s.GetProblem())
+			j.add(advice.ScrubStuck, nodeSubject(b), steps{advice.Show("check its disks", "disk", "list")}, "%s cannot verify its blocks: %s", nodeName(b), s.GetProblem())
 		case s.GetUnverifiedUnixMs() != 0 && within > 0 && age > within+within/4:
-			next := "`ashlar scrub start` verifies everything now, faster than usual"
+			next := steps{advice.Run("verify everything now, faster than usual", "scrub", "start")}
 			if s.GetPaused() {
-				next = "scrubbing is paused there: `ashlar scrub resume` continues it"
+				next = steps{advice.Run("scrubbing is paused there; resume it", "scrub", "resume")}
 			}
-			j.add(warning, "scrub-late", next, "%s has not verified some of its blocks for %s; it should verify all within %s",
+			j.add(advice.ScrubLate, nodeSubject(b), next, "%s has not verified some of its blocks for %s; it should verify all within %s",
 				nodeName(b), text.Age(age), text.Age(within))
 		case s.GetPaused():
-			j.add(note, "scrub-paused", "`ashlar scrub resume`", "%s does not verify its blocks now: scrubbing is paused", nodeName(b))
+			j.add(advice.ScrubPaused, nodeSubject(b), steps{advice.Run("resume it", "scrub", "resume")}, "%s does not verify its blocks now: scrubbing is paused", nodeName(b))
 		}
 		if waiting := s.GetWaiting(); waiting > 0 {
-			j.add(warning, "copies-bad", "good copies replace them automatically; `ashlar resync list` shows the work",
+			j.add(advice.CopiesBad, nodeSubject(b), awaitWork("good copies replace them automatically"),
 				"%s found %s that no good copy has replaced yet", nodeName(b), text.Count(waiting, "bad copy"))
 		}
 	}
@@ -237,22 +236,24 @@ func (j *judge) noteNodes() {
 	switch joined := j.joinedNodes(); len(joined) {
 	case 0:
 	case 1:
-		j.add(note, "blockserver-joined", planToAdd(joined), "%s has joined and holds nothing yet", nodeName(joined[0].GetNode()))
+		j.add(advice.BlockserverJoined, "", planToAdd(joined), "%s has joined and holds nothing yet", nodeName(joined[0].GetNode()))
 	default:
-		j.add(note, "blockserver-joined", planToAdd(joined), "%s have joined and hold nothing yet", names(joined))
+		j.add(advice.BlockserverJoined, "", planToAdd(joined), "%s have joined and hold nothing yet", names(joined))
 	}
 	for _, n := range j.Nodes {
 		b := n.GetNode()
 		switch {
 		case b.GetState() == pb.NodeState_NODE_STATE_DRAINED:
-			j.add(note, "blockserver-drained", fmt.Sprintf("`ashlar node remove %d`", b.GetNode()), "%s is drained: nothing is left on it", nodeName(b))
+			j.add(advice.BlockserverDrained, nodeSubject(b), steps{advice.Run("remove it", "node", "remove", numberOf(b))}, "%s is drained: nothing is left on it", nodeName(b))
 		case b.GetState() == pb.NodeState_NODE_STATE_MAINTENANCE:
-			j.add(note, "maintenance", fmt.Sprintf("`ashlar node maintenance %d --end`", b.GetNode()), "%s is in maintenance", nodeName(b))
+			next := steps{advice.Run("end it when the work is done", "node", "maintenance", numberOf(b), "--end")}
+			j.add(advice.Maintenance, nodeSubject(b), next, "%s is in maintenance", nodeName(b))
 		case b.GetSuspect() && b.GetState() != pb.NodeState_NODE_STATE_REMOVED:
-			j.add(note, "inventory", "", "%s is sending its block inventory; its older copies are not relied on until that is complete", nodeName(b))
+			j.add(advice.Inventory, nodeSubject(b), nil, "%s is sending its block inventory; its older copies are not relied on until that is complete", nodeName(b))
 		}
 		if b.GetSharedDisks() > 0 {
-			j.add(note, "disks-shared", "give each disk one --data folder, or each folder a limit: --data FOLDER=CAPACITY",
+			next := steps{advice.Read("give each disk one --data folder, or each folder a limit, as in --data /srv/a=2TB")}
+			j.add(advice.DisksShared, nodeSubject(b), next,
 				"%s has several data folders on one file system: its space is counted once, and if it fails, all of them do", nodeName(b))
 		}
 	}

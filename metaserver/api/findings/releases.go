@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -20,27 +21,28 @@ func (j *judge) noteReleases() {
 		for _, name := range slices.Sorted(maps.Keys(j.Releases)) {
 			groups = append(groups, text.SafeName(cmp.Or(name, "0.4 or earlier"))+" on "+nameSome(j.Releases[name], maxNamed))
 		}
-		j.add(note, "mixed-releases", "finish the upgrade: install the same release on every machine, and restart one at a time",
+		next := steps{advice.Read("finish the upgrade: install the same release on every machine, and restart one at a time")}
+		j.add(advice.MixedReleases, "", next,
 			"the servers run %d different releases: %s", len(groups), strings.Join(groups[:min(len(groups), maxNamed)], "; "))
 	}
 	if level := j.Status.GetFeatureLevel(); len(j.Releases) > 0 && level > 0 && level < state.FeatureLevel {
-		j.add(note, "feature-level", j.adviseOnLevel(),
+		j.add(advice.FeatureLevel, "", j.adviseOnLevel(),
 			"the cluster is at feature level %d, so the features and safeguards of level %d are not in force", level, state.FeatureLevel)
 	}
 }
 
-func (j *judge) adviseOnLevel() string {
+func (j *judge) adviseOnLevel() steps {
 	u := j.Status.GetUpgrade()
-	finalize := "`ashlar cluster upgrade finalize` turns them on, and ends the way back to release " + u.GetPreviousRelease()
+	finalize := advice.Run("turn them on, which ends the way back to release "+u.GetPreviousRelease(), "cluster", "upgrade", "finalize")
 	switch {
 	case u.GetObstacle() != "":
-		return u.GetObstacle()
+		return steps{advice.Read(u.GetObstacle())}
 	case j.Status.GetFeatureLevel() < featurelevel.Automatic:
-		return "the feature level rises automatically once every metaserver is upgraded; remove those that will not return"
+		return steps{advice.Wait("the feature level rises automatically once every metaserver is upgraded")}
 	case u.GetState() == pb.Upgrade_FINALIZING:
-		return "the upgrade is being finalized"
+		return steps{advice.Wait("the upgrade is being finalized")}
 	case u.GetState() == pb.Upgrade_HELD:
-		return "the upgrade is held; " + finalize
+		return steps{advice.Read("the upgrade is held"), finalize}
 	}
-	return finalize + "; that happens by itself a week after the upgrade, unless you run `ashlar cluster upgrade hold`"
+	return steps{finalize, advice.Wait("or wait: that happens by itself a week after the upgrade, unless you run `ashlar cluster upgrade hold`").Else()}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -45,31 +46,39 @@ func (j *judge) judgeReplicas() {
 			late = append(late, fmt.Sprintf("%s (by %s)", bucket, text.Age(lag)))
 		}
 	}
-	const status = "`ashlar replicate status`"
+	status := func(text string) advice.Step { return advice.Show(text, "replicate", "status") }
 	if len(missing) > 0 {
-		j.add(warning, "replica-missing", status+" says why; if you do not need a bucket here, exclude it and run `ashlar replicate forget BUCKET`",
+		next := steps{
+			status("see why"),
+			advice.Run("if you do not need the bucket here, exclude it, and then forget it", "replicate", "forget", missing[0]).Else(),
+		}
+		j.add(advice.ReplicaMissing, "", next,
 			"this cluster has no copy of %s of its source: %s", text.Count(len(missing), "bucket"), nameSome(missing, maxNamed))
 	}
 	if len(failed) > 0 {
-		j.add(warning, "replica-failed", status+" has the error of each bucket", "replication has stopped for %s: %s",
+		j.add(advice.ReplicaFailed, "", steps{status("see the error of each bucket")}, "replication has stopped for %s: %s",
 			text.Count(len(failed), "bucket"), nameSome(failed, 1))
 	}
 	if len(late) > 0 {
-		j.add(warning, "replica-behind", status+" shows why; start `ashlar replicate` again, or end the replication with `ashlar replicate promote`",
+		next := steps{
+			status("see why"),
+			advice.Read("start `ashlar replicate` again, or end the replication with `ashlar replicate promote`"),
+		}
+		j.add(advice.ReplicaBehind, "", next,
 			"replication is behind for %s: %s", text.Count(len(late), "bucket"), nameSome(late, maxNamed))
 	}
 	if len(incomplete) > 0 {
-		j.add(warning, "replica-incomplete", status+" names some, and says what helps", "replication has left out changes: %s", nameSome(incomplete, maxNamed))
+		j.add(advice.ReplicaIncomplete, "", steps{status("see some of them, and what helps")}, "replication has left out changes: %s", nameSome(incomplete, maxNamed))
 	}
 	// Remove duplicates: each bucket's report repeats the items that concern the whole source cluster.
 	if lacks = slices.Compact(slices.Sorted(slices.Values(lacks))); len(lacks) > 0 {
-		j.add(warning, "replica-lacks", status+" lists all of it", "the second site is incomplete: %s", nameSome(lacks, 1))
+		j.add(advice.ReplicaLacks, "", steps{status("list all of it")}, "the second site is incomplete: %s", nameSome(lacks, 1))
 	}
 	if notes = slices.Compact(slices.Sorted(slices.Values(notes))); len(notes) > 0 {
-		j.add(note, "replica-leaves-out", status+" lists all of it", "a failover would not bring everything: %s", nameSome(notes, 1))
+		j.add(advice.ReplicaLeavesOut, "", steps{status("list all of it")}, "a failover would not bring everything: %s", nameSome(notes, 1))
 	}
 	if len(first) > 0 {
-		j.add(note, "replica-first-copy", status+" shows the progress", "the first copy from the source is not finished: %s", nameSome(first, maxNamed))
+		j.add(advice.ReplicaFirstCopy, "", steps{status("see the progress")}, "the first copy from the source is not finished: %s", nameSome(first, maxNamed))
 	}
 }
 

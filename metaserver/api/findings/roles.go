@@ -1,27 +1,41 @@
 package findings
 
+import "github.com/ashlar/ashlar/internal/advice"
+
 // judgeRoles finds roles, groups and keys that admit other people than were meant.
 func (j *judge) judgeRoles() {
 	if len(j.OpenRoles) > 0 {
-		j.add(warning, "role-admits-strangers",
-			"name your organization or repository in a condition on the claim sub, store that with `ashlar role set NAME --trust FILE`, and run `ashlar session revoke role/NAME`",
+		next := steps{
+			advice.Read("name your organization or repository in a condition on the claim sub, and store that with `ashlar role set --trust`"),
+			advice.Read("then end the sessions of each role with `ashlar session revoke`"),
+		}
+		j.add(advice.RoleAdmitsStrangers, "", next,
 			"third parties with a token of the same provider, such as other repositories on GitHub, can assume these roles: %s",
 			nameSome(j.OpenRoles, maxNamed))
 	}
 	if len(j.RolesWithoutProvider) > 0 {
-		j.add(warning, "role-without-provider",
-			"compare `ashlar role show NAME` with `ashlar provider list`; after a change of the issuer, replace it in Principal and in each condition, and run `ashlar role set NAME --trust FILE`",
+		next := steps{
+			advice.Show("compare the trust policies with the issuers of the providers", "provider", "list"),
+			advice.Read("after a change of the issuer, replace it in Principal and in each condition, and store that with `ashlar role set --trust`"),
+		}
+		j.add(advice.RoleWithoutProvider, "", next,
 			"these roles trust an issuer that no provider has, so its tokens are refused: %s", nameSome(j.RolesWithoutProvider, maxNamed))
 	}
 	if len(j.AdminGroupsWithoutPath) > 0 {
-		j.add(warning, "mirror-without-path",
-			"turn on \"Full group path\" in the client's mapper at Keycloak, and run `ashlar group set NAME --mirror PROVIDER:/PATH` for each mirrored group",
+		next := steps{
+			advice.Read("turn on \"Full group path\" in the client's mapper at Keycloak"),
+			advice.Read("then give each mirrored group its path with `ashlar group set --mirror`").See("docs/reference/oidc.md"),
+		}
+		j.add(advice.MirrorWithoutPath, "", next,
 			"these groups mirror a Keycloak group without its path, so the members of any subgroup with that name can manage access: %s",
 			nameSome(j.AdminGroupsWithoutPath, maxNamed))
 	}
 	if len(j.KeysOfFormerUsers) > 0 {
-		j.add(warning, "keys-of-former-users",
-			"`ashlar key revoke ID` ends a key, and `ashlar key rotate ID` gives one that is still needed a new secret",
+		next := steps{
+			advice.Run("give each key that is still needed a new secret", advice.WithName(j.KeysOfFormerUsers[0], "key", "rotate")...),
+			advice.Run("or revoke it", advice.WithName(j.KeysOfFormerUsers[0], "key", "revoke")...).Else(),
+		}
+		j.add(advice.KeysOfFormerUsers, "", next,
 			"a user who is now disabled or deleted has made these keys, and may know their secrets: %s", nameSome(j.KeysOfFormerUsers, maxNamed))
 	}
 }

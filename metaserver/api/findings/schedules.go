@@ -1,9 +1,9 @@
 package findings
 
 import (
-	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -11,8 +11,8 @@ import (
 // longer taken.
 func (j *judge) judgeSchedules() {
 	if full := j.FullSchedules; len(full) > 0 {
-		j.add(warning, "snapshot-schedule-stopped",
-			fmt.Sprintf("`ashlar snapshot list %s` lists the snapshots; delete some with `ashlar snapshot rm`", full[0]),
+		next := steps{advice.Show("list the snapshots", "snapshot", "list", full[0]), advice.Read("delete some with `ashlar snapshot rm`")}
+		j.add(advice.SnapshotScheduleStopped, "", next,
 			"%s %d snapshots, which is the limit, so the schedule takes no more: %s",
 			countThatHave(uint64(len(full)), "bucket"), protocol.MaxSnapshots, strings.Join(full[:min(len(full), maxNamed)], ", "))
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/setupkey"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -18,24 +18,25 @@ type LostSecrets struct {
 // judgeSecrets reports secrets that cannot be decrypted. The entries that own them still look intact in every listing.
 func (j *judge) judgeSecrets() {
 	for _, c := range []struct {
-		kind                      state.SecretKind
-		code, thing, effect, next string
+		kind                state.SecretKind
+		finding             *advice.Kind
+		thing, effect, next string
 	}{
 		{
-			state.SecretOfKey, "key-secrets-lost", "access key", "clients are refused",
-			"`ashlar key rotate ID` makes a new secret, `ashlar key import --replace` stores the old one again, and `ashlar key revoke ID` removes a key",
+			state.SecretOfKey, advice.KeySecretsLost, "access key", "clients are refused",
+			"`ashlar key import --replace` stores the old secret again, `ashlar key rotate` makes a new one, and `ashlar key revoke` removes a key",
 		},
 		{
-			state.SecretOfStandbyKey, "standby-secrets-lost", "replicated key", "clients would be refused after a failover",
+			state.SecretOfStandbyKey, advice.StandbySecretsLost, "replicated key", "clients would be refused after a failover",
 			"`ashlar replicate --keys` copies them again; if the source is gone, run `ashlar replicate promote --all`, and rotate them",
 		},
 		{
-			state.SecretOfWebhook, "webhook-secrets-lost", "webhook", "events are not sent",
-			"store each token again: `ashlar webhook set NAME URL --token-file FILE`",
+			state.SecretOfWebhook, advice.WebhookSecretsLost, "webhook", "events are not sent",
+			"store each token again with `ashlar webhook set --token-file`",
 		},
 		{
-			state.SecretOfProvider, "provider-secrets-lost", "OIDC provider", "people cannot sign in",
-			"store each again: `ashlar provider set NAME --client-secret-file FILE`",
+			state.SecretOfProvider, advice.ProviderSecretsLost, "OIDC provider", "people cannot sign in",
+			"store each again with `ashlar provider set --client-secret-file`",
 		},
 	} {
 		lost := j.LostSecrets[c.kind]
@@ -46,7 +47,7 @@ func (j *judge) judgeSecrets() {
 		if more := lost.Count - uint64(len(lost.Names)); more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}
-		j.add(warning, c.code, c.next,
+		j.add(c.finding, "", steps{advice.Read(c.next)},
 			"%s no usable secret, so %s: %s. The metadata was restored without the recovery key, TLS was turned on later, or metaserver %s lacks the cluster's ashlar-secrets.key",
 			countThatHave(lost.Count, c.thing), c.effect, text.SafeName(names), shortID(j.Status.GetAnsweredBy()))
 	}
@@ -54,14 +55,17 @@ func (j *judge) judgeSecrets() {
 
 func (j *judge) judgeWellKnownKeys() {
 	if len(j.WellKnownKeys) > 0 {
-		j.add(warning, "default-credentials",
-			"with `ashlar minio`, set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, and restart; otherwise run `ashlar key rotate ID`",
+		next := steps{
+			advice.Read("with `ashlar minio`, set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, and restart"),
+			advice.Run("otherwise give the key a new secret", advice.WithName(j.WellKnownKeys[0], "key", "rotate")...).Else(),
+		}
+		j.add(advice.DefaultCredentials, "", next,
 			"anybody can sign in with MinIO's well-known default credentials, as %s", strings.Join(j.WellKnownKeys, " or "))
 	}
 }
 
 func (j *judge) judgeReplacedKeys() {
 	for _, id := range j.ReplacedKeys {
-		j.add(warning, "replaced-first-key", setupkey.AdviseOnReplaced(id), "the server was given a new first key, but the former one, %s, still works", id)
+		j.add(advice.ReplacedFirstKey, "key "+id, advice.RetireFirstKey(id), "the server was given a new first key, but the former one, %s, still works", id)
 	}
 }

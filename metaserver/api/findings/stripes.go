@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
@@ -44,34 +45,38 @@ func CountDegraded(n *pb.Counters) (degraded, broken uint64) {
 func (j *judge) judgeStripes() {
 	degraded, broken := CountDegraded(j.Status.GetCounters())
 	if broken > 0 {
-		j.add(warning, "stripes-broken", "the remaining blocks get copies automatically; `ashlar scrub damaged` lists objects that have lost a block",
+		next := steps{
+			advice.Wait("the remaining blocks get copies automatically"),
+			advice.Show("list the objects that have lost a block", "scrub", "damaged"),
+		}
+		j.add(advice.StripesBroken, "", next,
 			"%s too few shards to compute the missing ones", countThatHave(broken, "stripe"))
 	}
 	if degraded <= broken {
 		return
 	}
-	next := "shards are rebuilt automatically, the weakest stripes first; `ashlar resync list --class rebuild` shows the work"
+	next := awaitWork("shards are rebuilt automatically, the weakest stripes first", "--class", "rebuild")
 	if j.Status.GetPausedClasses()&(1<<classRebuild) != 0 {
-		next = "rebuilding is paused: `ashlar resync resume rebuild` continues it"
+		next = resume("rebuilding is paused; resume it", "rebuild")
 	} else if silent := j.silentNodes(); len(silent) > 0 {
-		next = j.startAgain(silent) + "; " + next
+		next = append(j.reviveNodes(silent).likely, next...)
 	} else if j.lacksNodesForStripes() {
-		next = moreNodesForCode
+		next = moreNodesForCode()
 	}
-	j.add(warning, "stripes-degraded", next, "%s lost shards; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
+	j.add(advice.StripesDegraded, "", next, "%s lost shards; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
 }
 
 func (j *judge) judgeCrowdedStripes() {
 	if !j.HasCrowdedStripes {
 		return
 	}
-	next := "keep all machines running until the shards have moved; `ashlar resync list --class move` shows the work"
+	next := awaitWork("keep all machines running until the shards have moved", "--class", "move")
 	if j.Status.GetPausedClasses()&(1<<state.ClassMove) != 0 {
-		next = "rebalancing is paused: `ashlar resync resume move` continues it"
+		next = resume("rebalancing is paused; resume it", "move")
 	} else if silent := j.silentNodes(); len(silent) > 0 {
-		next = j.startAgain(silent) + "; the shards then move automatically"
+		next = append(j.reviveNodes(silent).likely, advice.Wait("the shards then move automatically"))
 	}
-	j.add(warning, "stripes-crowded", next, "some stripes have so many shards in one zone that they may not survive its loss")
+	j.add(advice.StripesCrowded, "", next, "some stripes have so many shards in one zone that they may not survive its loss")
 }
 
 // wrongParityShown is how long a parity mismatch keeps being reported. A fixed period is used because the cluster
@@ -82,21 +87,24 @@ const wrongParityShown = 7 * 24 * time.Hour
 func (j *judge) judgeUnverifiedStripes() {
 	wrong := j.Status.GetWrongParity()
 	if age := j.Now.Sub(time.UnixMilli(wrong.GetLastUnixMs())); wrong != nil && age < wrongParityShown {
-		j.add(warning, "parity-wrong", "test the memory of the machines that run gateways and blockservers; the blocks get copies automatically",
+		next := steps{advice.Read("test the memory of the machines that run gateways and blockservers; the blocks get copies automatically")}
+		j.add(advice.ParityWrong, "", next,
 			"a gateway and a blockserver have computed different parity for %s, last %s ago", text.Count(wrong.GetStripes(), "stripe"), text.Age(age))
 	}
 	unverified := j.Status.GetCounters().GetBornStripes()
 	if unverified < state.MaxBornStripes {
 		return
 	}
-	next := "`ashlar resync list --class seal` shows what they wait for"
+	next := steps{advice.Show("see what they wait for", "resync", "list", "--class", "seal")}
 	if j.Status.GetPausedClasses()&(1<<classSeal) != 0 {
-		next = "the checks are paused: `ashlar resync resume seal` continues them"
+		next = resume("the checks are paused; resume them", "seal")
 	}
-	j.add(warning, "parity-unchecked", next, "%d new stripes wait for a check of their parity, so gateways write copies", unverified)
+	j.add(advice.ParityUnchecked, "", next, "%d new stripes wait for a check of their parity, so gateways write copies", unverified)
 }
 
-const moreNodesForCode = "add blockservers; or give these buckets a smaller erasure code with `ashlar bucket set`"
+func moreNodesForCode() steps {
+	return steps{advice.InsertDisk("add blockservers", ""), advice.Read("or give these buckets a smaller erasure code with `ashlar bucket set`").Else()}
+}
 
 // lacksNodesForStripes reports whether shards are lost while a code has too few nodes to rebuild them.
 func (j *judge) lacksNodesForStripes() bool {
@@ -114,12 +122,15 @@ func (j *judge) judgeCodes() {
 		code := protocol.Code(use.GetCode())
 		switch fit := FitOf(code, j.Status.GetNodes()); {
 		case fit.Nodes < code.Pieces():
-			j.add(warning, "code-needs-nodes", moreNodesForCode,
+			j.add(advice.CodeNeedsNodes, code.String(), moreNodesForCode(),
 				"buckets have the erasure code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost shards are not rebuilt",
 				code, code.Pieces(), fit.Nodes)
 		case fit.LosesZone() && !use.GetAcceptsZoneLoss():
-			j.add(warning, "code-needs-zones",
-				fmt.Sprintf("add blockservers to other zones; or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`", code),
+			next := steps{
+				advice.InsertDisk("add blockservers to other zones", ""),
+				advice.Read(fmt.Sprintf("or run `ashlar bucket set` for each bucket with `--code %s --accept-zone-loss`", code)).Else(),
+			}
+			j.add(advice.CodeNeedsZones, code.String(), next,
 				"buckets have the erasure code %s, which would not survive the loss of one of the %d zones: new blocks keep their copies", code, fit.Zones)
 		}
 	}
@@ -136,16 +147,16 @@ type Converting struct {
 }
 
 func (j *judge) noteConversions() {
-	next := "nothing: the leader goes on, and the bucket can be used meanwhile"
+	next := steps{advice.Wait("nothing: the leader goes on, and the bucket can be used meanwhile")}
 	if j.Status.GetPausedClasses()&(1<<state.PausedConvert) != 0 {
-		next = "conversions are paused: `ashlar resync resume convert` continues them"
+		next = resume("conversions are paused; resume them", "convert")
 	}
 	for _, c := range j.Converting {
 		target := "copies"
 		if c.Code != 0 {
 			target = "the code " + c.Code.String()
 		}
-		j.add(note, "converting", next, "the objects of bucket %s are being converted to %s: %d of %d so far",
+		j.add(advice.Converting, "bucket "+c.Bucket, next, "the objects of bucket %s are being converted to %s: %d of %d so far",
 			c.Bucket, target, c.Converted, max(c.Converted, c.Objects))
 	}
 }

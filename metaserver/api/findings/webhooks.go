@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
 )
 
 const (
@@ -31,17 +33,24 @@ func (j *judge) judgeWebhooks() {
 		}
 	}
 	if len(lost) > 0 {
-		j.add(warning, "webhook-gap",
-			"let the receiver list the bucket again; `ashlar audit --kind webhook-gap` says which events it lacks, once it accepts others",
+		next := steps{
+			advice.Read("let the receiver list the bucket again"),
+			advice.Show("see which events it lacks, once it accepts others", "audit", "--kind", "webhook-gap"),
+		}
+		j.add(advice.WebhookGap, "", next,
 			"the change feed has deleted events before these webhooks had them: %s", nameSome(lost, maxNamed))
 	}
 	if len(reads) > 0 {
-		j.add(note, "webhook-reads", "if the receiver needs no reads, take s3:ObjectAccessed out of the rule; with mc, write `--event put,delete`",
+		next := steps{advice.Read("if the receiver needs no reads, take s3:ObjectAccessed out of the rule; with mc, write `--event put,delete`")}
+		j.add(advice.WebhookReads, "", next,
 			"reads are not reported, although the rules of these webhooks ask for them: %s", nameSome(reads, maxNamed))
 	}
 	if len(late) > 0 {
-		j.add(note, "webhook-behind",
-			"repair the receiver before the feed's events expire; `ashlar webhook list` shows the backlog, and `ashlar webhook skip` discards it",
+		next := steps{
+			advice.Show("see the backlog", "webhook", "list"),
+			advice.Read("repair the receiver before the feed's events expire; `ashlar webhook skip` discards them"),
+		}
+		j.add(advice.WebhookBehind, "", next,
 			"events wait for webhooks: %s", nameSome(late, maxNamed))
 	}
 }

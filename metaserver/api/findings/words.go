@@ -1,53 +1,19 @@
 package findings
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// silence describes an unreachable server: for how long, and why, if known. reason comes from a BlockNode. next is the
-// remedy; it is empty unless there is a reason.
-func (j *judge) silence(sinceUnixMs int64, reason string) (what, next string) {
-	what = "does not respond"
-	if sinceUnixMs != 0 {
-		what = "has not responded for " + text.Age(j.Now.Sub(time.UnixMilli(sinceUnixMs)))
-	}
-	if reason == "" {
-		return what, ""
-	}
-	why, next, _ := strings.Cut(reason, "; ")
-	return what + ": " + why, cmp.Or(next, "its log says more")
-}
+func numberOf(b *pb.BlockNode) string { return strconv.FormatUint(uint64(b.GetNode()), 10) }
 
-// startAgain returns the advice for bringing unreachable blockservers back. `ashlar status` shows only the worst
-// finding, so the advice includes the reason of a blockserver that needs more than a restart.
-func (j *judge) startAgain(silent []*pb.NodeInfo) string {
-	var steps []string
-	var start, explained []*pb.NodeInfo
-	for _, n := range silent {
-		if n.GetNode().GetWhySilent() == "" {
-			start = append(start, n)
-		} else {
-			explained = append(explained, n)
-		}
-	}
-	if len(start) > 0 {
-		steps = append(steps, j.advise("start "+names(start)+" again", "bring "+names(start)+" back: start `ashlar server` there, or mount the disk"))
-	}
-	if len(explained) > 0 {
-		steps = append(steps, names(explained[:1])+": "+explained[0].GetNode().GetWhySilent())
-	}
-	if len(explained) > 1 {
-		steps = append(steps, "`ashlar doctor` says what helps "+names(explained[1:]))
-	}
-	return strings.Join(steps, "; ")
-}
+func nodeSubject(b *pb.BlockNode) string { return "node " + numberOf(b) }
+
+func memberSubject(m *pb.MetaMember) string { return "metaserver " + m.GetId() }
 
 func nodeName(b *pb.BlockNode) string {
 	return fmt.Sprintf("blockserver %d (%s)", b.GetNode(), b.GetAddress())
@@ -60,7 +26,7 @@ const maxNamed = 5
 func names(nodes []*pb.NodeInfo) string {
 	var numbers []string
 	for _, n := range nodes[:min(len(nodes), maxNamed)] {
-		numbers = append(numbers, strconv.FormatUint(uint64(n.GetNode().GetNode()), 10))
+		numbers = append(numbers, numberOf(n.GetNode()))
 	}
 	list := "blockserver " + numbers[0]
 	if len(numbers) > 1 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -30,7 +31,8 @@ func (s *Setup) MarkReplacedKeys(ctx context.Context, c *client.Client) (warning
 			return w.id == k.GetId() || w.id == "" && setupkey.DeriveID(c.Cluster(), w.name) == k.GetId()
 		}) {
 			name = setupkey.ReplacedName
-			warnings = append(warnings, fmt.Sprintf("the first key is now %s, but the former one, %s, still works; %s", s.firstKey, k.GetId(), setupkey.AdviseOnReplaced(k.GetId())))
+			warnings = append(warnings, fmt.Sprintf("the first key is now %s, but the former one, %s, still works; %s", s.firstKey, k.GetId(),
+				advice.Line(advice.RetireFirstKey(k.GetId())...)))
 		}
 		if name == k.GetName() {
 			continue

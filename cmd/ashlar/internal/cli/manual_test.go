@@ -70,7 +70,7 @@ func TestManualHasTheNginxFile(t *testing.T) {
 func TestManualCommands(t *testing.T) {
 	pages := readManual(t)
 	for _, name := range []string{
-		"buckets", "copies", "erasure-coding", "events", "files", "gateway", "import", "logs", "older-releases", "own-ca", "policies", "recovery",
+		"buckets", "copies", "erasure-coding", "events", "files", "findings", "gateway", "import", "logs", "older-releases", "own-ca", "policies", "recovery",
 		"replication", "servers",
 	} {
 		path := docs + "/" + name + ".md"

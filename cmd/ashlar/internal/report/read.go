@@ -7,11 +7,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // AllIsWellText describes a cluster without problems.
@@ -65,11 +65,9 @@ func ReadFindings(ctx context.Context, c *client.Client, stale bool) (Doctor, er
 	resp, err := operator.Findings(ctx, stale)
 	if protocol.KindOf(err) != protocol.NotFound {
 		if err == nil && resp.GetRelease() == "" {
-			resp.Findings = append(resp.Findings, &pb.Finding{
-				Severity: pb.Finding_NOTE, Code: "mixed-releases",
-				Next: "finish the upgrade; until then, it does not know all checks, and cannot list the releases of the other servers",
-				What: fmt.Sprintf("metaserver %s runs an earlier release than this program", ShortID(resp.GetAnsweredBy())),
-			})
+			what := fmt.Sprintf("metaserver %s runs an earlier release than this program", ShortID(resp.GetAnsweredBy()))
+			next := advice.Read("finish the upgrade; until then, it does not know all checks, and cannot list the releases of the other servers")
+			resp.Findings = append(resp.Findings, advice.MixedReleases.New("", what, next))
 		}
 		return Doctor{
 			Findings: FindingsOf(resp.GetFindings()), AnsweredBy: resp.GetAnsweredBy(),

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -59,7 +60,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	for {
-		s, err := report.ReadStatus(ctx, c, f.stale)
+		s, err := readStatus(ctx, a, c, f.stale)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -82,13 +83,19 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	}
 }
 
+func readStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) (report.Status, error) {
+	s, err := report.ReadStatus(ctx, c, stale)
+	report.Complete(s.Found, a.Place())
+	return s, err
+}
+
 // leaderWait is how long status waits for a leader; an election takes less time. After
 // that, it prints what one metaserver knows.
 const leaderWait = 5 * time.Second
 
 func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Client) error {
 	if a.Screen.JSON || f.stale {
-		s, err := report.ReadStatus(ctx, c, f.stale)
+		s, err := readStatus(ctx, a, c, f.stale)
 		switch {
 		case err != nil:
 			return err
@@ -99,14 +106,14 @@ func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Clien
 	}
 	waiting, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	s, err := report.ReadStatus(waiting, c, f.stale)
+	s, err := readStatus(waiting, a, c, f.stale)
 	if err == nil {
 		return printStatus(a, s)
 	}
 	if ctx.Err() != nil {
 		return err
 	}
-	s, failed := report.ReadStatus(ctx, c, true)
+	s, failed := readStatus(ctx, a, c, true)
 	if failed != nil {
 		return err
 	}
@@ -264,7 +271,7 @@ func survivalRows(s report.Survivals) (rows [][]string) {
 // backupText says how old the newest backup of the metadata in the cluster's own blocks
 // is.
 func backupText(s report.Status) string {
-	if slices.ContainsFunc(s.Found, func(f report.Finding) bool { return f.Code == "backup-unusable" }) {
+	if slices.ContainsFunc(s.Found, func(f report.Finding) bool { return f.Code == advice.BackupUnusable.Code() }) {
 		return "of the metadata: none that fits the cluster as it is now"
 	}
 	if s.LastBackupVersion == "" {

@@ -1,0 +1,50 @@
+package advice
+
+// These are the findings about buckets and their events.
+var (
+	BucketNearlyFull = define(Kind{
+		code: "bucket-nearly-full", severity: note, topic: topicBuckets, page: "use/buckets.md",
+		cause:  "A bucket uses at least 90% of its quota.",
+		remedy: "Raise the quota, or delete what you no longer need.",
+	})
+	OwnerNearlyFull = define(Kind{
+		code: "owner-nearly-full", severity: note, topic: topicBuckets, page: "operate/tenants.md",
+		cause:  "An owner uses at least 90% of its quota.",
+		remedy: "Raise the quota, or have the owner delete data.",
+	})
+	OwnerBucketsNearlyFull = define(Kind{
+		code: "owner-buckets-nearly-full", severity: note, topic: topicBuckets, page: "operate/tenants.md",
+		cause:  "An owner has at least 90% of the buckets that it may have.",
+		remedy: "Raise the quota.",
+	})
+	SnapshotScheduleStopped = define(Kind{
+		code: "snapshot-schedule-stopped", severity: warning, topic: topicBuckets, page: "use/snapshots.md",
+		cause:  "A bucket has reached the limit of snapshots, so its schedule takes no more.",
+		remedy: "Delete snapshots that you no longer need.",
+	})
+	FeedReaderBehind = define(Kind{
+		code: "feed-reader-behind", severity: note, topic: topicBuckets, page: "use/watch.md",
+		cause:  "A registered reader of a change feed is a day behind, and lifecycle rules wait for it.",
+		remedy: "Start the reader, or release it.",
+	})
+	FeedsFull = define(Kind{
+		code: "feeds-full", severity: note, topic: topicBuckets, page: "use/watch.md",
+		cause:  "The change feeds use at least 90% of their limit.",
+		remedy: "Shorten the retention of the busiest feeds.",
+	})
+	WebhookGap = define(Kind{
+		code: "webhook-gap", severity: warning, topic: topicBuckets, page: "use/webhooks.md",
+		cause:  "Events have expired before a webhook got them.",
+		remedy: "Let the receiver list the bucket again.",
+	})
+	WebhookBehind = define(Kind{
+		code: "webhook-behind", severity: note, topic: topicBuckets, page: "use/webhooks.md",
+		cause:  "Events have waited for a webhook for five minutes.",
+		remedy: "Repair the receiver before they expire.",
+	})
+	WebhookReads = define(Kind{
+		code: "webhook-reads", severity: note, topic: topicBuckets, page: "reference/events.md",
+		cause:  "A rule asks for events about reads, which Ashlar does not send.",
+		remedy: "Take `s3:ObjectAccessed` out of the rule.",
+	})
+)

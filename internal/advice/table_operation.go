@@ -1,0 +1,40 @@
+package advice
+
+// These are the findings about upgrades and maintenance.
+var (
+	MixedReleases = define(Kind{
+		code: "mixed-releases", severity: note, topic: topicOperation, page: "operate/upgrade.md",
+		cause:  "The servers run different releases.",
+		remedy: "Finish the upgrade.",
+	})
+	FeatureLevel = define(Kind{
+		code: "feature-level", severity: note, topic: topicOperation, page: "operate/upgrade.md",
+		cause:  "The upgrade is not finalized, so new features and safeguards are off.",
+		remedy: "Finalize it when you no longer want to go back.",
+	})
+	AdoptionUnfinished = define(Kind{
+		code: "adoption-unfinished", severity: note, topic: topicOperation, page: "reference/older-releases.md",
+		cause:  "The migration of a bucket's S3 settings runs, or was interrupted.",
+		remedy: "Run `ashlar s3 adopt`, or wait for a gateway to do it.",
+	})
+	Maintenance = define(Kind{
+		code: "maintenance", severity: note, topic: topicOperation,
+		cause:  "An operator has put a blockserver into maintenance.",
+		remedy: "End the maintenance when the work is done.",
+	})
+	Paused = define(Kind{
+		code: "paused", severity: note, topic: topicOperation,
+		cause:  "An operator or a restore has paused background work.",
+		remedy: "Resume it. After a restore, first make sure that no newer backup exists.",
+	})
+	ClockWrong = define(Kind{
+		code: "clock-wrong", severity: warning, topic: topicOperation,
+		cause:  "A server's clock differs from the others by more than ten seconds.",
+		remedy: "Set it, and synchronize it with NTP.",
+	})
+	JoinRefused = define(Kind{
+		code: "join-refused", severity: note, topic: topicOperation, page: "start/cluster.md",
+		cause:  "A server has recently tried to join or register, and was refused.",
+		remedy: "Remove the cause that the finding names.",
+	})
+)

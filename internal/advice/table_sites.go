@@ -1,0 +1,60 @@
+package advice
+
+// These are the findings about replication and imports.
+var (
+	ReplicaMissing = define(Kind{
+		code: "replica-missing", severity: warning, topic: topicSites, page: "operate/second-site.md",
+		cause:  "A bucket of the source could not be created here.",
+		remedy: "`ashlar replicate status` says why. Exclude and forget a bucket that you do not need.",
+	})
+	ReplicaFailed = define(Kind{
+		code: "replica-failed", severity: warning, topic: topicSites, page: "operate/second-site.md",
+		cause:  "The replication of a bucket has stopped with an error.",
+		remedy: "`ashlar replicate status` has the error.",
+	})
+	ReplicaBehind = define(Kind{
+		code: "replica-behind", severity: warning, topic: topicSites, page: "operate/second-site.md",
+		cause:  "The replicator lags, or has not reported.",
+		remedy: "Start it again, or promote this site.",
+	})
+	ReplicaIncomplete = define(Kind{
+		code: "replica-incomplete", severity: warning, topic: topicSites, page: "reference/replication.md",
+		cause:  "Some changes have failed, or conflict with changes made here.",
+		remedy: "`ashlar replicate status` names them.",
+	})
+	ReplicaLacks = define(Kind{
+		code: "replica-lacks", severity: warning, topic: topicSites, page: "reference/replication.md",
+		cause:  "The second site lacks something that the replicator should copy.",
+		remedy: "`ashlar replicate status` lists it.",
+	})
+	ReplicaLeavesOut = define(Kind{
+		code: "replica-leaves-out", severity: note, topic: topicSites, page: "reference/replication.md",
+		cause:  "The source has something that the replicator does not copy.",
+		remedy: "`ashlar replicate status` lists it.",
+	})
+	ReplicaFirstCopy = define(Kind{
+		code: "replica-first-copy", severity: note, topic: topicSites,
+		cause:  "The first copy of a bucket is not finished.",
+		remedy: "Nothing.",
+	})
+	ImportIncomplete = define(Kind{
+		code: "import-incomplete", severity: warning, topic: topicSites, page: "use/import.md",
+		cause:  "An import has left out objects or settings.",
+		remedy: "Repeat it. Keep the source until nothing that you need is missing.",
+	})
+	ImportWarned = define(Kind{
+		code: "import-warned", severity: note, topic: topicSites, page: "use/import.md",
+		cause:  "An import has ended with warnings.",
+		remedy: "Read them, then accept them with `ashlar import --forget`.",
+	})
+	ImportUnfinished = define(Kind{
+		code: "import-unfinished", severity: note, topic: topicSites, page: "use/import.md",
+		cause:  "An import runs, or was interrupted.",
+		remedy: "The same command resumes it.",
+	})
+	ImportClosed = define(Kind{
+		code: "import-closed", severity: note, topic: topicSites, page: "recover/export.md",
+		cause:  "The import of an export has not finished a bucket, which only operators can use until then.",
+		remedy: "Repeat the import.",
+	})
+)

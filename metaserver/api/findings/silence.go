@@ -1,0 +1,173 @@
+package findings
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// silentServer is a blockserver or a metaserver that does not respond.
+type silentServer struct {
+	name, address string
+	// machine is empty unless `ashlar server` runs it. path is the folder of its disk, if that is known.
+	machine, path string
+	// reason is why_silent.
+	reason      string
+	sinceUnixMs int64
+	// replacement applies if it does not return.
+	replacement steps
+}
+
+func (j *judge) describeSilentNode(n *pb.NodeInfo) silentServer {
+	b := n.GetNode()
+	return silentServer{
+		name: names([]*pb.NodeInfo{n}), address: b.GetAddress(), machine: j.machineOf(b), path: j.DiskPaths[b.GetNode()],
+		reason: b.GetWhySilent(), sinceUnixMs: b.GetSilentSinceUnixMs(), replacement: j.replaceNode(n),
+	}
+}
+
+func (j *judge) describeSilentMember(m *pb.MetaMember) silentServer {
+	return silentServer{
+		name: "metaserver " + shortID(m.GetId()), address: m.GetRaftAddress(), machine: m.GetMachine(),
+		reason: m.GetWhySilent(), sinceUnixMs: m.GetSilentSinceUnixMs(), replacement: j.replaceMember(m),
+	}
+}
+
+// machineOf returns the name of the machine whose `ashlar server` runs b, or "".
+func (j *judge) machineOf(b *pb.BlockNode) string {
+	if !j.isRunByServer() {
+		return ""
+	}
+	return b.GetZone()
+}
+
+func (j *judge) hostOf(b *pb.BlockNode) string {
+	return cmp.Or(j.machineOf(b), hostport.Host(b.GetAddress()))
+}
+
+// findRunningMachines returns the machines of which some server responds, if only to report its failed disk.
+func (j *judge) findRunningMachines() map[string]bool {
+	running := map[string]bool{}
+	for _, m := range j.Status.GetMembers() {
+		if !m.GetSilent() {
+			running[m.GetMachine()] = true
+		}
+	}
+	for _, n := range j.nodes {
+		if b := n.GetNode(); b.GetReachable() || strings.HasPrefix(b.GetWhySilent(), advice.SilenceDisk) {
+			running[j.machineOf(b)] = true
+		}
+	}
+	delete(running, "")
+	return running
+}
+
+// hasResponded reports whether the reason comes from a response, and not from the network.
+func (s silentServer) hasResponded() bool {
+	return !slices.Contains([]string{"", advice.SilenceRefused, advice.SilenceTimeout, advice.SilenceUnresolved}, s.reason)
+}
+
+// describeSilence returns the predicate of the finding's sentence, and its evidence.
+func (j *judge) describeSilence(s silentServer) (what string, evidence []string) {
+	what = "does not respond"
+	if s.sinceUnixMs != 0 {
+		what = "has not responded for " + text.Age(j.Now.Sub(time.UnixMilli(s.sinceUnixMs)))
+	}
+	why, _, _ := strings.Cut(s.reason, "; ")
+	if s.hasResponded() {
+		return what + ": " + why, nil
+	}
+	if why != "" {
+		evidence = append(evidence, "from metaserver "+shortID(j.Status.GetAnsweredBy())+" to "+s.address+": "+why)
+	}
+	if j.running[s.machine] {
+		evidence = append(evidence, "other servers of machine "+s.machine+" respond")
+	}
+	return what, evidence
+}
+
+// remedy has the steps for the likely cause of a silence, for the other possible one, and for a server that does
+// not return.
+type remedy struct{ likely, possible, replacement steps }
+
+func (r remedy) all() steps { return either(r.likely, r.possible, r.replacement) }
+
+// merge adds the steps of other. Those for the disks of one machine are often the same.
+func (r *remedy) merge(other remedy) {
+	add := func(to, from steps) steps {
+		for _, s := range from {
+			if len(to) < maxNamed && !slices.ContainsFunc(to, func(have advice.Step) bool { return have.Text == s.Text }) {
+				to = append(to, s)
+			}
+		}
+		return to
+	}
+	*r = remedy{add(r.likely, other.likely), add(r.possible, other.possible), add(r.replacement, other.replacement)}
+}
+
+func (j *judge) chooseRemedy(s silentServer) remedy {
+	host := cmp.Or(s.machine, hostport.Host(s.address))
+	start, target := "start "+s.name+" again", s.address
+	if s.machine != "" && !j.running[s.machine] {
+		start, target = "see that `ashlar server` runs on "+host, hostport.Host(s.address)
+	}
+	disk := "mount or reconnect " + cmp.Or(s.path, "the disk of "+s.name) + " on " + host + ", and see that it is writable"
+	link := "see that the network and the firewall let the other servers reach " + target
+	r := remedy{replacement: s.replacement}
+	switch why, next, _ := strings.Cut(s.reason, "; "); {
+	case strings.HasPrefix(why, advice.SilenceDisk):
+		r.likely = steps{advice.CheckDisk(disk, s.path).On(host)}
+	case s.hasResponded():
+		r.likely = steps{advice.Read(s.name + ": " + why + "; " + cmp.Or(next, "its log says more")).On(host)}
+		if !strings.Contains(next, advice.SilenceReplaced) {
+			r.replacement = nil // It runs, and has its disk.
+		}
+	case s.reason == advice.SilenceUnresolved:
+		r.likely = steps{advice.FixDNS("make the name "+hostport.Host(s.address)+" resolve on all machines", s.address)}
+		// The name of a container exists only while it runs.
+		r.possible = steps{advice.StartServer("if it is stopped or has a new name, " + start).On(host)}
+	case j.running[s.machine] && s.reason == advice.SilenceTimeout:
+		// Only that machine can tell a blocked port from a disk that hangs.
+		r.likely = steps{advice.OpenLink(link, s.address).On(host)}
+		r.possible, r.replacement = steps{advice.Show("if they do, look for a disk that hangs, on "+host, "doctor").On(host)}, nil
+	case j.running[s.machine]:
+		r.likely = steps{advice.CheckDisk(disk, s.path).On(host)}
+		r.possible = steps{advice.OpenLink("if the disk works, "+link, s.address).On(host)}
+	default:
+		r.likely = steps{advice.StartServer(start).On(host)}
+		r.possible = steps{advice.OpenLink("if it runs, "+link, s.address).On(host)}
+	}
+	return r
+}
+
+// reviveNodes returns the remedy for several blockservers. `ashlar status` shows only the worst finding, so a
+// consequence repeats the steps of its causes.
+func (j *judge) reviveNodes(silent []*pb.NodeInfo) (r remedy) {
+	for _, n := range silent {
+		r.merge(j.chooseRemedy(j.describeSilentNode(n)))
+	}
+	return r
+}
+
+func (j *judge) reviveVoters() (r remedy) {
+	for _, m := range j.Status.GetMembers() {
+		if m.GetVoter() && m.GetSilent() {
+			r.merge(j.reviveMember(m))
+		}
+	}
+	return r
+}
+
+func (j *judge) reviveMember(m *pb.MetaMember) remedy {
+	r := j.chooseRemedy(j.describeSilentMember(m))
+	if _, isFull := j.WithoutRoom[m.GetId()]; isFull {
+		r.likely = append(steps{freeMetadataSpace(m)}, r.likely...)
+	}
+	return r
+}
