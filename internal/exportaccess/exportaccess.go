@@ -3,12 +3,7 @@
 // from feature level 6 on; earlier releases refuse it.
 package exportaccess
 
-import (
-	"context"
-	"errors"
-	"regexp"
-	"strings"
-)
+import "strings"
 
 // Level is the feature level that a Mark needs.
 const Level = 6
@@ -16,21 +11,17 @@ const Level = 6
 // format follows the format numbers of access.Delegation.
 const format = "\x03"
 
-var snapshotPattern = regexp.MustCompile(`^export-[0-9a-f]{8}-[0-9a-f]{8}$`)
-
 // IsSnapshotName reports whether name has the form of an export's temporary snapshot.
-func IsSnapshotName(name string) bool { return snapshotPattern.MatchString(name) }
+func IsSnapshotName(name string) bool {
+	isID := func(id string) bool { return len(id) == 8 && strings.Trim(id, "0123456789abcdef") == "" }
+	parts := strings.Split(name, "-")
+	return len(parts) == 3 && parts[0] == "export" && isID(parts[1]) && isID(parts[2])
+}
 
-// Mark is a client.Delegate. Its value is the name of the export's snapshots.
-type Mark string
+// Mark returns the delegation of the export whose snapshots have this name.
+func Mark(snapshot string) []byte { return []byte(format + snapshot) }
 
-// Delegation returns the wire format.
-func (m Mark) Delegation() []byte { return []byte(format + m) }
-
-// RenewTicket always fails.
-func (Mark) RenewTicket(context.Context) error { return errors.New("an export has no ticket to renew") }
-
-// Parse returns the snapshot name in an encoded Mark, or "" for any other delegation.
+// Parse returns the snapshot name in a Mark, or "" for any other delegation.
 func Parse(delegation string) (snapshot string) {
 	if name, found := strings.CutPrefix(delegation, format); found && IsSnapshotName(name) {
 		return name

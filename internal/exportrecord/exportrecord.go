@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"time"
 	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -18,7 +19,12 @@ const (
 	Key = "record1"
 	// MaxTargets bounds the records of a cluster.
 	MaxTargets = 1000
+	// reportFor is half of the default retention period.
+	reportFor = 15 * 24 * time.Hour
 )
+
+// IsRecent reports whether damage or a shrunk bucket that a run has noticed at this time is still reported.
+func IsRecent(unixMs int64, now time.Time) bool { return now.Sub(time.UnixMilli(unixMs)) < reportFor }
 
 // Name returns the name of a target's record.
 func Name(target string) string { return fmt.Sprintf("%s%x", Prefix, sha256.Sum256([]byte(target))) }

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -75,24 +77,34 @@ func (w *writer) loadPrevious(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-func (w *writer) exportBuckets(ctx context.Context, live []string) error {
+func (w *writer) isChosen(bucket string) bool {
+	return len(w.Config.Buckets) == 0 || slices.Contains(w.Config.Buckets, bucket)
+}
+
+func (w *writer) exportBuckets(ctx context.Context, atStart *pb.ClusterStatus, live []string) error {
 	previous, err := w.loadPrevious(ctx)
-	if err != nil {
+	if err == nil {
+		err = w.fillReserve(ctx)
+	}
+	if errors.Is(err, target.ErrFull) {
+		w.targetFull = err
+		return nil
+	} else if err != nil {
 		return err
 	}
+	var chosen []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(previous, live...)))) {
-		if len(w.Config.Buckets) > 0 && !slices.Contains(w.Config.Buckets, name) {
+		if w.isChosen(name) {
+			chosen = append(chosen, name)
+		} else {
 			w.skipBucket(name)
-			continue
 		}
-		err := w.updateBucket(ctx, name)
-		if _, onlyBucket := errors.AsType[bucketError](err); onlyBucket && ctx.Err() == nil {
-			if _, down := w.Client.Status(ctx); down != nil { // Every further bucket would wait for a timeout.
-				return down
-			}
-			w.run.Problems++
-			w.problemf(name, "the bucket is not exported: %v", err)
-		} else if err != nil {
+	}
+	for i, name := range chosen {
+		if err := ignoreFull(w.checkpoint(ctx, atStart, chosen[i:], len(chosen))); err != nil {
+			return err
+		}
+		if err := w.noteFailure(ctx, name, w.updateBucket(ctx, name)); err != nil {
 			return err
 		}
 	}
@@ -101,6 +113,26 @@ func (w *writer) exportBuckets(ctx context.Context, live []string) error {
 			return protocol.Errorf(protocol.Corrupt, "this run must copy bucket %s, because the last run's list of buckets is damaged; export all buckets", name)
 		}
 	}
+	return nil
+}
+
+// noteFailure reports the error of a bucket as a problem, or returns it if it ends the run.
+func (w *writer) noteFailure(ctx context.Context, name string, err error) error {
+	switch _, ofSource := errors.AsType[bucketError](err); {
+	case err == nil || ctx.Err() != nil:
+		return err
+	case errors.Is(err, target.ErrFull): // The next bucket may need less space.
+		w.targetFull = cmp.Or(w.targetFull, err)
+	case errors.Is(err, target.ErrReadOnly), errors.Is(err, target.ErrBadName): // If that concerns the whole target, the commit fails.
+	case !ofSource:
+		return err
+	default:
+		if _, down := w.Client.Status(ctx); down != nil { // Every further bucket would wait for a timeout.
+			return down
+		}
+	}
+	w.run.Problems++
+	w.problemf(name, "the bucket is not exported: %v", err)
 	return nil
 }
 
@@ -146,7 +178,8 @@ func (w *writer) dropBucket(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if _, exported := w.buckets[name]; exported {
+	if before, exported := w.buckets[name]; exported {
+		w.noteShrinkage(before, 0)
 		w.warnf(name, "the bucket was deleted; run %d is the last that has it, and expires after --keep", w.manifest.Runs.last().Number)
 	}
 	delete(w.buckets, name)
@@ -165,7 +198,10 @@ func (w *writer) copyBucket(ctx context.Context, name string, mayRetry bool) err
 	if err == nil || ctx.Err() != nil || protocol.KindOf(err) == protocol.UnknownOutcome {
 		defer w.releaseSnapshot(ctx, name, w.snapshotName())
 	}
-	if err != nil {
+	withoutSnapshot := err
+	if allowsLiveRead(err) {
+		snapshot = client.Snapshot{At: before.Version, Created: time.Now()}
+	} else if err != nil {
 		return bucketError{fmt.Errorf("cannot take a snapshot: %w", err)}
 	}
 	from := &source{client: w.Client, bucket: name, snapshot: snapshot, before: before, mayRetry: mayRetry}
@@ -180,8 +216,14 @@ func (w *writer) copyBucket(ctx context.Context, name string, mayRetry bool) err
 	if err != nil {
 		return err
 	}
+	if withoutSnapshot != nil {
+		w.warnf(name, "the bucket was read without a snapshot, so objects that changed meanwhile may be missing: %v", withoutSnapshot)
+		after, err := w.Client.Usage(ctx, name)
+		b.Inexact = b.Inexact || err != nil || after.Version != before.Version
+	}
+	w.noteShrinkage(w.buckets[name], b.Objects)
 	b.Name, b.Run, b.At, b.Time, b.Settings = name, w.run.Number, snapshot.At, from.time(), settings
 	w.buckets[name], w.catalogs[name], w.updated[w.folderOf(name)] = b, c, true
-	w.count(func(p *Progress) { p.Versions, p.Bytes, p.Done = b.Versions, b.Bytes, true })
+	w.reportCopied(b)
 	return nil
 }

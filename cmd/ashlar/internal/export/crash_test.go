@@ -40,13 +40,15 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		for _, name := range []string{"plain/changed", "plain/file/below", "plain/dir", "versioned/a", "versioned/a"} {
 			w.put(name, "new "+name)
 		}
-		w.states[2], w.cfg.Keep = w.live(), 0
+		second := w.live()
+		w.cfg.Keep = 0
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
 		stride := tier.Pick(13, 1, 1)
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))
+			w.states[2] = second
 			f, powerCut := &faulty{failAt: 1 + i/kinds, takesEffect: i%2 == 1, once: i%kinds == 2}, i%kinds == 3
 			_, err := w.call(Write, f)
 			if f.count < f.failAt {

@@ -7,8 +7,8 @@
 //
 // Invariants:
 //
-//   - Replacing the manifest commits a run. Everything that the manifest refers to is durable before that. Nothing is
-//     pruned until its second copy is replaced too.
+//   - Replacing the manifest commits a run, or its first buckets. Everything that the manifest refers to is durable before
+//     that. Nothing is pruned until its second copy is replaced too.
 //   - The content of a committed entry is at Entry.File if that exists, and otherwise at Entry.Path. So a plain file
 //     moves to Entry.File, durably, before its path is used again.
 //   - Content that a kept run needs is never deleted. A run expires only if both the wall clock and the cluster's

@@ -1,7 +1,9 @@
 package export
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -45,6 +47,8 @@ type Result struct {
 	KeptRuns    int   `json:"kept_runs"`
 	PrunedFiles int64 `json:"pruned_files"`
 	PrunedBytes int64 `json:"pruned_bytes"`
+	// Keep is the retention period that was applied, or empty if no run can expire.
+	Keep string `json:"keep,omitempty"`
 	// DamagedFiles counts the damaged or missing files that the run has found in the target, repaired or not.
 	DamagedFiles int64 `json:"damaged_files,omitempty"`
 }
@@ -71,6 +75,7 @@ func (w *writer) notify(n Notice) {
 	defer w.mu.Unlock()
 	if n.Problem {
 		w.result.Problems++
+		w.firstProblem = cmp.Or(w.firstProblem, strings.TrimPrefix(n.Bucket+": "+n.Text, ": "))
 	}
 	if w.Notice != nil {
 		w.Notice(n)

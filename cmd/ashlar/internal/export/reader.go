@@ -92,7 +92,7 @@ func (r *Reader) Runs() []Run { return slices.Clone(r.manifest.Runs) }
 // Catalogs returns the sorted names of the buckets that have a catalog, including deleted ones.
 func (r *Reader) Catalogs() []string { return slices.Sorted(maps.Keys(r.manifest.Catalogs)) }
 
-// Buckets returns the buckets of a run, sorted by name.
+// Buckets returns the buckets of a run that have not expired, sorted by name.
 func (r *Reader) Buckets(ctx context.Context, run Run) (buckets []Bucket, err error) {
 	data, err := r.readRunFile(ctx, run, run.Buckets)
 	if err != nil {
@@ -102,7 +102,9 @@ func (r *Reader) Buckets(ctx context.Context, run Run) (buckets []Bucket, err er
 		if err != nil {
 			return nil, r.damaged(run.Buckets.File, err)
 		}
-		buckets = append(buckets, b)
+		if run.keeps(b.Name) {
+			buckets = append(buckets, b)
+		}
 	}
 	return buckets, nil
 }
@@ -119,12 +121,16 @@ func (r *Reader) Identities(ctx context.Context, run Run) ([]byte, error) {
 // from the oldest to the newest. If the caller continues after the error of a damaged or missing catalog file, the next
 // file follows. Any other error ends the iteration.
 func (r *Reader) Versions(ctx context.Context, run Run, bucket, prefix string) iter.Seq2[Entry, error] {
+	number := run.Number
+	if run.Unreached != "" && bucket >= run.Unreached { // The run may still add the bucket's next copy under its number.
+		number--
+	}
 	return func(yield func(Entry, error) bool) {
 		for e, err := range r.followEntries(ctx, runList{run}, bucket, prefix) {
 			if err == nil && !strings.HasPrefix(e.Name, prefix) {
 				return
 			}
-			if (err != nil || e.isValidIn(run.Number)) && !yield(e, err) {
+			if (err != nil || e.isValidIn(number)) && !yield(e, err) {
 				return
 			}
 		}

@@ -166,7 +166,7 @@ type state map[string][]string
 func newWorld(t *testing.T, opts ...ashlartest.Option) *world {
 	cluster := ashlartest.Start(t, append(opts, ashlartest.WithMetaservers(1))...)
 	w := &world{T: t, cluster: cluster, c: cluster.Client(), dir: t.TempDir(), states: map[int64]state{}}
-	w.cfg = Config{Client: w.c, Keep: time.Hour, TempDir: t.TempDir()}
+	w.cfg = Config{Client: w.c, Keep: time.Hour, AcceptShorterKeep: true, TempDir: t.TempDir()}
 	must(w.c.CreateBucket(t.Context(), "plain", client.BucketChange{}))
 	must(w.c.CreateBucket(t.Context(), "versioned", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}))
 	return w
@@ -310,8 +310,24 @@ func (w *world) checkRuns() {
 	w.Helper()
 	r := w.open()
 	for _, run := range r.Runs() {
+		if run.Unreached != "" {
+			w.states[run.Number] = w.unfinishedState(run)
+		}
 		w.equal(fmt.Sprint("run ", run.Number), w.states[run.Number], w.exported(r, run))
 	}
+}
+
+// unfinishedState takes the buckets that a run has not reached from the run before it.
+func (w *world) unfinishedState(run Run) state {
+	s := state{}
+	for _, number := range []int64{run.Number - 1, run.Number} {
+		for object, versions := range w.states[number] {
+			if bucket, _, _ := strings.Cut(object, "/"); (bucket < run.Unreached) == (number == run.Number) {
+				s[object] = versions
+			}
+		}
+	}
+	return s
 }
 
 func (w *world) files() map[string]bool {

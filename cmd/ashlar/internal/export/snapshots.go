@@ -3,23 +3,46 @@ package export
 import (
 	"context"
 	"errors"
-	"regexp"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
+	"github.com/ashlar/ashlar/internal/exportaccess"
 	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // releaseTimeout bounds the deletion of the snapshot after a run was canceled.
 const releaseTimeout = 10 * time.Second
 
-var snapshotPattern = regexp.MustCompile(`^export-([0-9a-f]{8})-([0-9a-f]{8})$`)
+// policyExemption is the client.Delegate that marks the requests of an export.
+type policyExemption []byte
 
-// IsSnapshotName reports whether name has the form of an export's temporary snapshot.
-func IsSnapshotName(name string) bool { return snapshotPattern.MatchString(name) }
+// Delegation returns the mark.
+func (e policyExemption) Delegation() []byte { return e }
+
+// RenewTicket always fails.
+func (policyExemption) RenewTicket(context.Context) error {
+	return errors.New("an export has no ticket to renew")
+}
+
+// exemptFromPolicies returns a context in which no bucket policy stops an operator's run.
+func (w *writer) exemptFromPolicies(ctx context.Context, status *pb.ClusterStatus) context.Context {
+	if status.GetFeatureLevel() < exportaccess.Level {
+		return ctx
+	}
+	return client.ForDelegate(ctx, policyExemption(exportaccess.Mark(w.snapshotName())))
+}
+
+// allowsLiveRead reports whether a bucket should be read without the snapshot that the cluster has refused. Below
+// feature level 6, a policy can deny the snapshot, or the deletion of the previous one.
+func allowsLiveRead(refusal error) bool {
+	kind := protocol.KindOf(refusal)
+	return refusesWrites(refusal) || kind == protocol.LimitExceeded || kind == protocol.Unauthorized || kind == protocol.PreconditionFailed
+}
 
 // snapshotName identifies the export and its location. So a later run recognizes the snapshot of a killed one after the
 // disk has moved to another machine, and also after another disk has taken its place.
@@ -29,7 +52,7 @@ func (w *writer) snapshotName() string {
 
 // removeStaleSnapshots deletes the snapshots of killed runs from all buckets, so the target must be locked.
 func (w *writer) removeStaleSnapshots(ctx context.Context) error {
-	own := snapshotPattern.FindStringSubmatch(w.snapshotName())
+	own := strings.Split(w.snapshotName(), "-")
 	for b, err := range w.Client.ListBuckets(ctx) {
 		if err != nil {
 			return err
@@ -43,8 +66,8 @@ func (w *writer) removeStaleSnapshots(ctx context.Context) error {
 			w.warnf(b.Name, "cannot look for snapshots of killed runs: %v", err)
 		}
 		for _, s := range past.Snapshots {
-			switch ids := snapshotPattern.FindStringSubmatch(s.Name); {
-			case ids == nil:
+			switch ids := strings.Split(s.Name, "-"); {
+			case !exportaccess.IsSnapshotName(s.Name):
 			case ids[1] == own[1] || ids[2] == own[2]:
 				w.releaseSnapshot(ctx, b.Name, s.Name)
 			default:
@@ -60,7 +83,7 @@ func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 	past, err := w.Client.Past(ctx, bucket)
 	count := 0
 	for _, s := range past.Snapshots {
-		if !IsSnapshotName(s.Name) {
+		if !exportaccess.IsSnapshotName(s.Name) {
 			count++
 		}
 	}

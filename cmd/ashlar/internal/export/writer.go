@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +18,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/internal/draw"
-	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -38,11 +36,15 @@ type Config struct {
 	Buckets []string
 	// Keep is how long a run stays after a later one has completed. Zero keeps only the latest.
 	Keep time.Duration
+	// KeepUnstated replaces Keep with the period that the export remembers.
+	KeepUnstated bool
+	// AcceptShorterKeep lets Keep be shorter than that period.
+	AcceptShorterKeep bool
 	// Identities, if set, returns the cluster's identities with their secrets, and warnings.
 	Identities func(context.Context, *client.Client) (data []byte, notes []string, err error)
 	// AllowUnencrypted lets secrets, and the content of an encrypted cluster, be written without Keys.
 	AllowUnencrypted bool
-	// AcceptRollback continues an export although the cluster was restored from a backup since its last run.
+	// AcceptRollback continues an export although the cluster was restored, from a backup or from this export, since its last run.
 	AcceptRollback bool
 	// RebuildCatalog drops damaged catalog files. Earlier runs then lack their entries permanently.
 	RebuildCatalog bool
@@ -74,11 +76,21 @@ type writer struct {
 	lastRunDamaged bool
 	// compareAll means that the cluster was restored since the last run.
 	compareAll bool
+	// keep is the retention period that this run applies.
+	keep time.Duration
+	// uncommitted has the final progress of the buckets that were copied since the last checkpoint.
+	uncommitted     []Progress
+	checkpointed    time.Time
+	triedIdentities bool
+	// targetFull is the first error of a bucket that did not fit into the target.
+	targetFull error
+	shrunk     []*pb.ShrunkBucket
 
-	mu       sync.Mutex
-	progress Progress
-	reported time.Time
-	result   Result
+	mu           sync.Mutex
+	progress     Progress
+	reported     time.Time
+	result       Result
+	firstProblem string
 }
 
 // Write adds a run to an export, or begins one. A nil error does not mean success: see Result.Problems.
@@ -87,54 +99,55 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := w.checkClearText(status.GetEncryptionRequired()); err != nil {
-		return Result{}, err
+	err = w.recordOutcome(ctx, w.write(ctx, status))
+	return w.result, err
+}
+
+func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
+	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Config.Buckets, w.Every); err != nil && !refusesWrites(err) {
+		return err
 	}
-	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Config.Buckets, w.Every); err != nil {
-		return Result{}, err
+	live, isNew, err := w.checkRun(ctx, status)
+	if err == nil {
+		err = w.lock(ctx, status, isNew)
 	}
-	live, err := w.listBuckets(ctx)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
-	if err := w.lock(ctx, status, true); err != nil {
-		return Result{}, err
+	if refusal := w.choosePeriod(status, false); refusal != nil { // A doubtful flag is no reason to skip a backup.
+		w.problemf("", "%s", protocol.AsError(refusal).Detail)
 	}
 	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
-	if err := w.exportBuckets(ctx, live); err != nil {
-		return Result{}, err
+	if err := w.exportBuckets(w.exemptFromPolicies(ctx, status), status, live); err != nil {
+		return err
+	}
+	if w.targetFull != nil && len(w.updated) == 0 {
+		return cmp.Or(w.expireRuns(ctx, status), w.targetFull)
 	}
 	if err := w.commitRun(ctx, status); err != nil {
-		return Result{}, err
+		return err
 	}
 	if err := w.prune(ctx); err != nil {
-		return w.result, fmt.Errorf("run %d is stored, but expired files could not be deleted: %w", w.run.Number, err)
+		return fmt.Errorf("run %d is stored, but expired files could not be deleted: %w", w.run.Number, err)
 	}
-	if w.result.Problems > 0 {
-		return w.result, nil
-	}
-	done := lastrun.Run{Started: w.run.Time, Chosen: w.run.Chosen, Encrypted: w.encrypted, Every: w.Every}
-	for _, b := range w.buckets {
-		if b.Run == w.run.Number {
-			done.Buckets, done.Versions, done.Bytes = done.Buckets+1, done.Versions+uint64(b.Versions), done.Bytes+uint64(b.Bytes)
-		}
-	}
-	return w.result, lastrun.Save(ctx, w.Client, w.Target, done)
+	return cmp.Or(ignoreFull(w.fillReserve(ctx)), w.targetFull)
 }
 
 // Prune deletes expired runs and copies nothing. It makes space in a target that is too full for another run.
 func Prune(ctx context.Context, cfg Config) (Result, error) {
 	w, status, err := newWriter(ctx, cfg)
-	if err == nil {
-		err = w.lock(ctx, status, false)
-	}
 	if err != nil {
 		return Result{}, err
 	}
-	next := w.manifest
-	next.Runs = next.Runs.unexpired(w.Keep, time.Now(), int64(status.GetElapsedMs()))
-	if err = w.commit(ctx, next); err == nil {
-		err = w.prune(ctx)
+	err = w.openChecked(ctx)
+	if err == nil {
+		err = w.lock(ctx, status, false)
+	}
+	if err == nil {
+		err = w.choosePeriod(status, true)
+	}
+	if err == nil {
+		err = w.expireRuns(ctx, status)
 	}
 	return w.result, err
 }
@@ -158,59 +171,59 @@ func (w *writer) checkClearText(clusterEncrypts bool) error {
 	return nil
 }
 
-// lock opens the export for writing, and cleans up after killed runs. It checks the target before it takes the lock,
-// which writes there, and again after.
-func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate bool) error {
-	err := w.openChecked(ctx, status)
-	if mayCreate = mayCreate && errors.Is(err, ErrNoExport); mayCreate {
+// checkRun makes the checks that need no lock, because taking it writes to the target. It returns the cluster's buckets.
+func (w *writer) checkRun(ctx context.Context, status *pb.ClusterStatus) (live []string, isNew bool, err error) {
+	if err := w.checkClearText(status.GetEncryptionRequired()); err != nil {
+		return nil, false, err
+	}
+	if live, err = w.listBuckets(ctx); err != nil {
+		return nil, false, err
+	}
+	err = w.openChecked(ctx)
+	if isNew = errors.Is(err, ErrNoExport); isNew {
 		err = cmp.Or(w.checkNotNested(ctx), lastrun.CheckNew(ctx, w.Client, w.Target))
 	}
+	return live, isNew, cmp.Or(err, w.checkOutsideDataFolders(status.GetCluster(), live))
+}
+
+// lock opens the export for writing, and cleans up after killed runs.
+func (w *writer) lock(ctx context.Context, status *pb.ClusterStatus, mayCreate bool) error {
+	err := w.withReserve(ctx, w.Target.Lock)
 	if err == nil {
-		err = w.Target.Lock(ctx)
+		err = w.checkOutsideCluster(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if err = w.openChecked(ctx, status); mayCreate && errors.Is(err, ErrNoExport) {
+	if err = w.openChecked(ctx); mayCreate && errors.Is(err, ErrNoExport) {
 		err = w.create(ctx, status)
 	}
 	if err == nil {
-		err = w.removeStaleSnapshots(ctx)
+		err = w.removeStaleSnapshots(w.exemptFromPolicies(ctx, status))
 	}
 	if err == nil {
 		err = w.files.Sync(ctx) // A killed run may have left a manifest that is not durable yet.
 	}
 	if err == nil {
-		err = w.repairCopies(ctx)
+		err = ignoreFull(w.repairCopies(ctx))
 	}
 	return err
 }
 
-func (w *writer) openChecked(ctx context.Context, status *pb.ClusterStatus) (err error) {
+func (w *writer) openChecked(ctx context.Context) (err error) {
 	if w.Reader, err = Open(ctx, w.Target, w.Keys); err != nil {
 		return err
 	}
+	if err := w.checkSource(ctx); err != nil {
+		return err
+	}
 	m, name := w.manifest, w.Target.Name()
-	switch cluster := hex.EncodeToString(status.GetCluster()); {
-	case m.Cluster != cluster:
-		return protocol.Errorf(protocol.PreconditionFailed, "%s holds the export of another cluster, %q, and this is cluster %s; use another target",
-			name, m.Cluster, cluster)
+	switch {
 	case w.Keys != nil && !slices.Equal(m.Recipients, w.Keys.PublicKeys):
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"the export in %s is encrypted for other recipients; give the same identities and recipients as in its first run, or use another target", name)
 	case w.PortableNames && !m.PortableNames && !w.encrypted:
 		return protocol.Errorf(protocol.PreconditionFailed, "the export in %s was begun without --portable-names; leave it out, or use another target", name)
-	}
-	if last := m.Runs.last(); last.Number > 0 && !w.AcceptRollback {
-		// Another run may have committed since status was read.
-		if status, err = w.Client.Status(ctx); err != nil {
-			return err
-		}
-		if now := pbversion.From(status.GetVersion()); isRolledBack(last.LogVersion, now) {
-			return protocol.Errorf(protocol.PreconditionFailed,
-				"the cluster was restored or rolled back since run %d (log version %s, now %s), so the export may have objects that the cluster has lost; "+
-					"bring them back with `ashlar import`, then export once with --accept-rollback", last.Number, last.LogVersion, now)
-		}
 	}
 	if m.PortableNames || w.encrypted {
 		return nil
@@ -228,14 +241,13 @@ func (w *writer) openChecked(ctx context.Context, status *pb.ClusterStatus) (err
 	return nil
 }
 
-func isRolledBack(before, now protocol.Version) bool {
-	return now.Generation != before.Generation || now.Less(before)
-}
-
 // create writes a manifest without runs, which binds the target to the cluster and the keys.
 func (w *writer) create(ctx context.Context, status *pb.ClusterStatus) (err error) {
 	w.Reader = newReader(w.Target, w.Keys)
 	m := manifest{ID: hex.EncodeToString(draw.Bytes(idBytes)), Cluster: hex.EncodeToString(status.GetCluster())}
+	if !w.KeepUnstated { // The run that resumes this one may lack the flag.
+		m.KeepMs = new(w.Config.Keep.Milliseconds())
+	}
 	if w.encrypted {
 		m.Recipients = w.Keys.PublicKeys
 	} else if m.PortableNames = w.PortableNames; !m.PortableNames {
@@ -244,38 +256,6 @@ func (w *writer) create(ctx context.Context, status *pb.ClusterStatus) (err erro
 		}
 	}
 	return w.commit(ctx, m)
-}
-
-func (w *writer) commitRun(ctx context.Context, atStart *pb.ClusterStatus) (err error) {
-	var lines bytes.Buffer
-	for _, name := range slices.Sorted(maps.Keys(w.buckets)) {
-		b := w.buckets[name]
-		if err := appendLine(&lines, b); err != nil {
-			return err
-		}
-		w.run.Problems += b.Incomplete
-		w.result.Buckets++
-		w.result.Versions += b.Versions
-		w.result.Bytes += b.Bytes
-	}
-	if w.run.Buckets, err = w.putRunFile(ctx, lines.Bytes()); err != nil {
-		return err
-	}
-	if err := w.exportIdentities(ctx); err != nil {
-		return err
-	}
-	status, err := w.Client.Status(ctx)
-	if err != nil {
-		return err
-	}
-	w.run.Finished, w.run.ElapsedMs = time.Now().UTC(), int64(status.GetElapsedMs())
-	w.run.LogVersion, w.run.EncryptionRequired = pbversion.From(status.GetVersion()), status.GetEncryptionRequired()
-	if isRolledBack(pbversion.From(atStart.GetVersion()), w.run.LogVersion) {
-		return protocol.Errorf(protocol.Changed, "the cluster was restored or rolled back during the export; run the export again")
-	}
-	next := w.manifest
-	next.Catalogs, next.Runs = w.catalogs, append(slices.Clone(next.Runs), w.run).unexpired(w.Keep, w.run.Finished, w.run.ElapsedMs)
-	return w.commit(ctx, next)
 }
 
 func (w *writer) exportIdentities(ctx context.Context) error {
@@ -298,7 +278,9 @@ func (w *writer) exportIdentities(ctx context.Context) error {
 		w.warnf("", "%s", note)
 	}
 	ref, err := w.putRunFile(ctx, data)
-	w.run.Identities = &ref
+	if err == nil {
+		w.run.Identities = &ref
+	}
 	return err
 }
 

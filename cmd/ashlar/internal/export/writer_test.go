@@ -76,7 +76,7 @@ func TestOnlyChangedContentIsSent(t *testing.T) {
 	w.checkNoLeaks()
 
 	w.cfg.Keep = 0
-	w.equal("pruning", Result{Run: 3, KeptRuns: 1, PrunedFiles: 100, PrunedBytes: 300}, must(w.call(Prune, &faulty{})))
+	w.equal("pruning", Result{Run: 3, KeptRuns: 1, PrunedFiles: 100, PrunedBytes: 300, Keep: "0s"}, must(w.call(Prune, &faulty{})))
 	w.checkRuns()
 	w.checkNoLeaks()
 }
@@ -177,8 +177,7 @@ func TestChangesInTheTarget(t *testing.T) {
 
 	page := w.open().manifest.Catalogs["plain"].Pages[0].File
 	check(os.WriteFile(w.path(page), nil, 0o600))
-	w.cfg.Keep = 0
-	w.equal("kept runs", 2, w.expectProblems(&faulty{}, 1).KeptRuns)
+	w.expectProblems(&faulty{}, 1)
 	w.expectNotice(page)
 	check(os.Remove(w.path(manifestPath)))
 	check(os.Remove(w.path(copyOf(manifestPath))))
@@ -235,7 +234,7 @@ func TestLostPartTable(t *testing.T) {
 	w.loseBlock(exported)
 	w.loseBlock(putWithTable("b"))
 	w.cfg.Client = w.cluster.Open(client.Config{}) // without cached blocks
-	w.equal("kept runs", 2, w.expectProblems(&faulty{}, 1).KeptRuns)
+	w.equal("kept runs", 1, w.expectProblems(&faulty{}, 1).KeptRuns)
 	w.expectNotice(`"plain/b" is exported without its table`)
 	w.expectNotice(`lost the table of parts of "plain/a"`)
 	w.equal("the problems in the manifest", int64(1), w.open().manifest.Runs.last().Problems)
@@ -374,7 +373,6 @@ func TestExpiry(t *testing.T) {
 	for i, days := range []time.Duration{0, 100, 110, 120} {
 		runs = append(runs, Run{Number: int64(i + 1), Finished: start.Add(days * day), ElapsedMs: (days * day).Milliseconds()})
 	}
-	runs[2].Problems = 1
 	for _, c := range []struct {
 		name          string
 		wall, counted time.Duration
@@ -382,13 +380,12 @@ func TestExpiry(t *testing.T) {
 	}{
 		{"the period begins with the next run", 129, 129, 1},
 		{"expired", 130, 130, 2},
-		{"an incomplete run replaces none", 145, 145, 2},
 		{"the latest stays", 9000, 9000, 4},
 		{"the clock jumps forward", 9000, 121, 1},
 		{"the clock jumps back", -9000, 121, 1},
 		{"only the counted time is up", 121, 9000, 1},
 	} {
-		if got := runs.unexpired(30*day, start.Add(c.wall*day), (c.counted * day).Milliseconds())[0].Number; got != c.oldest {
+		if got := runs[runs.countExpired(30*day, start.Add(c.wall*day), (c.counted*day).Milliseconds())].Number; got != c.oldest {
 			t.Errorf("%s: the oldest kept run is %d, want %d", c.name, got, c.oldest)
 		}
 	}

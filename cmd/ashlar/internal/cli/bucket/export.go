@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/internal/text"
@@ -20,7 +23,6 @@ import (
 )
 
 const (
-	defaultExportKeep = 30 * 24 * time.Hour
 	maxExportParallel = 128
 	// exporterMemory replaces the soft memory limit of short-lived commands.
 	exporterMemory = 176 << 20
@@ -29,8 +31,9 @@ const (
 // ExportCommand returns `ashlar export`.
 func ExportCommand(a *app.App) *cobra.Command {
 	var cfg export.Config
+	var keep keepFlag
 	var where cmdutil.TargetFlags
-	var keys, pruneOnly bool
+	var keys, pruneOnly, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "export TARGET",
 		Short: "Back up buckets as ordinary files, to a folder or any S3 store",
@@ -43,6 +46,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 			"A later run sends only what has changed. What was deleted or replaced stays restorable for --keep. You can\n" +
 			"stop export at any time: the previous run stays restorable, and the same command resumes. If a bucket or an\n" +
 			"object cannot be read, export copies the rest and exits with 10.\n\n" +
+			"The export remembers --keep. Bucket policies do not stop an operator's export; the audit log records it.\n" +
 			"With --age-identity, all files are encrypted with age, and their names are hidden.",
 		Example: "  ashlar export /mnt/usb/ashlar\n" +
 			"  ashlar export /mnt/nas/photos --bucket photos --keep 90d\n" +
@@ -57,15 +61,23 @@ func ExportCommand(a *app.App) *cobra.Command {
 			case pruneOnly && len(cfg.Buckets) > 0:
 				return protocol.Errorf(protocol.InvalidArgument, "--prune-only deletes expired runs of all buckets; leave out --bucket")
 			}
+			cfg.KeepUnstated = !keep.isSet
+			cfg.Keep = keep.period
 			if keys {
 				cfg.Identities = replicate.CollectIdentities
 			}
 			if cfg.Target, cfg.Keys, err = where.Open(a, args[0]); err != nil {
+				if errors.Is(err, target.ErrUnmounted) && !dryRun && !pruneOnly {
+					recordUnmounted(cmd, a, args[0], lastrun.Run{Chosen: slices.Compact(slices.Sorted(slices.Values(cfg.Buckets))), Failure: err})
+				}
 				return err
 			}
 			err = cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				cfg.Client = c
 				app.LimitMemory(exporterMemory)
+				if dryRun {
+					return previewExport(cmd.Context(), a, cfg, pruneOnly)
+				}
 				return runExport(cmd.Context(), a, cfg, pruneOnly)
 			})
 			return cmp.Or(err, cfg.Target.Close())
@@ -78,17 +90,47 @@ func ExportCommand(a *app.App) *cobra.Command {
 	cmdutil.BindScratch(cmd, a, &cfg.TempDir)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&cfg.Buckets, "bucket", nil, "export only these `buckets`; the others stay as the last run has them")
-	flags.DurationVar(&cfg.Keep, "keep", defaultExportKeep, "keep deleted and replaced data for this `time`; 0 keeps only the latest run")
+	flags.Var(&keep, "keep", "keep earlier runs for this `time`, such as 90d, 6mo or 2y; 0 keeps none (default: as in the last run, at first 30d)")
+	flags.BoolVar(&cfg.AcceptShorterKeep, "accept-shorter-keep", false, "let --keep be shorter than the period that the export remembers")
+	flags.BoolVar(&dryRun, "dry-run", false, "change nothing; show what would be sent, and which runs would expire")
 	flags.BoolVar(&keys, "keys", false, "also export access keys with their secrets, users, groups, roles and policies")
 	flags.BoolVar(&cfg.AllowUnencrypted, "allow-unencrypted", false, "write secrets, or the content of an encrypted cluster, without encryption")
-	flags.BoolVar(&cfg.AcceptRollback, "accept-rollback", false, "continue although the cluster was restored from a backup since the last run")
+	flags.BoolVar(&cfg.AcceptRollback, "accept-rollback", false, "continue although the cluster was restored since the last run, from a backup or this export")
 	flags.BoolVar(&cfg.RebuildCatalog, "rebuild-catalog", false, "rebuild damaged catalog files from the cluster; earlier runs lose the versions in them")
 	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
 	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
 	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
 	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
-	cmd.AddCommand(exportRunsCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
+	cmd.AddCommand(exportRunsCommand(a), exportListCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
 	return cmd
+}
+
+// keepFlag is not a flag of the type duration, which has no months and years.
+type keepFlag struct {
+	period time.Duration
+	isSet  bool
+}
+
+func (*keepFlag) Type() string { return "period" }
+
+func (k *keepFlag) String() string {
+	if !k.isSet {
+		return ""
+	}
+	return text.Duration(k.period)
+}
+
+func (k *keepFlag) Set(input string) (err error) {
+	k.period, err = export.ParseKeep(input)
+	k.isSet = true
+	return err
+}
+
+// recordUnmounted records the failure of a run whose folder could not be opened. That failure is the error to report.
+func recordUnmounted(cmd *cobra.Command, a *app.App, folder string, run lastrun.Run) {
+	if folder, err := filepath.Abs(folder); err == nil {
+		_ = cmdutil.WithClient(cmd, a, func(c *client.Client) error { return lastrun.Save(cmd.Context(), c, folder, run) })
+	}
 }
 
 func runExport(ctx context.Context, a *app.App, cfg export.Config, pruneOnly bool) error {
@@ -114,7 +156,10 @@ func runExport(ctx context.Context, a *app.App, cfg export.Config, pruneOnly boo
 	}
 	result, err := run(ctx, cfg)
 	if status.Clear(); errors.Is(err, target.ErrFull) && !pruneOnly {
-		return app.WithHint(err, "--prune-only with a shorter --keep deletes old runs")
+		if result.PrunedFiles > 0 {
+			a.Screen.Notef("expired runs were deleted, which has freed %s", text.Size(uint64(result.PrunedBytes)))
+		}
+		return app.WithHint(err, "--prune-only with a shorter --keep and --accept-shorter-keep deletes old runs")
 	} else if err != nil {
 		return err
 	}
@@ -157,6 +202,9 @@ func printExportedBucket(a *app.App, p export.Progress) {
 
 func printExportResult(a *app.App, r export.Result, chosen []string, pruneOnly bool) {
 	kept := fmt.Sprintf("%s kept, %s pruned (%s)", text.Count(r.KeptRuns, "run"), text.Count(r.PrunedFiles, "file"), text.Size(uint64(r.PrunedBytes)))
+	if r.Keep != "" {
+		kept += "; retention " + r.Keep
+	}
 	switch {
 	case a.Screen.JSON:
 		_ = a.Screen.PrintJSONLine(r) // Screen.WriteError reports a failed write.

@@ -11,7 +11,8 @@ import (
 )
 
 func exportForgetCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var warnings bool
+	cmd := &cobra.Command{
 		Use:   "forget TARGET",
 		Short: "Stop reporting a retired export target",
 		Long: "forget removes the cluster's record of the last export to TARGET, so status, doctor and the metrics no longer\n" +
@@ -22,12 +23,18 @@ func exportForgetCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				label, err := lastrun.Forget(cmd.Context(), c, args[0])
+				forget, what := lastrun.Forget, "its exports"
+				if warnings {
+					forget, what = lastrun.Dismiss, "the warnings of its exports"
+				}
+				label, err := forget(cmd.Context(), c, args[0])
 				if err == nil {
-					a.Screen.Notef("the cluster has forgotten its exports to %s; no file was deleted", text.SafeName(label))
+					a.Screen.Notef("the cluster has forgotten %s to %s; no file was deleted", what, text.SafeName(label))
 				}
 				return err
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&warnings, "warnings", false, "keep the record; only dismiss its warnings of damaged files and shrunk buckets")
+	return cmd
 }

@@ -28,6 +28,11 @@ type keptRun struct {
 	// Chosen has the buckets of --bucket, and Inexact those whose copy is not of a single point in time.
 	Chosen  []string `json:"chosen,omitempty"`
 	Inexact []string `json:"inexact,omitempty"`
+	// Earlier has the buckets that the run has not copied, and restores as an earlier run had them.
+	Earlier []string `json:"earlier,omitempty"`
+	// Unfinished means that the run is under way, or was interrupted. Expired means that only Buckets and Keys remain.
+	Unfinished bool `json:"unfinished,omitempty"`
+	Expired    bool `json:"expired,omitempty"`
 	// Error says why the run's list of buckets is unreadable.
 	Error string `json:"error,omitempty"`
 }
@@ -48,7 +53,7 @@ func exportRunsCommand(a *app.App) *cobra.Command {
 			}
 			defer files.Close()
 			runs, err := describeRuns(cmd.Context(), r)
-			return cmp.Or(printRuns(a, r.Cluster(), runs), err)
+			return cmp.Or(printRuns(a, r, runs), err)
 		},
 	}
 	from.Bind(cmd, "target")
@@ -61,7 +66,7 @@ func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed
 	for _, run := range r.Runs() {
 		kept := keptRun{
 			Number: run.Number, Started: run.Time, Finished: run.Finished, Buckets: []string{}, Keys: run.Identities != nil, Problems: run.Problems,
-			Chosen: run.Chosen,
+			Chosen: run.Chosen, Unfinished: run.Unreached != "", Expired: run.Expired,
 		}
 		buckets, err := r.Buckets(ctx, run)
 		if err != nil {
@@ -69,6 +74,9 @@ func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed
 		}
 		for _, b := range buckets {
 			kept.Buckets, kept.Versions, kept.Bytes = append(kept.Buckets, b.Name), kept.Versions+b.Versions, kept.Bytes+b.Bytes
+			if b.Run < run.Number {
+				kept.Earlier = append(kept.Earlier, b.Name)
+			}
 			if b.Inexact {
 				kept.Inexact = append(kept.Inexact, b.Name)
 			}
@@ -78,9 +86,13 @@ func describeRuns(ctx context.Context, r *export.Reader) (runs []keptRun, failed
 	return runs, failed
 }
 
-func printRuns(a *app.App, cluster string, runs []keptRun) error {
+func printRuns(a *app.App, r *export.Reader, runs []keptRun) error {
+	all := map[string]any{"cluster": r.Cluster(), "runs": runs}
+	if keep, known := r.Keep(); known {
+		all["keep"] = text.Duration(keep)
+	}
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"cluster": cluster, "runs": runs})
+		return a.Screen.PrintJSON(all)
 	}
 	rows := [][]string{{"RUN", "FINISHED", "BUCKETS", "VERSIONS", "SIZE", "KEYS", "STATE"}}
 	for _, run := range runs {
@@ -88,13 +100,20 @@ func printRuns(a *app.App, cluster string, runs []keptRun) error {
 		if run.Keys {
 			keys = "yes"
 		}
-		if run.Error != "" {
+		switch {
+		case run.Error != "":
 			state = "unreadable"
-		} else if run.Problems > 0 {
+		case run.Expired:
+			state = describeExpired(run.Buckets)
+		case run.Unfinished:
+			state = "unfinished"
+		case run.Problems > 0:
 			state = text.Count(run.Problems, "problem")
 		}
 		if len(run.Chosen) > 0 {
 			state += " for " + nameBuckets(run.Chosen) + " only"
+		} else if len(run.Earlier) > 0 {
+			state += "; " + nameBuckets(run.Earlier) + " as of an earlier run"
 		}
 		if len(run.Inexact) > 0 {
 			state += "; " + nameBuckets(run.Inexact) + " changed during the copy"
@@ -105,6 +124,13 @@ func printRuns(a *app.App, cluster string, runs []keptRun) error {
 		})
 	}
 	return a.Screen.PrintTable(rows)
+}
+
+func describeExpired(retained []string) string {
+	if len(retained) == 0 {
+		return "expired, except for its keys"
+	}
+	return "expired, except for " + nameBuckets(retained)
 }
 
 func nameBuckets(names []string) string {

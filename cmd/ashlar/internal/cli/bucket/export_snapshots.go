@@ -3,7 +3,7 @@ package bucket
 import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
+	"github.com/ashlar/ashlar/internal/exportaccess"
 )
 
 // noteExportSnapshots explains the snapshots of exports. Only the operator can know whether their run has ended.
@@ -12,7 +12,7 @@ func noteExportSnapshots(a *app.App, bucket string, snapshots []client.Snapshot)
 		return
 	}
 	for _, s := range snapshots {
-		if export.IsSnapshotName(s.Name) {
+		if exportaccess.IsSnapshotName(s.Name) {
 			a.Screen.Notef("snapshot %s seems to belong to `ashlar export`; a killed run leaves it, with its data, until the next run. "+
 				"If no export is running, none needs it, and `ashlar snapshot rm %s %[1]s` deletes it", s.Name, bucket)
 		}

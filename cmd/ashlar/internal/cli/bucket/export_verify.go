@@ -87,6 +87,9 @@ func printDamage(a *app.App, d *restore.Damage) {
 }
 
 func describeIncomplete(run export.Run) string {
+	if run.Expired {
+		return fmt.Sprintf("run %d of the export has %s; `ashlar export runs` lists the other runs", run.Number, describeExpired(run.Retains))
+	}
 	return fmt.Sprintf("run %d of the export ended with %s, so it may lack buckets or versions; `ashlar export runs` lists the other runs",
 		run.Number, text.Count(run.Problems, "problem"))
 }

@@ -26,7 +26,7 @@ const maxHeldProblems = 10_000
 // importFlags are the flags of `ashlar import` that do not map directly to fields of s3.Import.
 type importFlags struct {
 	source               cmdutil.TargetFlags
-	into, at             string
+	into, at, match      string
 	identities, rootUser string
 	acceptWiderAccess    bool
 	acceptOldKeys        bool
@@ -103,12 +103,13 @@ func ImportCommand(a *app.App) *cobra.Command {
 	cmdutil.BindRetry(cmd, a)
 	cmdutil.BindBandwidth(cmd, a, &f.source.BytesPerSecond)
 	flags.StringVar(&f.at, "at", "", "restore this `run` of an export: its number, a time, or a time ago such as 2d (default: the latest)")
+	flags.StringVar(&f.match, "match", "", "`kind` of the names to restore from an export: exact, or prefix (the default, unless --overwrite finds both)")
 	flags.BoolVar(&f.keys, "keys", false, "also restore an export's keys, identities, owners' quotas and rate limits")
 	flags.BoolVar(&f.allKeys, "all-keys", false, "like --keys, if only some buckets are named; it restores the keys of the whole cluster")
 	flags.BoolVar(&f.acceptOldKeys, "accept-old-keys", false, "with --keys, restore keys and rights that may have been revoked after their export")
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
-	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped")
+	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would be skipped, or replaced from an export")
 	flags.BoolVar(&m.Verify, "verify", false, "copy nothing; read every version on both sides, list the differences, and record them for ashlar doctor")
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")

@@ -63,7 +63,7 @@ func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m
 	cfg := restore.Config{
 		Export: r, Places: places, Parallel: cmp.Or(m.Parallel, s3.DefaultImportParallel), DryRun: m.DryRun, Overwrite: m.Overwrite,
 		SkipFailed: m.SkipFailed, AcceptWiderAccess: f.acceptWiderAccess, AllowUnencrypted: m.AllowUnencrypted,
-		Keys: f.keys || f.allKeys, AllKeys: f.allKeys, AcceptOldKeys: f.acceptOldKeys,
+		Keys: f.keys || f.allKeys, AllKeys: f.allKeys, AcceptOldKeys: f.acceptOldKeys, Match: f.match,
 	}
 	if cfg.Run, err = restore.ChooseRun(r, f.at, time.Now()); err != nil {
 		return err
@@ -99,11 +99,11 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	case cfg.Keys && cfg.DryRun:
 		a.Screen.Notef("a dry run does not compare keys and identities")
 	case len(keys) > 0:
-		a.Screen.Notef("the keys and identities are those of %s; revoke again those that were revoked since", cfg.Run.Finished.Local().Format(time.DateTime))
+		a.Screen.Notef("the keys and identities are those of %s; revoke again those that were revoked since", cfg.Run.Time.Local().Format(time.DateTime))
 	case !cfg.Keys && len(cfg.Places) == 0:
 		a.Screen.Notef("the export also has keys and identities; --keys imports them")
 	}
-	if cfg.Run.Problems > 0 && len(cfg.Places) == 0 { // A whole bucket may be absent.
+	if (cfg.Run.Problems > 0 || cfg.Run.Expired) && len(cfg.Places) == 0 { // A whole bucket may be absent.
 		a.Screen.Notef("%s", describeIncomplete(cfg.Run))
 		view.outcome.Failed, view.outcome.All = view.outcome.Failed+1, view.outcome.All+1
 	}

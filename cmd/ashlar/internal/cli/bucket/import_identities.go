@@ -34,7 +34,7 @@ func countImportArguments(cmd *cobra.Command, args []string) error {
 func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 	if !cmd.Flags().Changed("identities") {
 		ofExport := !cmd.Flags().Changed("forget") && isExport(args[0])
-		for _, flag := range []string{"root-user", "accept-wider-access", "at", "keys", "all-keys", "accept-old-keys", "age-identity"} {
+		for _, flag := range []string{"root-user", "accept-wider-access", "at", "match", "keys", "all-keys", "accept-old-keys", "age-identity"} {
 			switch {
 			case !cmd.Flags().Changed(flag):
 			case flag == "root-user":

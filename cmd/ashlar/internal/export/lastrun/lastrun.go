@@ -26,12 +26,11 @@ import (
 const (
 	// maxLabel and maxChoice keep a record within the limit of user metadata.
 	maxLabel, maxChoice = 512, 256
-	// choicePrefix follows the target in the label of a partial export.
-	choicePrefix = " (only bucket"
 )
 
-// Run describes a complete run. The counts are those of the buckets that it has brought up to date.
+// Run describes a run that has ended. The counts are those of the buckets that it has brought up to date.
 type Run struct {
+	// Started is zero if the run was refused before it had locked the target.
 	Started time.Time
 	// Chosen is sorted, and empty for all buckets.
 	Chosen                   []string
@@ -39,6 +38,12 @@ type Run struct {
 	Encrypted                bool
 	// Every is the expected time between two runs. With 0, an earlier value stays, or it is derived from the last runs.
 	Every time.Duration
+	// Failure is nil for a complete run.
+	Failure      error
+	DamagedFiles uint64
+	Shrunk       []*pb.ShrunkBucket
+	// Objects counts the current objects of each bucket that the run has copied.
+	Objects map[string]int64
 }
 
 // Label returns the name under which the cluster knows a target.
@@ -64,7 +69,8 @@ func list(ctx context.Context, c *client.Client, label string) (records []*pb.La
 			return nil, 0, fmt.Errorf("reading the cluster's record of exports, which needs an operator: %w", err)
 		}
 		e := exportrecord.Decode(o.Name, o.UserMetadata[exportrecord.Key])
-		if total++; e != nil && (e.GetTarget() == label || strings.HasPrefix(e.GetTarget(), label+choicePrefix)) {
+		if total++; e != nil && (e.GetTarget() == label || strings.HasPrefix(e.GetTarget(), label+exportrecord.ChoicePrefix)) {
+			e.RecordedUnixMs = o.Modified.UnixMilli()
 			records = append(records, e)
 		}
 	}
@@ -72,10 +78,10 @@ func list(ctx context.Context, c *client.Client, label string) (records []*pb.La
 }
 
 // load returns an empty record if there is none. For a whole export, partial has the target's other records.
-func load(ctx context.Context, c *client.Client, t target.Target, chosen []string) (e *pb.LastExport, partial []*pb.LastExport, err error) {
-	label := Label(t.Name())
+func load(ctx context.Context, c *client.Client, name string, chosen []string) (e *pb.LastExport, partial []*pb.LastExport, err error) {
+	label := Label(name)
 	if len(chosen) > 0 {
-		label += text.Plural(len(chosen), choicePrefix) + " " + shorten(strings.Join(chosen, ", "), maxChoice) + ")"
+		label += text.Plural(len(chosen), exportrecord.ChoicePrefix) + " " + shorten(strings.Join(chosen, ", "), maxChoice) + ")"
 	}
 	records, total, err := list(ctx, c, label)
 	for i, e := range records {
@@ -114,7 +120,7 @@ func store(ctx context.Context, c *client.Client, e *pb.LastExport) error {
 
 // CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster has completed one there.
 func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
-	e, partial, err := load(ctx, c, t, nil)
+	e, partial, err := load(ctx, c, t.Name(), nil)
 	started := e.GetStartedUnixMs()
 	for _, p := range partial {
 		started = max(started, p.GetStartedUnixMs())
@@ -136,7 +142,7 @@ func Expect(ctx context.Context, c *client.Client, t target.Target, chosen []str
 	if every <= 0 {
 		return nil
 	}
-	e, _, err := load(ctx, c, t, chosen)
+	e, _, err := load(ctx, c, t.Name(), chosen)
 	// Another write would postpone the warning.
 	if err != nil || e.GetEveryMs() > 0 {
 		return err
@@ -145,12 +151,17 @@ func Expect(ctx context.Context, c *client.Client, t target.Target, chosen []str
 	return store(ctx, c, e)
 }
 
-// Save records a complete run.
-func Save(ctx context.Context, c *client.Client, t target.Target, r Run) error {
-	e, partial, err := load(ctx, c, t, r.Chosen)
+// Save records a run to the target with this name.
+func Save(ctx context.Context, c *client.Client, name string, r Run) error {
+	if r.Failure != nil {
+		return saveFailure(ctx, c, name, r)
+	}
+	e, partial, err := load(ctx, c, name, r.Chosen)
 	if err != nil {
 		return err
 	}
+	e.Failure, e.CompletedUnixMs = "", 0
+	updateIncidents(e, r, time.Now())
 	e.StartedUnixMs, e.Buckets, e.Versions, e.Bytes, e.Encrypted = r.Started.UnixMilli(), r.Buckets, r.Versions, r.Bytes, r.Encrypted
 	updateSchedule(e, r.Every)
 	if err := store(ctx, c, e); err != nil {
@@ -165,19 +176,27 @@ func Save(ctx context.Context, c *client.Client, t target.Target, r Run) error {
 // Forget removes the records of a target, or that of one partial export. name is as status shows it, or the target as it
 // was given to export on this machine.
 func Forget(ctx context.Context, c *client.Client, name string) (label string, err error) {
+	label, records, err := find(ctx, c, name)
+	if err != nil {
+		return "", err
+	}
+	return label, remove(ctx, c, records)
+}
+
+func find(ctx context.Context, c *client.Client, name string) (label string, records []*pb.LastExport, err error) {
 	full := strings.TrimRight(name, "/")
 	if !target.IsURL(name) {
 		if full, err = filepath.Abs(name); err != nil {
-			return "", err
+			return "", nil, err
 		}
 	}
 	for _, label := range []string{name, Label(full)} {
 		if records, _, err := list(ctx, c, label); err != nil {
-			return "", err
+			return "", nil, err
 		} else if len(records) > 0 {
-			return label, remove(ctx, c, records)
+			return label, records, nil
 		}
 	}
 	// The name is not quoted, because a URL may contain credentials.
-	return "", protocol.Errorf(protocol.NotFound, "the cluster has no record of that export target; name it as `ashlar status` does")
+	return "", nil, protocol.Errorf(protocol.NotFound, "the cluster has no record of that export target; name it as `ashlar status` does")
 }

@@ -81,7 +81,11 @@ func (b *bucket) readSource(ctx context.Context) error {
 			b.Run.Number, b.exported.Run, b.exported.Time.Local().Format(time.DateTime))
 	}
 	for _, prefix := range b.prefixes {
-		if prefix != "" && isEmpty(b.Export.Versions(ctx, b.Run, b.exported.Name, prefix)) {
+		if prefix != "" && isEmpty(b.versions(ctx, prefix)) {
+			if b.Match == MatchExact {
+				return protocol.Errorf(protocol.NotFound, "run %d has no object %s; `ashlar export ls` shows its names, and --at chooses another run",
+					b.Run.Number, protocol.Quote(prefix))
+			}
 			return protocol.Errorf(protocol.NotFound, "run %d has no name that begins with %s; check the prefix, or choose another run with --at",
 				b.Run.Number, protocol.Quote(prefix))
 		}
@@ -105,7 +109,7 @@ func (b *bucket) copyVersions(ctx context.Context) error {
 	name, queue := "", make(chan *export.Entry)
 	listed, isWhole := int64(0), b.prefixes[0] == ""
 	for _, prefix := range b.prefixes {
-		for e, err := range b.Export.Versions(ctx, b.Run, b.exported.Name, prefix) {
+		for e, err := range b.versions(ctx, prefix) {
 			if err != nil && isDamage(err) {
 				isWhole = false
 				if b.fail(export.Entry{}, "a part of the catalog is unreadable: %v", err); b.SkipFailed {

@@ -25,6 +25,8 @@ type Config struct {
 	Run    export.Run
 	// Places are the buckets and prefixes to import. None means all buckets of Run.
 	Places []s3.ImportPlace
+	// Match says whether the prefixes of Places are whole names. If it is empty, Overwrite refuses an ambiguous one.
+	Match string
 	// Parallel is the number of names that are imported at once.
 	Parallel int
 	// Keys also imports access keys, identities, owners' quotas and rate limits.
@@ -52,12 +54,17 @@ type Config struct {
 // Import restores the chosen buckets, and then the identities, whose outcomes it returns. A failure of one version or
 // bucket goes to Config.Problem, and is no error of Import.
 func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
-	if err := cmp.Or(checkParallel(cfg.Parallel), cfg.checkKeyFlags(), cfg.checkCluster(ctx)); err != nil {
+	if err := cmp.Or(checkParallel(cfg.Parallel), cfg.checkMatch(), cfg.checkKeyFlags(), cfg.checkCluster(ctx)); err != nil {
 		return nil, err
 	}
 	buckets, err := cfg.chooseBuckets(ctx)
 	if err != nil {
 		return nil, err
+	}
+	for _, b := range buckets {
+		if err := b.checkAmbiguity(ctx); err != nil {
+			return nil, err
+		}
 	}
 	keys, err := cfg.readIdentities(ctx)
 	if err != nil {
@@ -155,7 +162,12 @@ func (cfg Config) chooseBuckets(ctx context.Context) (chosen []*bucket, err erro
 		if b.name == protocol.GatewayBucket || b.name == protocol.BackupBucket {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "bucket %s is reserved for the cluster; import --into another bucket", b.name)
 		}
-		if b.prefixes, b.progress.Bucket = withoutNested(b.prefixes), b.name; len(b.prefixes) > 0 {
+		b.progress.Bucket = b.name
+		b.prefixes = slices.Compact(slices.Sorted(slices.Values(b.prefixes)))
+		if cfg.Match != MatchExact {
+			b.prefixes = withoutNested(b.prefixes)
+		}
+		if len(b.prefixes) > 0 {
 			chosen = append(chosen, b)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // ChooseRun returns the run with the number at, or the last one that had finished at that time. An empty at means the
-// latest run.
+// latest run, and a date without a time the end of that day.
 func ChooseRun(r *export.Reader, at string, now time.Time) (export.Run, error) {
 	runs := r.Runs()
 	if len(runs) == 0 {
@@ -25,6 +25,9 @@ func ChooseRun(r *export.Reader, at string, now time.Time) (export.Run, error) {
 		if err != nil || moment.Date.IsZero() {
 			return export.Run{}, protocol.Errorf(protocol.InvalidArgument,
 				"--at must be the number of a run, a time such as \"2026-01-31 14:00\", or a time ago such as 2d, not %s", protocol.Quote(at))
+		}
+		if _, err := time.Parse(time.DateOnly, at); err == nil {
+			moment.Date = moment.Date.AddDate(0, 0, 1).Add(-time.Second)
 		}
 		fits = func(run export.Run) bool { return !run.Finished.Truncate(time.Second).After(moment.Date) }
 	}

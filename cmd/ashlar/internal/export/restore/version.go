@@ -41,6 +41,7 @@ func (h *history) write(ctx context.Context, e export.Entry) error {
 	if err != nil {
 		return err
 	}
+	h.previewReplacement(e)
 	h.after, h.hasWritten, h.isOutdated = stored, true, !e.Latest && !e.DeleteMarker
 	h.count(func(p *s3.ImportProgress) { p.Copied++ })
 	if h.DryRun {
@@ -114,7 +115,9 @@ func (h *history) restoreAttributes(ctx context.Context, e export.Entry, here cl
 	case !h.Overwrite:
 		h.fail(e, "this version is here, but differs in its %s; --overwrite takes the export's", strings.Join(namesOf(differing), ", "))
 		return nil
-	case !h.DryRun:
+	case h.DryRun:
+		h.warn(e, "would replace its %s", strings.Join(namesOf(differing), ", "))
+	default:
 		m := client.Import{VersionID: e.VersionID, Modified: e.Modified, Overwrite: true, Owner: &e.Owner}
 		change := client.AttributeChange{ReplaceTags: true, Tags: e.Tags, ReplaceACL: true, ACL: e.ACL}
 		if _, err := h.Client.ImportAttributes(ctx, h.name, e.Name, m, change, lock.ToChange()); err != nil {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -282,6 +283,9 @@ func (f *folder) List(ctx context.Context, dir string) iter.Seq2[File, error] {
 
 func (f *folder) walk(ctx context.Context, dir string, yield func(File, error) bool) bool {
 	for entry, err := range f.readFolder(dir) {
+		if errors.Is(err, fs.ErrPermission) && mayBeForeign(dir) {
+			return yield(File{Name: dir}, nil)
+		}
 		if err = cmp.Or(context.Cause(ctx), f.explain(dir, err)); err != nil {
 			yield(File{}, err)
 			return false
@@ -295,6 +299,12 @@ func (f *folder) walk(ctx context.Context, dir string, yield func(File, error) b
 		}
 	}
 	return true
+}
+
+// mayBeForeign reports whether a folder is named like those that a NAS or a desktop adds everywhere, such as @eaDir. If
+// it is unreadable, it is listed as a special file. Any other unreadable folder may hide files of the export.
+func mayBeForeign(dir string) bool {
+	return path.Dir(dir) != "." && strings.ContainsAny(path.Base(dir)[:1], "@#$.")
 }
 
 // readFolder treats a folder that is missing, or is removed meanwhile, as empty.

@@ -22,6 +22,8 @@ import (
 const (
 	// WorkFolder holds the lock and temporary files.
 	WorkFolder = ".ashlar-work"
+	// ReserveFile holds space back for a commit. It is the only name in WorkFolder that callers may use.
+	ReserveFile = WorkFolder + "/reserve"
 	// UnknownSize is the File.Size of a stream whose length is not known in advance.
 	UnknownSize = -1
 	// maxSegment is the limit of common file systems, and of S3 stores that keep objects in them.
@@ -75,7 +77,7 @@ type Limits struct {
 
 func checkNames(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		if !fs.ValidPath(name) || name == "." || isWorkFile(name) {
+		if !fs.ValidPath(name) || name == "." || isWorkFile(name) && name != ReserveFile {
 			return failf(ErrBadName, "file name %s must be a clean relative path outside %s", protocol.Quote(name), WorkFolder)
 		}
 	}

@@ -1,0 +1,102 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// DefaultKeep is the retention period of a new export.
+	DefaultKeep = 30 * 24 * time.Hour
+	forever     = time.Duration(math.MaxInt64)
+	// maxLikelyMonths bounds the numbers of minutes that were probably meant as months.
+	maxLikelyMonths = 120
+)
+
+var (
+	longUnits = regexp.MustCompile(`^(?:(\d{1,3})y)?(?:(\d{1,4})mo)?(.*)$`)
+	// A number of minutes is ambiguous unless it stands beside hours or seconds.
+	ambiguousMinutes = regexp.MustCompile(`^(?:\d+y)?(\d+)m(?:\d+[wd])*$`)
+)
+
+// ParseKeep reads a retention period, which may begin with years and months. They count as 366 and 31 days, so that no
+// calendar period is longer.
+func ParseKeep(input string) (time.Duration, error) {
+	if m := ambiguousMinutes.FindStringSubmatch(input); m != nil {
+		if n, _ := strconv.Atoi(m[1]); n > 0 && n <= maxLikelyMonths {
+			return 0, fmt.Errorf("%dm is ambiguous; write %[1]dmo for months, or 0h%[1]dm for minutes", n)
+		}
+	}
+	plain := input
+	if m := longUnits.FindStringSubmatch(input); m != nil && m[3] != input {
+		years, _ := strconv.Atoi(m[1])
+		months, _ := strconv.Atoi(m[2])
+		plain = fmt.Sprintf("%dd%s", (years+months/12)*366+months%12*31, m[3])
+	}
+	switch keep, err := text.ParseDuration(plain); {
+	case err != nil:
+		return 0, fmt.Errorf("%s is not a period of up to 290 years; write it as in 36h, 90d, 8w, 6mo or 2y", protocol.Quote(input))
+	case keep < 0:
+		return 0, errors.New("a duration must not be negative")
+	default:
+		return keep, nil
+	}
+}
+
+// Keep returns the retention period that the export remembers. An export of release 0.5 has none.
+func (r *Reader) Keep() (keep time.Duration, known bool) {
+	if r.manifest.KeepMs == nil {
+		return forever, false
+	}
+	return time.Duration(*r.manifest.KeepMs) * time.Millisecond, true
+}
+
+// choosePeriod sets the period that this run applies, and the one that its commit stores. If it refuses Config.Keep,
+// both stay as they were. once keeps a shorter period from being stored.
+func (w *writer) choosePeriod(status *pb.ClusterStatus, once bool) (refusal error) {
+	remembered, known := w.Reader.Keep()
+	runs, asked := w.manifest.Runs, w.Config.Keep
+	w.keep = remembered
+	switch {
+	case w.KeepUnstated && known:
+		return nil
+	case w.KeepUnstated && len(runs) > 0:
+		w.warnf("", "this export does not remember its retention period yet, so no run expires; state it once, as in --keep 30d")
+		return nil
+	case w.KeepUnstated:
+		asked = DefaultKeep
+	case w.AcceptShorterKeep || len(runs) == 0 || asked >= remembered:
+	case !known:
+		if runs.wereKeptLongerThan(asked) {
+			return refuseShorter(asked, "the period for which this export has kept its runs")
+		}
+	case remembered != DefaultKeep || asked == 0 || runs.countExpired(asked, time.Now(), int64(status.GetElapsedMs())) > 0:
+		return refuseShorter(asked, "this export's period of "+text.Duration(remembered))
+	}
+	w.keep = asked
+	if !once || asked > remembered {
+		w.manifest.KeepMs = new(asked.Milliseconds())
+	}
+	return nil
+}
+
+// wereKeptLongerThan reports whether release 0.5 would have expired one of the runs under keep, when it wrote the last.
+func (runs runList) wereKeptLongerThan(keep time.Duration) bool {
+	complete := slices.DeleteFunc(slices.Clone(runs), func(run Run) bool { return run.Problems > 0 && run.Number != runs[0].Number })
+	return complete.countExpired(keep, runs.last().Finished, runs.last().ElapsedMs) > 0
+}
+
+func refuseShorter(asked time.Duration, than string) error {
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"--keep %s is shorter than %s, and is not applied; add --accept-shorter-keep to let older runs expire, and --dry-run to see which",
+		text.Duration(asked), than)
+}
