@@ -158,6 +158,13 @@ groups:
         annotations:
           summary: Regular exports have stopped or keep failing.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/export.md#monitor-exports
+      - alert: AshlarExportProblem
+        expr: max by (job) (ashlar_meta_findings{code=~"export-failed|export-damaged|bucket-shrunk"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: An export has failed, or has found damaged files or a bucket that lost most of its objects.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/export.md#monitor-exports
       - alert: AshlarNoRecoveryKey
         expr: max by (job) (ashlar_meta_findings{code=~"no-recovery-key|root-key-only|backup-without-secrets"}) > 0
         for: 1d

@@ -90,6 +90,7 @@ func listDays(a, b, c string) []day {
 		{"the first copy stalls", hours, []change{{"second_site_current", "0xN"}, {"second_site_pending", "9xN"}}, "FirstCopyStalled"},
 		{name: "the first copy goes on", lasts: hours, changes: []change{{"second_site_current", "0xN"}, {"second_site_pending_bytes", "1e9-1000xN"}}},
 		{"the replicator is stuck", minutes, []change{{"second_site_failed", "1xN"}}, "ReplicationFailed"},
+		{"an export has failed", minutes, []change{finding("export-failed")}, "ExportProblem"},
 		{"exports have stopped", minutes, []change{finding("export-old")}, "ExportLate"},
 		{"a receiver is down", hours, []change{{"webhook_lag", "0+60xN"}}, "WebhookBehind"},
 	}

@@ -193,6 +193,14 @@ func TestList(t *testing.T) {
 				{Target: "a:/late", RecordedUnixMs: ago(49), EveryMs: day},
 			}
 		}, warning, "a:/late", "export forget"},
+		{"export-failed", func(f *Facts) { f.Exports = []*pb.LastExport{{Target: "a:/usb", Failure: "it is full"}} }, warning, "it is full", "by hand"},
+		{"export-damaged", func(f *Facts) {
+			f.Exports = []*pb.LastExport{{Target: "a:/old", DamagedFiles: 1}, {Target: "a:/usb", DamagedFiles: 2, DamagedUnixMs: f.Now.UnixMilli()}}
+		}, warning, "2 damaged", "--warnings"},
+		{"bucket-shrunk", func(f *Facts) {
+			shrunk := &pb.ShrunkBucket{Bucket: "docs", Run: 7, ObjectsBefore: 90, NoticedUnixMs: f.Now.UnixMilli()}
+			f.Exports = []*pb.LastExport{{Target: "a:/usb", Shrunk: []*pb.ShrunkBucket{shrunk}}}
+		}, warning, "from 90 to 0", "--at 7"},
 		{"backup-unusable", func(f *Facts) { f.Status.LastBackupUnixMs, f.BackupUnusable = 0, "is gone" }, warning, "metadata is gone", "--into-blocks"},
 		{"backup-off", func(f *Facts) { f.Status.LastBackupUnixMs, f.BackupEvery = ago(72*time.Hour), 0 }, note, "3 days old, and metaserver a makes none", "--backup-every"},
 		{"role-admits-strangers", func(f *Facts) { f.OpenRoles = []string{"release"} }, warning, "these roles: release", "--trust"},

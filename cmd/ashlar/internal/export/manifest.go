@@ -55,7 +55,7 @@ type Run struct {
 	// Unreached is set until the run has ended. This bucket and those that sort after it are as in the previous run.
 	Unreached string `json:"unreached,omitempty"`
 	// Expired means that the run stays only for its identities and for the buckets in Retains.
-	Expired bool `json:"expired,omitempty"`
+	Expired bool     `json:"expired,omitempty"`
 	Retains []string `json:"retains,omitempty"`
 }
 

@@ -49,6 +49,7 @@ func TestImport(t *testing.T) {
 	run("old-keys", testOldKeys)
 	run("revoked", testRevokedKeyNeedsConsent)
 	run("prefixes", testRecordOfSeveralPrefixes)
+	run("ambiguous", testAmbiguousName)
 	run("locks", testWeakerLockMode)
 }
 
@@ -390,4 +391,31 @@ func testKilledAfterCreation(b *bed) {
 	if twins.RequireEqual(b, b.from, b.to, b.bucket); !b.may("", "s3:GetObject", "a") {
 		b.Error("the bucket is still closed")
 	}
+}
+
+func testAmbiguousName(b *bed) {
+	for _, name := range []string{"1", "10", "100", "20"} {
+		b.put(b.from, name, "exported")
+		b.put(b.to, name, "newer")
+	}
+	b.put(b.to, "2", "only here")
+	b.export()
+	b.runAt(time.Now().Format(time.DateOnly))
+	choose := func(match string, names ...string) Config {
+		cfg := Config{Overwrite: true, Match: match}
+		for _, name := range names {
+			cfg.Places = append(cfg.Places, s3.ImportPlace{Bucket: b.bucket, Prefix: name})
+		}
+		return cfg
+	}
+	for _, name := range []string{"1", "2"} {
+		if _, _, err := b.try(b.Context(), choose("", name)); err == nil || !strings.Contains(err.Error(), "--match exact") {
+			b.Fatalf("%s is ambiguous: %v", name, err)
+		}
+	}
+	b.expectImport(choose(MatchExact, "2"), 0, "has no object")
+	b.expectImport(choose(MatchExact, "1", "100"), 2)
+	b.expectContent("10", "newer")
+	b.expectImport(choose(MatchPrefix, "1"), 1)
+	b.expectImport(choose("", "20"), 1)
 }
