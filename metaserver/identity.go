@@ -125,7 +125,7 @@ func checkUnused(dir string) error {
 		switch e.Name() {
 		case identityFile + durablefile.TempSuffix:
 		case credentials.AuthorityFile: // an operator has saved it from a lost metaserver
-		case credentials.SecretsFile:
+		case credentials.SecretsFile, credentials.AuthorityCopy:
 		case inspectedFolder: // a restore was cut off while it looked into its backup
 		case atrest.KeyFile, atrest.KeyFileCopy, atrest.KeyFile + durablefile.TempSuffix, atrest.KeyFileCopy + durablefile.TempSuffix:
 		case calledFile, calledFile + durablefile.TempSuffix:

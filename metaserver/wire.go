@@ -51,7 +51,8 @@ func (s *Server) wire() {
 		Gatherer: s.registry, TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
 		MakeAuthority: s.makeAuthority, TakeAuthority: s.takeAuthority, HasAuthority: s.cfg.hasAuthority,
 		Backup: s.Backup, CheckRecoveryKey: s.secrets.CheckRecoveryKey, BeginJoin: s.beginJoin, Joined: s.wakeVoters, GuardGeneration: s.guardGeneration,
-		NoteJoin: func(kind, addr string, err error) { s.api.NoteJoin(kind, addr, err) },
+		RefuseNewerBackup: s.refuseNewerBackup,
+		NoteJoin:          func(kind, addr string, err error) { s.api.NoteJoin(kind, addr, err) },
 	}
 	var own api.Authority
 	if s.authority != nil {

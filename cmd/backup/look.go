@@ -75,6 +75,11 @@ func FindLosses(ctx context.Context, file string, sources []inventory.Source, kn
 	return findLosses(ctx, filepath.Dir(file), db, secrets, sources, known, tell)
 }
 
+// FindLossesOf is FindLosses for a temporary table, to which it adds rows. It keeps files in the folder scratch.
+func FindLossesOf(ctx context.Context, db *table.Pebble, scratch string, search Search, tell Teller) (Loss, error) {
+	return findLosses(ctx, scratch, db, nil, search.Usable, search.Manifests, tell)
+}
+
 // findLosses keeps long lists of blocks in temporary files in the folder scratch.
 func findLosses(
 	ctx context.Context, scratch string, db *table.Pebble, secrets *sealed.Secrets, sources []inventory.Source, known []protocol.Manifest, tell Teller,

@@ -82,6 +82,16 @@ func OpenFoldersWithKeys(folders []string, keys atrest.Keys, logger *slog.Logger
 	return out, nil
 }
 
+// OpenReadOnly opens the only data folder of a blockserver that does not run. Unlike OpenFolders, it replays the journal
+// in memory.
+func OpenReadOnly(folder string, keys atrest.Keys) (Source, error) {
+	s, err := store.Open(store.Config{Dirs: []store.Dir{{Path: folder}}, ReadOnly: true, Keys: keys})
+	if err != nil {
+		return nil, err
+	}
+	return stored{s, folder}, nil
+}
+
 // readIdentity returns the identity of the node that a folder belongs to.
 func readIdentity(folder string) (protocol.ID, error) {
 	var marker struct {

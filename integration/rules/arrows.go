@@ -67,7 +67,7 @@ var rooms = []room{
 	// The server. It knows neither flags nor the terminal, and only its top serves the console.
 	{
 		program + "server/machine",
-		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"convert", program+"server/lostlines", program+"server/peers"),
+		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert", program+"server/lostlines", program+"server/peers"),
 	},
 	{program + "server/control", []string{"protocol"}},
 	{program + "server/gateway", withSDK()},

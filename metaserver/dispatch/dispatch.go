@@ -388,7 +388,7 @@ func (d *Dispatcher) readUnlessRolledBack(ctx context.Context, fn func(state.Rea
 		}
 		stopped := cluster.GetMet() != nil
 		if was := d.stopped.Swap(stopped); stopped && !was {
-			d.cfg.Logger.Warn("background work is stopped: the metadata was rolled back; run `ashlar cluster start-generation`")
+			d.cfg.Logger.Warn("background work is stopped: the metadata was rolled back; run `ashlar doctor`")
 		}
 		if stopped {
 			return nil

@@ -107,6 +107,8 @@ type StartGeneration struct {
 	// ReplaceRunningCluster starts the recovery generation even if another Raft group with this cluster's id has a
 	// leader.
 	ReplaceRunningCluster bool `json:"replace_running_cluster,omitempty"`
+	// AcceptLoss starts it even if a blockserver has a backup that is newer than the metadata.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // Generation answers StartGeneration.

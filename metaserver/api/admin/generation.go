@@ -26,6 +26,11 @@ func (s *server) startGeneration(ctx context.Context, q StartGeneration) (Genera
 		a.Generation = met + 1
 	}
 	return a, s.cfg.GuardGeneration(ctx, q.ReplaceRunningCluster, func() error {
+		if s.cfg.RefuseNewerBackup != nil && !q.AcceptLoss {
+			if err := s.cfg.RefuseNewerBackup(ctx); err != nil {
+				return err
+			}
+		}
 		_, err := s.propose(ctx, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{
 			Generation: a.Generation, PausedClasses: state.HeldByRestore,
 		}}})

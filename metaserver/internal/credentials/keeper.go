@@ -153,6 +153,7 @@ func (f Folder) save(a *authority.Authority, name string) error {
 	if err != nil {
 		return err
 	}
+	defer f.copyAuthority()
 	return f.write(name, text)
 }
 
@@ -166,6 +167,7 @@ func (k *Keeper) Open(folderKey *atrest.Key) (*trust.Source, error) {
 		}
 		k.isSaved = true
 	}
+	k.cfg.copyAuthority()
 	failed := k.issueOwn()
 	var err error
 	if k.source, err = trust.OpenFiles(join.SealedNames(k.certificateFile(), folderKey), k.cfg.Logger); err != nil {

@@ -36,6 +36,9 @@ func NewKey() (Key, error) {
 	return keyOf(string(secret))
 }
 
+// KeyWith returns the key that has this private half. It can decrypt, but has no Text.
+func KeyWith(private *ecdh.PrivateKey) Key { return Key{private: private} }
+
 func keyOf(secret string) (Key, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, keyPurpose, 32)
 	if err != nil {

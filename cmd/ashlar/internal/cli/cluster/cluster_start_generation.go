@@ -22,8 +22,9 @@ const generationHelp = "Run start-generation after the metadata was rolled back 
 	"  cluster does not count on them.\n" +
 	"- Files that the metadata does not know are deleted. Objects without any copy are reported as\n" +
 	"  lost.\n\n" +
-	"Changes that were made after the earlier state are already lost, and this command does not bring\n" +
-	"them back. The command cannot be undone. If you run it although the metadata was not rolled back,\n" +
+	"This command does not bring back changes that were made after the earlier state. So it is refused\n" +
+	"if a blockserver has a newer backup of the metadata, which `ashlar rebuild` restores.\n\n" +
+	"The command cannot be undone. If you run it although the metadata was not rolled back,\n" +
 	"nothing is lost, but every blockserver has to list its files.\n\n" +
 	"Nothing is deleted before you run `ashlar gc resume`: no file, no prefix, and nothing in the\n" +
 	"trash."
@@ -61,6 +62,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "start the generation; this cannot be undone")
 	cmd.Flags().Uint32Var(&q.Generation, "generation", 0, "`number` of the new generation, above every earlier one (default: the next)")
 	cmd.Flags().Uint32Var(&met, "if-met", 0, "only if this `number` is the highest generation so far")
+	cmd.Flags().BoolVar(&q.AcceptLoss, "accept-loss", false, "keep this metadata although a newer backup exists, and lose what only that has")
 	cmdutil.BindReplaceRunning(cmd.Flags(), &q.ReplaceRunningCluster)
 	cmd.Flags().StringVar(&named, "admin", "", "admin `address` of any metaserver (default: found through --endpoints)")
 	return cmd

@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -35,15 +33,20 @@ type rebuild struct {
 	basePort              int
 	keys                  cmdutil.KeyFlags
 	plain, withoutSecrets bool
+	acceptLoss            bool
 }
 
 // RebuildCommand makes `ashlar rebuild`.
 func RebuildCommand(a *app.App) *cobra.Command {
 	r := rebuild{}
 	cmd := &cobra.Command{
-		Use:   "rebuild FILE (--blockservers ADDRESSES | --data FOLDER...)",
-		Short: "Recover the metadata from blockservers when every metaserver is lost",
-		Long: "rebuild is for disaster recovery. It finds the newest automatic metadata backup on the blockservers, and\n" +
+		Use:   "rebuild [FILE] (--data FOLDER... | --blockservers ADDRESSES)",
+		Short: "Recover metadata that is damaged, rolled back or lost",
+		Long: "Without FILE, rebuild repairs a stopped `ashlar server`, or a file copy of one. Name each of its folders\n" +
+			"with --data, also those of --metadata-dir. It compares the tables, snapshots, Raft logs and backups on\n" +
+			"all disks, and takes the newest consistent metadata. If that may lack changes, it says what is lost,\n" +
+			"and needs --accept-loss. It moves the old files aside, and deletes none.\n\n" +
+			"With FILE, it is for the loss of every metaserver. It finds the newest backup on the blockservers, and\n" +
 			"writes it to FILE. A new group of metaservers begins from that file; the last lines say how. Nothing\n" +
 			"on the blockservers is changed or deleted.\n\n" +
 			"FILE.report lists what is lost: blocks and objects that cannot be read, and blocks that came after\n" +
@@ -55,16 +58,26 @@ func RebuildCommand(a *app.App) *cobra.Command {
 			"recovery key.\n\n" +
 			"The FILE of an encrypted cluster is encrypted for the recovery key, unless you add --plain. FILE.report\n" +
 			"is always unencrypted.",
-		Example: "  ashlar rebuild found --blockservers host1,host2,host3\n" +
+		Example: "  ashlar rebuild --data /srv/disk1 --data /srv/disk2\n" +
+			"  ashlar rebuild found --blockservers host1,host2,host3\n" +
 			"  ashlar rebuild found --blockservers 10.0.0.11:7420,10.0.0.12:7420,10.0.0.13:7420\n" +
 			"  ashlar rebuild found --data /mnt/node1 --data /mnt/node2",
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd.Context(), a, args[0]) },
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return r.repairFolders(cmd.Context(), a)
+			}
+			if r.acceptLoss {
+				return protocol.Errorf(protocol.InvalidArgument, "--accept-loss repairs folders in place, and takes no FILE; put --data before each folder")
+			}
+			return r.run(cmd.Context(), a, args[0])
+		},
 	}
 	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
 	cmd.Flags().IntVar(&r.basePort, "base-port", machine.DefaultBasePort, "first `port` of the machines, as for ashlar server")
 	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "`folder` of a server that does not run; may be repeated")
 	cmd.Flags().Uint32Var(&r.generation, "of-generation", 0, "take the newest backup of the generation with this `number`, to undo a restore")
+	cmd.Flags().BoolVar(&r.acceptLoss, "accept-loss", false, "repair the folders even if the newest metadata in them may lack changes")
 	r.keys.Add(cmd)
 	addPlainFlag(cmd, &r.plain)
 	cmd.Flags().BoolVar(&r.withoutSecrets, "without-secrets", false,
@@ -233,29 +246,15 @@ func nextGeneration(taken protocol.Manifest, sources []inventory.Source) uint32 
 
 // writeLossReport writes the report, with one line for each loss.
 func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, search backup.Search) (loss backup.Loss, err error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return loss, protocol.Errorf(protocol.InvalidArgument, "cannot create the loss report; choose a FILE in a folder that you may write: %w", err)
-	}
-	w := bufio.NewWriter(f)
-	line := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush returns the first error
+	var head []string
 	for _, failure := range search.Failures {
-		line("unreadable manifest on %s", text.SafeName(failure))
+		head = append(head, "unreadable manifest on "+text.SafeName(failure))
 	}
-	loss, err = fetched.FindLosses(ctx, search.Usable, search.Manifests, backup.Teller{
-		Missing: func(h protocol.Hash, size uint32) { line("missing block %s %d bytes", h, size) },
-		Newer: func(h protocol.Hash, size uint32, v protocol.Version, s inventory.Source) {
-			line("newer block %s %d bytes, version %s, on %s", h, size, v, s.Name())
-		},
-		UnreadableVersion: func(bucket, name, id string) {
-			line("unreadable noncurrent version %s of %s/%s", id, bucket, text.SafeName(name))
-		},
-		Unreadable: func(bucket, name string) { line("unreadable object %s/%s", bucket, text.SafeName(name)) },
+	err = backup.WriteReport(path, head, func(tell backup.Teller) (err error) {
+		loss, err = fetched.FindLosses(ctx, search.Usable, search.Manifests, tell)
+		return err
 	})
-	if err = errors.Join(err, w.Flush(), f.Close()); err != nil {
-		return loss, protocol.Errorf(protocol.KindOf(err), "the metadata was recovered, but the loss report %s is incomplete: %w", filepath.Base(path), err)
-	}
-	return loss, nil
+	return loss, err
 }
 
 func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {

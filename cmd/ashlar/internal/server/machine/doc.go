@@ -15,6 +15,9 @@
 // Config.Lost (lost.go), or has drained an unencrypted disk beside an encrypted one (convert.go). Metadata disks have
 // no blockserver, and take over the metaservers (metadatadisk.go).
 //
+// Before the roles start, Open examines the disks (examine.go), and repairs what provably loses nothing (selfrepair.go).
+// [Rebuild] does the same for a stopped machine, and may also accept a loss.
+//
 // Invariants, by name:
 //   - No second cluster: none is bootstrapped if a disk has a marker, in a folder that held a cluster's disk, or at an
 //     address that a cluster's servers still connect to.

@@ -42,13 +42,15 @@ type folder struct {
 	// it that is not Ashlar's, if any.
 	marker  *marker
 	foreign string
+	// isFormerDisk means that the folder has a machine's login.
+	isFormerDisk bool
 	// err says why the folder cannot be read.
 	err error
 }
 
 // inspect looks at a folder, and changes nothing.
 func inspect(path string) folder {
-	f := folder{path: path}
+	f := folder{path: path, isFormerDisk: exists(filepath.Join(path, loginFile))}
 	if f.mount, f.err = mount.PointOf(path); f.err != nil {
 		return f
 	}

@@ -51,6 +51,8 @@ type Machine struct {
 	// named are the folders of the command line. Open uses them and survey, and then keepDisks.
 	named  []folder
 	survey *survey
+	// repaired describes the small files that Open has replaced (repair.go).
+	repaired []string
 
 	// saving is held while the machine record or the client certificate file is written.
 	saving    sync.Mutex

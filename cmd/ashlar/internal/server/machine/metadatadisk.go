@@ -53,7 +53,7 @@ func (m *Machine) checkMetadataDirs(p plan) error {
 	}
 	data := slices.DeleteFunc(slices.Concat(p.known, p.fresh), func(f folder) bool { return f.metadataOnly })
 	if len(data) == 0 {
-		return refuse("no data disk of this machine is left: %s. Mount its disks", strings.Join(p.skipped, "; "))
+		return refuse("no data disk of this machine is left: %s. Mount its disks, and erase none", strings.Join(p.skipped, "; "))
 	}
 	switch absent := metadataDisks(p.missing(), m.cfg.Lost); {
 	case len(absent) == 0:

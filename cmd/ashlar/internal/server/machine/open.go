@@ -100,6 +100,9 @@ func (m *Machine) open() error {
 			return err
 		}
 	}
+	if err := m.repairAtStart(); err != nil {
+		return err
+	}
 	*p.record = m.snapshot()
 	for _, e := range p.missing() {
 		m.troubles[part{disk: e.ID}] = protocol.Errorf(protocol.Disk, "it is missing")

@@ -44,15 +44,16 @@ func makePlan(folders []folder, memories []memory, format bool, lost []string) (
 			p.skipped = append(p.skipped, describeReplaced(f.path, f.metadataOnly))
 		case find(p.record.Lost, f.marker.Disk) != nil || slices.Contains(lost, f.marker.Disk):
 			p.skipped = append(p.skipped,
-				fmt.Sprintf("%s is disk %s, which was given up with --lost; empty it to use it as a new disk. %s", f.path, f.marker.Disk, healAdvice(f.path)))
+				fmt.Sprintf("%s is disk %s, which was given up with --lost. %s. Once `ashlar doctor` finds nothing wrong, empty it to use it as a new disk", f.path, f.marker.Disk, healAdvice(f.path)))
 		case find(p.record.Disks, f.marker.Disk) == nil:
-			return p, refuse("%s is a disk of this machine that the other disks do not know, so they were used separately; leave it out, or empty it to use it as a new disk", f.path)
+			return p, refuse("%s is a disk of this machine that the other disks do not know, so they were used separately; leave it out, and keep it: it may have data that they lack", f.path)
 		default:
 			p.known = append(p.known, f)
 		}
 	}
 	if len(p.known) == 0 {
-		return p, refuse("no disk of this machine is left: %s. Mount its other disks", strings.Join(p.skipped, "; "))
+		return p, refuse("no disk of this machine is left without those that are given up, and they may have the only copy of the data, so keep them as they are. " +
+			"Mount and name its other disks, or start without --lost. `ashlar rebuild` repairs damaged metadata")
 	}
 	awaits := slices.ContainsFunc(p.missing(), func(e entry) bool { return !slices.Contains(lost, e.ID) })
 	for _, f := range folders {
@@ -90,7 +91,7 @@ func checkFolders(folders []folder) error {
 				return refuse("%s and %s are the same folder, or one is inside the other; name one folder on each disk", other.path, f.path)
 			case f.marker == nil || other.marker == nil:
 			case f.marker.Machine != other.marker.Machine:
-				return refuse("%s is a disk of %s, and %s one of %s; name the disks of one machine, or empty a disk to use it as a new one",
+				return refuse("%s is a disk of %s, and %s one of %s; name the disks of one machine",
 					other.path, other.marker.describe(), f.path, f.marker.describe())
 			case f.marker.Disk == other.marker.Disk:
 				return refuse("%s and %s are the same disk, or copies of it; name only one of them", other.path, f.path)
@@ -124,7 +125,7 @@ func findRecord(folders []folder, memories []memory) (*record, error) {
 		}
 	}
 	if newest == nil {
-		return nil, refuse("%s and the other disks have given each other up with --lost, so their data has diverged; start with those that have the data that you want, and empty the others", marked[0].path)
+		return nil, refuse("%s and the other disks have given each other up with --lost, so their data has diverged; start with those that have the data that you want, and leave out the others", marked[0].path)
 	}
 	for _, m := range memories {
 		for _, f := range marked {
@@ -145,6 +146,9 @@ func (f folder) isUnmounted(former *entry) bool {
 }
 
 func (f folder) refuseForeign() error {
+	if f.isFormerDisk {
+		return refuse("%s has the files of a disk of `ashlar server`, but no %s; name all disks of its machine, or copy that file from a backup", f.path, markerFile)
+	}
 	if f.foreign == MinIOFolder {
 		return RefuseMinIOData(f.path)
 	}

@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -177,6 +180,9 @@ func readMarker(path string) (*marker, error) {
 }
 
 func parseMarker(text []byte) (*marker, error) {
+	if fields, _, has := bytes.Cut(text, []byte(checksumField)); has && !bytes.Equal(appendChecksum(fields), text) {
+		return nil, protocol.Errorf(protocol.Corrupt, "is damaged: its checksum is wrong")
+	}
 	m := &marker{}
 	err := json.Unmarshal(text, m)
 	isBad := func(e entry) bool {
@@ -199,25 +205,42 @@ func (r record) write(path, disk string) error {
 	return marker{Format: plainFormat, Disk: disk, record: r}.save(path)
 }
 
-func (d *disk) writeMarker(r record) error {
-	m := marker{Format: plainFormat, Disk: d.id, record: r}
-	if d.folder != nil {
-		m.Format, m.KeyID = encryptedFormat, d.key().ID()
+// newMarker returns the marker of a disk. keyID is "" unless the disk is encrypted.
+func newMarker(r record, disk, keyID string) marker {
+	m := marker{Format: plainFormat, Disk: disk, KeyID: keyID, record: r}
+	if keyID != "" {
+		m.Format = encryptedFormat
 	}
 	if len(metadataDisks(r.Disks, nil)) > 0 {
 		m.Format = markerFormat
 	}
-	err := m.save(d.file(markerFile))
+	return m
+}
+
+func (d *disk) writeMarker(r record) error {
+	err := newMarker(r, d.id, d.key().ID()).save(d.file(markerFile))
 	if err == nil {
 		d.revision.Store(r.Revision)
 	}
 	return err
 }
 
-func (m marker) save(path string) error {
+// checksumField ends a marker, and has the CRC-32 of the text before it. Releases before 0.6 ignore it and write none.
+const checksumField = ",\n  \"checksum\": "
+
+func appendChecksum(fields []byte) []byte {
+	return fmt.Appendf(slices.Clip(fields), "%s\"%08x\"\n}\n", checksumField, crc32.ChecksumIEEE(fields))
+}
+
+func (m marker) encode() ([]byte, error) {
 	text, err := json.MarshalIndent(m, "", "  ")
+	return appendChecksum(bytes.TrimSuffix(text, []byte("\n}"))), err
+}
+
+func (m marker) save(path string) error {
+	text, err := m.encode()
 	if err == nil {
-		err = durablefile.Replace(path, append(text, '\n'))
+		err = durablefile.Replace(path, text)
 	}
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)

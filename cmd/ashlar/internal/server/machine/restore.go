@@ -39,7 +39,7 @@ func (m *Machine) checkRestore() error {
 	case m.IsNew():
 		return refuse("--restore-from needs the disks of a machine of the cluster, because a backup has no blocks; these folders are new")
 	case d != nil && (r.Restored == 0 || r.Restored != wanted.Generation):
-		return refuse("%s has metadata, which a restore does not overwrite. To test a backup, run `ashlar cluster drill`. If the metadata is beyond repair, move the folder %s away on each disk of each machine",
+		return refuse("%s has metadata, which a restore does not overwrite. To test a backup, run `ashlar cluster drill`. `ashlar rebuild --data` repairs damaged metadata. To go back to the backup anyway, move the folder %s away on each disk of each machine",
 			d.file(metaFolder), metaFolder)
 	case d == nil && r.RestoreEnded != 0 && wanted.Generation <= r.RestoreEnded:
 		return refuse("this machine has restored a backup into generation %d already, and now has no folder %s; a second restore could start a second cluster beside the one that runs. "+

@@ -116,8 +116,8 @@ func (s *survey) awaitLate(log *slog.Logger, why error) {
 	s.late = nil
 }
 
-// inspectAndLock looks at all folders, and locks those with a marker.
-func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, err error) {
+// inspectNamed looks at the folders of the command line.
+func (m *Machine) inspectNamed() (folders []folder, err error) {
 	add := func(name string, capacity uint64, metadataOnly bool) {
 		path, failed := filepath.Abs(name)
 		folders = append(folders, folder{path: path, capacity: capacity, metadataOnly: metadataOnly})
@@ -130,9 +130,20 @@ func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, e
 		add(dir, 0, true)
 	}
 	if err != nil {
-		return nil, nil, protocol.Errorf(protocol.Disk, "%w", err)
+		return nil, protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	m.survey.inspect(folders)
+	return folders, nil
+}
+
+// inspectAndLock looks at all folders, replaces lost markers, and locks the folders with a marker.
+func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, err error) {
+	if folders, err = m.inspectNamed(); err != nil {
+		return nil, nil, err
+	}
+	if err := m.repairMarkers(folders); err != nil {
+		return nil, nil, err
+	}
 	if m.cfg.LeaveMetadataDirs {
 		folders = append(folders, m.findMetadataDirs(folders)...)
 	}
