@@ -26,5 +26,6 @@ func newConfig() app.Config {
 	if dir, err := os.UserConfigDir(); err == nil {
 		cfg.ConfigFile = filepath.Join(dir, "ashlar", "config.yaml")
 	}
+	cfg.Executable, _ = os.Executable()
 	return cfg
 }

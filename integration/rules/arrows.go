@@ -41,7 +41,7 @@ var rooms = []room{
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
-		program+"bench", program+"convert", program+"drill", program+"heal", program+"server/control", program+"server/machine",
+		program+"bench", program+"convert", program+"drill", program+"heal", program+"server/control", program+"server/diagnosis", program+"server/machine",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
 	{program + "manual", withSDK(program+"app", program+"cli")},
@@ -67,9 +67,11 @@ var rooms = []room{
 	// The server. It knows neither flags nor the terminal, and only its top serves the console.
 	{
 		program + "server/machine",
-		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert", program+"server/lostlines", program+"server/peers"),
+		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert",
+			program+"server/diagnosis", program+"server/lostlines", program+"server/peers"),
 	},
 	{program + "server/control", []string{"protocol"}},
+	{program + "server/diagnosis", withSDK()},
 	{program + "server/gateway", withSDK()},
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},

@@ -60,7 +60,7 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 	}
 	var advice []string
 	wait.Until(t, "the log points to the restore", func() bool {
-		advice = regexp.MustCompile(`command="ashlar (rebuild [^"]*)"`).FindStringSubmatch(first.Log())
+		advice = regexp.MustCompile("ashlar (rebuild found [^`]*)`").FindStringSubmatch(first.Log())
 		return advice != nil
 	})
 	said := first.Run(strings.Fields(advice[1])...)

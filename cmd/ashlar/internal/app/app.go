@@ -52,6 +52,8 @@ type Config struct {
 	ConfigFile string
 	// Version and Commit are what `ashlar version` prints about this build. They may be empty.
 	Version, Commit string
+	// Executable starts this program again. It is "" if the command is called inside another program.
+	Executable string
 }
 
 // App is one run of the command.
@@ -80,7 +82,8 @@ type App struct {
 	level          slog.LevelVar
 	waiting        sync.Once
 	// login is the path of the stored client certificate that this command uses, or "".
-	login string
+	login             string
+	hasGivenEndpoints bool
 	// serverLogin is the client certificate file that this process, if it is a server, has stored for local commands.
 	serverLogin claimedLogin
 	// givenClientFlags and givenKeyFlags are the parts of the command line that advised commands repeat.
@@ -215,7 +218,7 @@ func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 	defer cancel()
 	c, err := client.Open(opening, cfg)
 	if err != nil && opening.Err() != nil && ctx.Err() == nil {
-		return nil, WithHint(&protocol.Error{Kind: protocol.Unavailable, Detail: protocol.AsError(err).Detail, Err: err}, noMetaserverHint)
+		return nil, WithHint(&protocol.Error{Kind: protocol.Unavailable, Detail: protocol.AsError(err).Detail, Err: err}, a.hintForSilence())
 	}
 	if err == nil {
 		a.updateLogin(c.Metaservers())

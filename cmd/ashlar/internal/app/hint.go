@@ -30,10 +30,6 @@ var serverHints = map[protocol.Kind]string{
 	protocol.WrongCluster: "the data folder belongs to another cluster than the one at these addresses; correct one of the two",
 }
 
-// noMetaserverHint is the hint if no metaserver has responded at all.
-const noMetaserverHint = "start the metaservers, or name those that run with --endpoints or ASHLAR_ENDPOINTS, separated by commas. " +
-	"`ashlar dev` starts a cluster on this machine"
-
 // hinted is an error with a hint of its own.
 type hinted struct {
 	error

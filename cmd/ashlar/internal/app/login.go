@@ -55,10 +55,11 @@ func (a *App) logins() []string { return append([]string{a.loginFile()}, a.serve
 // useLogin uses a stored certificate, unless the user names another one, or servers that it does not
 // belong to.
 func (a *App) useLogin(cmd *cobra.Command) {
+	a.hasGivenEndpoints = config.IsGiven(cmd, "endpoints")
 	if a.TLS.IsSet() {
 		return
 	}
-	for _, path := range a.logins() {
+	for _, path := range append(a.logins(), a.serviceLogins()...) {
 		saved, err := join.Load(path)
 		isOther := func(named string) bool { return !slices.Contains(saved.Servers.Client, named) }
 		switch {
@@ -71,7 +72,7 @@ func (a *App) useLogin(cmd *cobra.Command) {
 			// expects.
 			a.Screen.Notef("ashlar: warning: %s; `ashlar login` makes a new one", protocol.AsError(err).Detail)
 			return
-		case !config.IsGiven(cmd, "endpoints"):
+		case !a.hasGivenEndpoints:
 			a.Endpoints = saved.Servers.Client
 		case slices.ContainsFunc(a.Endpoints, isOther):
 			continue
@@ -87,7 +88,7 @@ func (a *App) isLoggedIn() bool { return a.login != "" && a.TLS == join.Names(a.
 // updateLogin stores the addresses of the metaservers, so that later commands find the cluster even if the metaserver
 // that issued the login is gone.
 func (a *App) updateLogin(metaservers []string) {
-	if a.isLoggedIn() {
+	if a.isLoggedIn() && !slices.Contains(a.serviceLogins(), a.login) {
 		storeMetaservers(a.login, metaservers)
 	}
 }

@@ -14,3 +14,5 @@ func isPrivate(string) bool { return false }
 func isOpenToOthers(string, fs.FileInfo) bool { return false }
 
 func isLockedByOther(*os.File, bool) bool { return false }
+
+func findTemporaryFolderOfOwner(string) string { return "" }

@@ -4,19 +4,22 @@ package app
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
 )
 
 // isPrivate reports whether dir is a folder that only this user can enter.
-func isPrivate(dir string) bool {
+func isPrivate(dir string) bool { return isPrivateTo(dir, os.Getuid()) }
+
+func isPrivateTo(dir string, uid int) bool {
 	info, err := os.Lstat(dir)
 	if err != nil {
 		return false
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
-	return ok && info.IsDir() && info.Mode().Perm()&0o077 == 0 && int(owner.Uid) == os.Getuid()
+	return ok && info.IsDir() && info.Mode().Perm()&0o077 == 0 && int(owner.Uid) == uid
 }
 
 // isOpenToOthers reports whether the mode of a secret's file is too permissive. Kubernetes and Docker mount
@@ -42,4 +45,16 @@ func isLockedByOther(f *os.File, exclusive bool) bool {
 		how = syscall.LOCK_EX
 	}
 	return errors.Is(syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}
+
+// findTemporaryFolderOfOwner returns the private folder in /dev/shm of the user who owns dir, or "".
+func findTemporaryFolderOfOwner(dir string) string {
+	var s syscall.Stat_t
+	if syscall.Stat(dir, &s) != nil {
+		return ""
+	}
+	if private := fmt.Sprintf("/dev/shm/ashlar-%d", s.Uid); isPrivateTo(private, int(s.Uid)) {
+		return private
+	}
+	return ""
 }

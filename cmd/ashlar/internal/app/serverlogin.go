@@ -67,8 +67,10 @@ func (a *App) homeFolders() []loginFolder {
 }
 
 // homeScope names the temporary folders that belong to this configuration folder.
-func (a *App) homeScope() string {
-	sum := sha256.Sum256([]byte(a.ConfigFile))
+func (a *App) homeScope() string { return scopeOf(a.ConfigFile) }
+
+func scopeOf(configFile string) string {
+	sum := sha256.Sum256([]byte(configFile))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -257,7 +259,7 @@ func listLogins(folders ...[]loginFolder) (paths []string) {
 
 // HasOtherLogin reports whether commands use a login that is not for any of these endpoints.
 func (a *App) HasOtherLogin(endpoints []string) bool {
-	for _, path := range a.logins() {
+	for _, path := range append(a.logins(), a.serviceLogins()...) {
 		if saved, err := join.Load(path); err == nil {
 			return !slices.ContainsFunc(endpoints, func(e string) bool { return slices.Contains(saved.Servers.Client, e) })
 		}

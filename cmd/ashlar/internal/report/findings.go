@@ -24,6 +24,16 @@ type Finding struct {
 	Subject  string        `json:"subject,omitempty"`
 	Evidence []string      `json:"evidence,omitempty"`
 	Steps    []advice.Step `json:"steps,omitempty"`
+
+	source *pb.Finding
+}
+
+// Sources returns the findings that FindingsOf has converted.
+func Sources(found []Finding) (list []*pb.Finding) {
+	for _, f := range found {
+		list = append(list, f.source)
+	}
+	return list
 }
 
 // Complete changes the commands of the findings so that they work at a place.
@@ -64,7 +74,7 @@ func FindingsOf(list []*pb.Finding) []Finding {
 		out = append(out, Finding{
 			Severity: strings.ToLower(f.GetSeverity().String()), Code: f.GetCode(),
 			Wrong: f.GetSeverity() != pb.Finding_NOTE, What: f.GetWhat(), Next: f.GetNext(),
-			Subject: f.GetSubject(), Evidence: f.GetEvidence(), Steps: advice.StepsOf(f),
+			Subject: f.GetSubject(), Evidence: f.GetEvidence(), Steps: advice.StepsOf(f), source: f,
 		})
 	}
 	return out

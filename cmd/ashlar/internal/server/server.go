@@ -8,6 +8,7 @@
 //   - machine has the disks and roles of one machine.
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
+//   - diagnosis finds the causes of trouble on one machine.
 //   - gateway is the listener around the S3 gateway.
 //   - systemd sends readiness messages.
 //   - lostlines counts log lines that could not be written.
@@ -22,6 +23,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
@@ -91,9 +93,9 @@ type Started struct {
 
 // Run runs the server until ctx is done.
 func Run(ctx context.Context, cfg Config) error {
-	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger}
+	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, installation: cfg.Machine.Installation()}
 	s.cfg.Machine.ShareLogin = s.shareLogin
-	return RunUntilStopped(ctx, s.logger, StopTimeout, s.serve)
+	return s.explainFailure(ctx, RunUntilStopped(ctx, s.logger, StopTimeout, s.serve))
 }
 
 // runningServer is one run of `ashlar server`.
@@ -111,6 +113,9 @@ type runningServer struct {
 	console     *ConsolePort
 	traffic     *overview.Traffic
 	consoleLink string
+	// Findings come from installation until opened is set, which is machine for other goroutines.
+	installation *machine.Installation
+	opened       atomic.Pointer[machine.Machine]
 }
 
 // serve runs the storage servers and the gateway. On shutdown it stops the gateway first, because its requests need the
@@ -132,6 +137,8 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.machine.Close()
+	s.opened.Store(s.machine)
+	control.Handle(&s.control, machine.PathFacts, s.machine.Facts)
 	place := gatewayPlace{
 		address: address, flag: "s3-listen",
 		machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), folderKey: s.machine.HTTPSKey(), metrics: metrics},

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,13 +48,16 @@ func StatusCommand(a *app.App) *cobra.Command {
 }
 
 func (f *statusFlags) run(ctx context.Context, a *app.App) error {
+	if !f.watch && !f.stale {
+		return printDiagnosedStatus(ctx, a)
+	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	if !f.watch {
-		return f.printOnce(ctx, a, c)
+		return printReadStatus(ctx, a, c, true)
 	}
 	if f.every < 100*time.Millisecond {
 		return protocol.Errorf(protocol.InvalidArgument, "--every must be at least 100ms, not %v", f.every)
@@ -91,36 +96,46 @@ func readStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) (
 
 // leaderWait is how long status waits for a leader; an election takes less time. After
 // that, it prints what one metaserver knows.
-const leaderWait = 5 * time.Second
+const leaderWait = diagnosis.LeaderWait
 
-func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Client) error {
-	if a.Screen.JSON || f.stale {
-		s, err := readStatus(ctx, a, c, f.stale)
-		switch {
-		case err != nil:
+func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) error {
+	s, err := readStatus(ctx, a, c, stale)
+	switch {
+	case err != nil:
+		return err
+	case a.Screen.JSON:
+		return a.Screen.PrintJSON(s)
+	}
+	return printStatus(a, s)
+}
+
+func printDiagnosedStatus(ctx context.Context, a *app.App) error {
+	r, d := diagnose(ctx, checkup{app: a}, report.ReadStatus)
+	s := r.Value
+	s.Found = mergeFindings(a, d, s.Found)
+	failure := cmp.Or(r.Err, cmdutil.NoLeaderWithin(leaderWait))
+	switch {
+	case r.IsCurrent && a.Screen.JSON:
+		return a.Screen.PrintJSON(s)
+	case r.IsCurrent:
+		return printStatus(a, s)
+	case a.Screen.JSON && len(d.Causes) > 0:
+		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
+	case a.Screen.JSON && r.Status != nil:
+		// A script gets only the leader's status. Without a known cause, there may soon be one.
+		c, err := a.OpenClient(ctx)
+		if err != nil {
 			return err
-		case a.Screen.JSON:
-			return a.Screen.PrintJSON(s)
 		}
-		return printStatus(a, s)
+		defer c.Close()
+		return printReadStatus(ctx, a, c, false)
+	case r.Err == nil:
+		return cmp.Or(printStatus(a, s), failure)
+	case len(d.Causes) > 0:
+		printFindings(a, s)
+		return app.WithHint(failure, "")
 	}
-	waiting, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
-	s, err := readStatus(waiting, a, c, f.stale)
-	if err == nil {
-		return printStatus(a, s)
-	}
-	if ctx.Err() != nil {
-		return err
-	}
-	s, failed := readStatus(ctx, a, c, true)
-	if failed != nil {
-		return err
-	}
-	if err := printStatus(a, s); err != nil {
-		return err
-	}
-	return cmdutil.NoLeaderWithin(leaderWait)
+	return failure
 }
 
 // printWatched prints one update of --watch.

@@ -2,7 +2,6 @@ package serve
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,13 +12,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -165,7 +164,8 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if !f.cfg.LogInSegments && len(f.cfg.Disks) > 1 {
 		logger.Warn("with --raft-log database, one disk that hangs can stop this whole server; leave that setting out")
 	}
-	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = logger, repeatCommand(cmd, args), a.ServerMemory()
+	f.cfg.Logger, f.cfg.Place, f.cfg.Memory = logger, f.place(cmd, a, args), a.ServerMemory()
+	f.cfg.Command = "ashlar " + advice.Join(slices.Concat(repeatArguments(cmd, args), f.cfg.Place.KeyFlags)...)
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: logger}
 	app.LimitMemory(f.gateway.heapTarget)
 	f.cfg.MinIOAccess = f.gateway.minioAccess
@@ -179,7 +179,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if f.minio != nil {
 		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
 	}
-	return server.Run(cmd.Context(), cfg)
+	return addSteps(server.Run(cmd.Context(), cfg))
 }
 
 // parseMetadataDirs parses the values of --metadata-dir strictly, because a misread value would move the metadata to an
@@ -206,36 +206,3 @@ func parseMetadataDirs(values []string) (paths []string, isNone bool, err error)
 	}
 	return paths, false, nil
 }
-
-// repeatCommand returns the command line of this server, with the settings from the environment and the file, but
-// without secrets and one-time flags.
-func repeatCommand(cmd *cobra.Command, args []string) string {
-	words := slices.Concat([]string{"ashlar", cmd.Name()}, args)
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !config.IsGiven(cmd, f.Name) || config.IsConfirmation(f) ||
-			slices.Contains([]string{"token", "lost", "restore-from", "restore-generation", "recovery-key-file", "old-root-key-file"}, f.Name) {
-			return
-		}
-		switch list, isList := f.Value.(pflag.SliceValue); {
-		case f.Name == "root-key-command": // its arguments may be secret
-			if f.Changed {
-				words = append(words, "--"+f.Name, "COMMAND")
-			}
-		case isList:
-			words = append(words, "--"+f.Name, strings.Join(list.GetSlice(), ","))
-		case f.NoOptDefVal == f.Value.String():
-			words = append(words, "--"+f.Name)
-		case f.NoOptDefVal == "":
-			words = append(words, "--"+f.Name, f.Value.String())
-		}
-	})
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
-}
-
-// plainWord matches words that need no shell quoting.
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)

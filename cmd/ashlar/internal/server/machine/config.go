@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
@@ -98,6 +99,8 @@ type Config struct {
 	Memory string
 	// Command is the command line that starts this machine. Messages append flags to it when they suggest a command.
 	Command string
+	// Place completes the commands of advice.
+	Place advice.Place
 	// Client has the settings of the machine's client, apart from the cluster and its certificate.
 	Client client.Config
 	// ShareLogin, if set, is called with the machine's login file (client certificate, key and CA) whenever it changes.

@@ -42,6 +42,7 @@ type Machine struct {
 	cfg        Config
 	log        *slog.Logger
 	formerHost string
+	opened     time.Time
 	recovery   recovery
 	replica    replica.Config
 	// usesMetadataDisks means that metaservers belong on dedicated metadata disks instead of data disks.
@@ -53,6 +54,8 @@ type Machine struct {
 	survey *survey
 	// repaired describes the small files that Open has replaced (repair.go).
 	repaired []string
+	// probes has a *hung.Guard for the id of each disk that Facts has looked at.
+	probes sync.Map
 
 	// saving is held while the machine record or the client certificate file is written.
 	saving    sync.Mutex
@@ -111,7 +114,7 @@ func (c *crew) stop() {
 
 func newMachine(cfg Config) *Machine {
 	m := &Machine{
-		cfg: cfg, log: cfg.Logger, replica: replica.OnOneMachine(),
+		cfg: cfg, log: cfg.Logger, opened: time.Now(), replica: replica.OnOneMachine(),
 		metas: map[*disk]*metaserver.Server{}, blocks: map[*disk]*blockserver.Server{}, troubles: map[part]error{},
 		connected: make(chan struct{}), ready: make(chan struct{}), readOnly: map[part]bool{},
 	}
@@ -162,6 +165,8 @@ func (m *Machine) IsNew() bool { return m.snapshot().Cluster.IsZero() && m.findM
 
 // Run runs the servers until ctx is done or the machine cannot continue, and then stops them.
 func (m *Machine) Run(parent context.Context) error {
+	m.cfg.newStart().save(m.cfg.Memory, m.snapshot().Machine)
+	m.warnOfOtherOwner()
 	becomeMember := func() {}
 	if len(m.cfg.Peers) > 0 {
 		port, err := m.meetPeers(parent)
@@ -175,8 +180,7 @@ func (m *Machine) Run(parent context.Context) error {
 	}
 	ctx, fail := context.WithCancelCause(parent)
 	m.fail = fail
-	m.watching.Go(func() { m.keepAdvising(ctx) })
-	m.watching.Go(func() { m.keepPointingToRestore(ctx) })
+	go m.keepAdvising(ctx) // The stop does not wait for it, because it may wait for a disk.
 	m.watching.Go(func() { m.replica.Witness.KeepSaved(ctx) })
 	err := m.start(ctx)
 	if err == nil {

@@ -42,3 +42,10 @@ func giveToOwner(disk, path string) error {
 	}
 	return nil
 }
+
+func ownerOf(info fs.FileInfo) owner {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		return owner{int(s.Uid), int(s.Gid)}
+	}
+	return owner{}
+}

@@ -120,12 +120,6 @@ func (m *Machine) awaitsRepair(id string) bool {
 	return m.others.haveQuorum && m.readOnly[part{disk: id}]
 }
 
-func (m *Machine) allAwaitRepair(disks []entry) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return !slices.ContainsFunc(disks, func(e entry) bool { return !m.awaitsRepair(e.ID) })
-}
-
 func (m *Machine) adviseOnReadOnlyRole() string {
 	if len(m.otherMetaservers()) > 0 {
 		return "It is closed as soon as the other machines serve everything without it. " +

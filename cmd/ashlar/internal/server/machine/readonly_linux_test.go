@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -38,16 +39,6 @@ func TestAVolatileWitnessIsReported(t *testing.T) {
 	expect("in memory", configWithDisks(t, 2), memory, !folder{path: t.TempDir()}.isVolatile())
 }
 
-func TestAdviceForOneOfTwoVotersThatServesNoReads(t *testing.T) {
-	m, err := Open(configWithDisks(t, 2))
-	require(t, err)
-	defer m.Close()
-	said := m.advise([]entry{{ID: "a", Meta: metaEntry{ID: "m1"}}}, []string{"m1", "m2"}, nil)
-	if !strings.Contains(said.text, "mount it") || !strings.Contains(said.text, "older copy") {
-		t.Errorf("the advice is %q", said.text)
-	}
-}
-
 func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
 	m, err := Open(configWithDisks(t, 1))
 	require(t, err)
@@ -71,7 +62,7 @@ func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
 	m.readOnly[part{disk: id}] = true
 	m.fail = func(err error) { t.Errorf("the server ends: %v", err) }
 	m.noteTrouble(part{id, roleBlock}, syscall.EROFS)
-	if said := m.advise(m.findTrouble(false), nil, nil); !strings.Contains(said.text, "Unmount it") {
-		t.Errorf("the advice is %q", said.text)
+	if found, _ := m.Findings(t.Context()); len(found) == 0 || !advice.DiskReadOnly.Is(found[0]) {
+		t.Errorf("the findings are %v", found)
 	}
 }

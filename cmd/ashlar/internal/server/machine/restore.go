@@ -4,16 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/internal/running"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
-	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // Restore asks for a new group of metaservers that begins from a backup.
@@ -96,32 +90,4 @@ func (m *Machine) recordRestoreEnd() error {
 		return nil
 	}
 	return m.update(func(r *record) { r.RestoreEnded = r.Restored })
-}
-
-// keepPointingToRestore periodically logs restore instructions while this machine has no metadata and cannot connect.
-func (m *Machine) keepPointingToRestore(ctx context.Context) {
-	for pause := quietWait; sleep.For(ctx, pause) && !isClosed(m.connected); pause = repeatEvery {
-		if slices.ContainsFunc(m.listRefusals(ctx), trust.IsRefusedForDates) {
-			m.log.Error("the metaservers run, but by this machine's clock their certificates are not valid; set the clock that is wrong, and this server continues",
-				"clock", time.Now().UTC().Format(time.DateTime))
-		} else if m.cfg.Restore.From == "" && !m.snapshot().Cluster.IsZero() && m.findMetaFolder() == nil {
-			m.log.Error(fmt.Sprintf("this machine reaches no working metaservers, and none of its disks has a folder %s. Start the machines that have one. "+
-				"If none has, restore the metadata from its backup in the blocks: leave this server running, and begin with this command, with all machines that are left", metaFolder),
-				"command", m.rebuildCommand())
-		}
-	}
-}
-
-func (m *Machine) rebuildCommand() string {
-	hosts := []string{m.cfg.Advertise}
-	for _, address := range m.addresses().Admin {
-		if host, _, err := net.SplitHostPort(address); err == nil {
-			hosts = union(hosts, []string{host})
-		}
-	}
-	line := "ashlar rebuild found --blockservers " + strings.Join(hosts, ",")
-	if m.cfg.BasePort != DefaultBasePort {
-		line += fmt.Sprint(" --base-port ", m.cfg.BasePort)
-	}
-	return line
 }

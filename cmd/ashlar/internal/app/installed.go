@@ -1,0 +1,87 @@
+package app
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// serviceSettings and serviceFolder are the environment file and the configuration folder of ashlar-server.service.
+	serviceSettings = "/etc/ashlar/server.env"
+	serviceFolder   = "/var/lib/ashlar/.config/ashlar"
+	// imageConfigHome is XDG_CONFIG_HOME in Ashlar's images.
+	imageConfigHome = "/dev/shm"
+)
+
+// imageMarkers match the disks of the images and the Helm chart.
+var imageMarkers = []string{"/data*/ashlar-server.json", "/data/*/ashlar-server.json", "/disk*/ashlar-server.json"}
+
+// standsForService reports whether this is root with its own home folder. Whoever sets another configuration folder
+// wants to keep clusters apart, and must not reach the service's by accident.
+func (a *App) standsForService() bool {
+	return os.Geteuid() == 0 && filepath.Dir(a.ConfigFile) == "/root/.config/ashlar"
+}
+
+// serviceLogins returns the logins of the systemd service that this user may use.
+func (a *App) serviceLogins() []string {
+	if !a.standsForService() {
+		return nil
+	}
+	folders := []loginFolder{{dir: serviceFolder}}
+	// With encryption, the login may be kept off the system disk.
+	if private := findTemporaryFolderOfOwner(serviceFolder); private != "" {
+		folders = append(folders, loginFolder{dir: filepath.Join(private, scopeOf(filepath.Join(serviceFolder, "config.yaml")))})
+	}
+	return listLogins(folders)
+}
+
+// ServerMemories returns the folders in which the servers of this machine have recorded their disks.
+func (a *App) ServerMemories() []string {
+	if a.standsForService() {
+		return []string{a.ServerMemory(), filepath.Join(serviceFolder, "servers")}
+	}
+	return []string{a.ServerMemory()}
+}
+
+// ConfiguredFolders returns the disks of a server that has left no record: the volumes of a container, or those that
+// the settings of the systemd service name, as arguments of `ashlar server`.
+func (a *App) ConfiguredFolders() (folders []string) {
+	if home, _ := a.Env("XDG_CONFIG_HOME"); home == imageConfigHome {
+		for _, pattern := range imageMarkers {
+			markers, _ := filepath.Glob(pattern)
+			for _, marker := range markers {
+				folders = append(folders, filepath.Dir(marker))
+			}
+		}
+		return folders
+	}
+	settings, _ := os.ReadFile(serviceSettings)
+	for line := range strings.Lines(string(settings)) {
+		if value, found := strings.CutPrefix(strings.TrimSpace(line), "ASHLAR_DISKS="); found {
+			folders = strings.Fields(strings.Trim(value, `"'`))
+		}
+	}
+	return folders
+}
+
+// NamesCluster reports whether the user has chosen a cluster, which need not be that of this machine's server.
+func (a *App) NamesCluster() bool {
+	return a.hasGivenEndpoints || a.isLoggedIn() && a.login == a.loginFile()
+}
+
+// hintForSilence says what to do if no metaserver responds. Only somebody without any store is sent to `ashlar dev`.
+func (a *App) hintForSilence() string {
+	hasRecord := slices.ContainsFunc(a.ServerMemories(), isReadable)
+	switch {
+	case hasRecord || a.isLoggedIn():
+		return "`ashlar doctor` finds the cause, also on a machine whose server has stopped"
+	case a.hasGivenEndpoints:
+		return "check --endpoints or ASHLAR_ENDPOINTS, which take addresses separated by commas; `ashlar doctor` on a server's machine finds the cause"
+	case isReadable(filepath.Dir(serviceSettings)) || len(a.ConfiguredFolders()) > 0:
+		return "if this machine has a server, run `ashlar doctor` as root or as the server's user; otherwise use `ashlar login`"
+	}
+	return "if you have a store, use `ashlar login`, or run `ashlar doctor FOLDER...` on its disks. " +
+		"If you have none yet, `ashlar dev` starts a cluster on this machine"
+}

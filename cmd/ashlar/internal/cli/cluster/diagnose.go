@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	inspectFlag = "inspect-only"
+	// factsTimeout bounds the wait for a server of this machine, and probeTimeout for one that probes its disks.
+	factsTimeout, probeTimeout = 3 * time.Second, 13 * time.Second
+)
+
+// checkup is the diagnosis of `ashlar doctor` or `ashlar status`.
+type checkup struct {
+	app *app.App
+	// folders are those that the user has named.
+	folders []string
+	// isThorough makes it probe disks and links even if the leader responds.
+	isThorough bool
+}
+
+// diagnose calls read at the leader, or else at any metaserver, and finds the causes that this machine can see.
+func diagnose[T any](
+	ctx context.Context, c checkup, read func(context.Context, *client.Client, bool) (T, error),
+) (r diagnosis.Reading[T], d diagnosis.Diagnosis) {
+	var named diagnosis.Machine
+	if len(c.folders) > 0 {
+		named = inspectInChild(ctx, c.app, c.folders)
+		if named.Cluster.IsZero() && !slices.ContainsFunc(named.Disks, diagnosis.Disk.IsFaulty) {
+			r.Err = protocol.Errorf(protocol.InvalidArgument, "%s has no store; name the folders of `ashlar server`, and mount their disks", protocol.Quote(c.folders[0]))
+			return r, d
+		}
+	}
+	asked := make(chan []diagnosis.Machine, 1)
+	go func() { asked <- askServers(ctx, c.app, c.isThorough) }()
+	var cluster protocol.ID
+	if opened, err := c.app.OpenClient(ctx); err != nil {
+		r.Err = err
+	} else {
+		defer opened.Close()
+		cluster = opened.Cluster()
+		r = diagnosis.ReadCluster(ctx, opened, read)
+	}
+	machines := <-asked
+	if !c.isThorough && !r.IsCurrent {
+		c.isThorough = true
+		machines = askServers(ctx, c.app, true)
+	}
+	switch {
+	case len(c.folders) > 0:
+		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool {
+			return !named.IsRunning || m.Cluster != named.Cluster || m.Name != named.Name
+		})
+		machines = append(machines, named)[:1]
+		if r.Err == nil && cluster != named.Cluster {
+			r = diagnosis.Reading[T]{Err: protocol.Errorf(protocol.Unavailable, "no metaserver of these folders responds, only one of cluster %s", cluster)}
+		}
+	case len(machines) == 0 && c.isThorough:
+		machines = c.inspectInstalled(ctx, cluster, r.Status)
+	}
+	isSilent := protocol.KindOf(r.Err) == protocol.Unavailable
+	if len(machines) == 0 && isSilent && c.app.TLS.IsSet() {
+		machines = []diagnosis.Machine{{Peers: c.app.Endpoints}}
+	}
+	for _, m := range machines {
+		facts := diagnosis.Facts{Machine: m, Status: r.Status, IsCurrent: r.IsCurrent}
+		if c.isThorough {
+			facts.ProbeLinks(ctx)
+		}
+		d.Add(diagnosis.Diagnose(facts).Complete(placeFor(c.app, m)))
+	}
+	if !isSilent {
+		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
+	}
+	if ctx.Err() != nil {
+		return diagnosis.Reading[T]{Err: ctx.Err()}, diagnosis.Diagnosis{}
+	}
+	return r, d
+}
+
+// placeFor combines how this command was called with how the server is started.
+func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
+	p := a.Place()
+	p.Hosts = slices.Concat(p.Hosts, m.Place.Hosts)
+	p.Unit, p.ServerArgs, p.KeyFlags = m.Place.Unit, m.Place.ServerArgs, m.Place.KeyFlags
+	p.Owner = cmp.Or(m.Place.Owner, p.Owner)
+	if !m.IsRunning {
+		// A container ends with its server, so this one is another, and will be gone when its advice is read.
+		p.Container = m.Place.Container
+	}
+	return p
+}
+
+func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []report.Finding {
+	list, place := report.Sources(ofCluster), a.Place()
+	for i, f := range list {
+		list[i] = place.Complete(f)
+	}
+	return report.FindingsOf(d.Merge(list))
+}
+
+// askServers returns the facts of the servers that run on this machine.
+func askServers(ctx context.Context, a *app.App, probe bool) (machines []diagnosis.Machine) {
+	limit := factsTimeout
+	if probe {
+		limit = probeTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for _, login := range a.LocalServers() {
+		var m diagnosis.Machine
+		if control.Call(ctx, login, machine.PathFacts, probe, &m) == nil {
+			machines = append(machines, m)
+		}
+	}
+	return machines
+}
+
+// inspectInstalled looks at the folders of the servers that could not be asked. cluster is zero if it is unknown.
+func (c checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, status *pb.ClusterStatus) (machines []diagnosis.Machine) {
+	known := machine.ListInstallations(c.app.ServerMemories()...)
+	for _, in := range known {
+		if c.concerns(in.Recall(), cluster, status) {
+			machines = append(machines, inspectInChild(ctx, c.app, in.Folders()))
+		}
+	}
+	if len(known) > 0 || status != nil || c.app.NamesCluster() {
+		return machines
+	}
+	if folders, _ := expandServerFolders(c.app.ConfiguredFolders()); len(folders) > 0 {
+		machines = append(machines, inspectInChild(ctx, c.app, folders))
+	}
+	return machines
+}
+
+// concerns reports whether a server that once ran here is a part of the cluster in question.
+func (c checkup) concerns(m diagnosis.Machine, cluster protocol.ID, status *pb.ClusterStatus) bool {
+	switch {
+	case status != nil:
+		// Its disks may have been retired, or moved to another machine.
+		return m.Cluster == cluster && (m.IsClone || slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
+			host, _, _ := net.SplitHostPort(n.GetAddress())
+			isOwn := slices.ContainsFunc(m.Disks, func(d diagnosis.Disk) bool { return d.Node == n.GetNode() })
+			return isOwn && n.GetState() != pb.NodeState_NODE_STATE_REMOVED && (host == m.FormerHost || !n.GetReachable())
+		}))
+	case !cluster.IsZero():
+		return m.Cluster == cluster
+	}
+	return !c.app.NamesCluster() || slices.Contains(c.app.Endpoints, net.JoinHostPort(m.FormerHost, strconv.Itoa(m.BasePort)))
+}
+
+// expandServerFolders reads the arguments of `ashlar server`.
+func expandServerFolders(args []string) (folders []string, err error) {
+	for _, arg := range args {
+		if at := strings.LastIndex(arg, "="); at > 0 {
+			arg = arg[:at]
+		}
+		paths, err := cmdutil.ExpandFolders(arg)
+		if err != nil {
+			return nil, err
+		}
+		folders = append(folders, paths...)
+	}
+	return folders, nil
+}
+
+// inspectInChild leaves the folders to a child process, because a process that has touched a hung disk cannot end.
+func inspectInChild(ctx context.Context, a *app.App, folders []string) (m diagnosis.Machine) {
+	child := exec.CommandContext(ctx, a.Executable, slices.Concat([]string{"doctor", "--" + inspectFlag, "--"}, folders)...)
+	out, err := child.StdoutPipe()
+	if err != nil || child.Start() != nil {
+		return inspectHere(ctx, a, folders)
+	}
+	defer context.AfterFunc(ctx, func() { _ = out.Close() })()
+	err = json.NewDecoder(out).Decode(&m)
+	go func() { _ = child.Wait() }()
+	if err != nil && ctx.Err() == nil {
+		return inspectHere(ctx, a, folders)
+	}
+	return m
+}
+
+func inspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
+	return machine.FindInstallation(folders, a.ServerMemories()...).Inspect(ctx)
+}

@@ -1,0 +1,61 @@
+package diagnosis
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// LeaderWait is how long a diagnosis waits for a leader. An election takes less time.
+	LeaderWait = 5 * time.Second
+	// staleDelay spares a healthy cluster the stale read.
+	staleDelay = 2 * time.Second
+)
+
+// Reading is what the metaservers have said. Status and IsCurrent are as in Facts.
+type Reading[T any] struct {
+	Status    *pb.ClusterStatus
+	IsCurrent bool
+	Value     T
+	// Err is set if no metaserver has responded.
+	Err error
+}
+
+// ReadCluster reads the status and calls read: at the leader, or else at any metaserver. It takes at most seven seconds.
+func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context.Context, *client.Client, bool) (T, error)) Reading[T] {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ask := func(stale bool, opts ...client.Option) (r Reading[T]) {
+		asking, cancel := context.WithTimeout(ctx, LeaderWait)
+		defer cancel()
+		r.Status, r.Err = c.Status(asking, opts...)
+		if r.Err == nil {
+			r.Value, r.Err = read(asking, c, stale)
+		}
+		if r.Err != nil && asking.Err() != nil && ctx.Err() == nil {
+			r.Err = protocol.Errorf(protocol.Unavailable, "no metaserver has responded within %s: %s", LeaderWait, protocol.AsError(r.Err).Detail)
+		}
+		r.IsCurrent = !stale && r.Err == nil
+		return r
+	}
+	delay, endDelay := context.WithCancel(ctx)
+	defer endDelay()
+	second := make(chan Reading[T], 1)
+	go func() {
+		sleep.For(delay, staleDelay)
+		second <- ask(true, client.WithLevel(client.Stale))
+	}()
+	first := ask(false)
+	if first.Err == nil {
+		cancel()
+		<-second
+		return first
+	}
+	endDelay()
+	return <-second
+}

@@ -1,0 +1,159 @@
+// Package diagnosis finds the causes of trouble that one machine can see: its disks, its server, and its links to the
+// other machines. It needs no leader. `ashlar doctor`, `ashlar status`, the server's log and its start errors all use it.
+//
+// Package machine collects the facts about a [Machine], from a running server or from the folders of a stopped one.
+// [ReadCluster] adds what the metaservers say, and [Facts.ProbeLinks] what the network does. [Diagnose] turns these
+// into findings without I/O, and [Diagnosis.Merge] puts them before the symptoms that the cluster reports.
+//
+// Invariants, by name:
+//   - Harmless first: a step that gives anything up is an alternative to steps that bring it back.
+//   - The last copy stays: no step replaces the only disk, or one without which blocks cannot be read. The exception is
+//     a lost quorum, whose last step is marked as losing data, and follows a count of the damage.
+//   - What responds is not lost: a firewall, a wrong clock, a full disk or a changed address leads to no such step.
+package diagnosis
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Facts are all that a diagnosis is based on.
+type Facts struct {
+	// Machine is zero on a machine without a server.
+	Machine
+	// Status is nil if no metaserver has responded. IsCurrent means that it is not a stale read.
+	Status    *pb.ClusterStatus
+	IsCurrent bool
+	Links     []Link
+}
+
+// Machine describes an `ashlar server`. It is passed between processes as JSON.
+type Machine struct {
+	Name    string
+	Cluster protocol.ID
+	// Host is where others reach it, and FormerHost where they did before this start.
+	Host, FormerHost string
+	BasePort         int
+	// S3Port is where other machines probably serve S3. A response there shows that a machine is up.
+	S3Port int
+	Place  advice.Place
+	// User is the UID:GID of the server.
+	User  string
+	Disks []Disk
+	// Peers are the addresses of the other machines' metaservers.
+	Peers []string
+
+	IsRunning bool
+	Uptime    time.Duration
+	// Voters and KnowsLeader come from a running metaserver of this machine.
+	Voters      []string
+	KnowsLeader bool
+	ServesReads bool
+	// IsClockBehind means that the clock shows a time before the machine's certificate was issued.
+	IsClockBehind bool
+
+	// The rest is set only for a stopped server. LastError has ended its last run.
+	LastError string
+	IsClone   bool
+	// ListenError says why it cannot listen at its host, and OwnAddress is the only address at which it could.
+	ListenError, OwnAddress string
+	// Damage describes metadata that only `ashlar rebuild` can repair.
+	Damage []string
+}
+
+// Disk is a disk of a Machine.
+type Disk struct {
+	// ID is empty if no list of the machine's disks can be read.
+	ID, Path string
+	Node     uint32
+	// Member is the id of its metaserver. HasMetadata is false if there is none, or its folder is gone.
+	Member                    string
+	HasMetadata, MetadataOnly bool
+	Fault                     Fault
+	Error                     string
+	// IsUnnamed means that Path must not be used, because it may lead to the original of which the others are copies.
+	IsUnnamed bool
+}
+
+// Fault is the way in which a disk fails; "" if it works.
+type Fault string
+
+// These are the faults. With Denied the server lacks a permission, and with Hidden the user who asks does.
+const (
+	Missing         Fault = "missing"
+	Hung            Fault = "hung"
+	ReadOnly        Fault = "read-only"
+	Failing         Fault = "failing"
+	Full            Fault = "full"
+	Denied          Fault = "denied"
+	Hidden          Fault = "hidden"
+	DamagedFile     Fault = "damaged-file"
+	DamagedMetadata Fault = "damaged-metadata"
+)
+
+// ErrMissing means that a folder does not have its disk.
+var ErrMissing = errors.New("the disk is not there")
+
+// SetError sets the fault that err shows.
+func (d *Disk) SetError(err error) {
+	switch {
+	case err == nil:
+		return
+	case errors.Is(err, ErrMissing):
+		d.Fault = Missing
+	case errors.Is(err, hung.ErrNoResponse):
+		d.Fault = Hung
+	case errors.Is(err, syscall.EIO):
+		d.Fault = Failing
+	case errors.Is(err, syscall.EROFS):
+		d.Fault = ReadOnly
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), protocol.KindOf(err) == protocol.Full:
+		d.Fault = Full
+	case errors.Is(err, fs.ErrPermission):
+		d.Fault = Denied
+	case metadamage.Of(err) != nil:
+		d.Fault = DamagedMetadata
+	case protocol.KindOf(err) == protocol.Corrupt:
+		d.Fault = DamagedFile
+	default:
+		d.Fault = Failing
+	}
+	d.Error = protocol.AsError(err).Detail
+}
+
+// IsFaulty reports whether the disk has any fault.
+func (d Disk) IsFaulty() bool { return d.Fault != "" }
+
+func (d Disk) isDamaged() bool { return d.Fault == DamagedFile || d.Fault == DamagedMetadata }
+
+// mayBeDead is false for a read-only disk, because all its files can still be copied.
+func (d Disk) mayBeDead() bool { return d.Fault == Missing || d.Fault == Hung || d.Fault == Failing }
+
+func (d Disk) hasWorkingMetadata() bool { return d.HasMetadata && !d.IsFaulty() }
+
+func (m Machine) exists() bool { return len(m.Disks) > 0 }
+
+func (m Machine) isStopped() bool { return m.exists() && !m.IsRunning }
+
+// IsFromLeader reports whether Status has the leader's observations, such as the number of unreadable blocks.
+func (f Facts) IsFromLeader() bool {
+	return f.IsCurrent && slices.ContainsFunc(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
+}
+
+// hasLeader reports whether anybody knows a leader.
+func (f Facts) hasLeader() bool {
+	return f.KnowsLeader || slices.ContainsFunc(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
+}

@@ -1,0 +1,216 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// maxClockOffset is the offset from which a clock counts as a cause. The leader reports smaller ones.
+	maxClockOffset = time.Hour
+	// noticeTime is how long the leader may take to notice a server that has started.
+	noticeTime = 20 * time.Second
+)
+
+// mayBeDead includes unknown names, because the name of a container ends with it.
+func (l Link) mayBeDead() bool {
+	return slices.Contains([]LinkState{PartlyOpen, Refused, Silent, UnknownName, Foreign}, l.State)
+}
+
+func (j *judge) judgeClocks() {
+	const step = "set the clock of %s, and synchronize it with NTP; the servers then continue by themselves"
+	timed := filter(j.Links, func(l Link) bool { return l.HasClock })
+	off := filter(timed, func(l Link) bool { return l.Ahead.Abs() > maxClockOffset })
+	var evidence []string
+	for _, l := range off {
+		way := "ahead of"
+		if l.Ahead < 0 {
+			way = "behind"
+		}
+		evidence = append(evidence, fmt.Sprintf("the clock of %s is %s %s this machine's", l.Machine, text.Age(l.Ahead.Abs()), way))
+	}
+	here := advice.SetClock(fmt.Sprintf(step, "this machine"))
+	if j.IsClockBehind && !j.IsCurrent || len(off) > 1 && len(off) == len(timed) && !j.IsCurrent {
+		j.add(advice.ClockWrong.New(j.subject(), "the clock of this machine is wrong, so certificates are not valid here", here), evidence...)
+		return
+	}
+	for i, l := range off {
+		steps := []advice.Step{advice.SetClock(fmt.Sprintf(step, l.Machine)).On(l.Machine)}
+		if !j.IsCurrent && len(timed) == 1 {
+			steps = append(steps, advice.SetClock("if that one is right, set the clock of this machine").Else())
+		}
+		j.explainMachine(l.Machine)
+		j.add(advice.ClockWrong.New(machineSubject(l.Machine), evidence[i], steps...))
+	}
+}
+
+func (j *judge) judgeLinks() {
+	j.judgeInbound()
+	for _, l := range j.Links {
+		if l.State == Blocked || l.State == NoDNS {
+			j.addLink(l)
+		}
+	}
+	gone := filter(j.Links, Link.mayBeDead)
+	// Nothing is given up while there is another cause, whose end may bring the quorum back.
+	isOnlyCause := len(j.Causes) == 0 && j.IsRunning
+	switch {
+	case len(gone) == 0:
+	case !j.hasLeader() && j.IsRunning && j.findFormerHost() != "":
+		j.addMoved(gone)
+	case isOnlyCause && j.takesQuorum(j.listSilentMembers(gone)):
+		j.addLostMachines(filter(gone, func(l Link) bool { return len(j.listSilentMembers([]Link{l})) > 0 }))
+	case isOnlyCause && j.Status == nil && j.lacksMetadata() && len(gone) == len(j.Links):
+		j.addNoMetaserver(j.reviveAny(gone))
+	default:
+		for _, l := range gone {
+			// The cluster's findings name the roles that are silent.
+			if l.State != PartlyOpen {
+				j.addLink(l)
+			}
+		}
+	}
+}
+
+// describe returns the finding of a link, and the steps that bring it back.
+func (l Link) describe() (kind *advice.Kind, what string, steps []advice.Step) {
+	name, host := l.Machine, hostport.Host(l.Address)
+	start := advice.StartServer("start the server on " + name + "; if it fails, `ashlar doctor` there says why").On(name)
+	dns := advice.FixDNS("make "+host+" resolve to that machine, in DNS or /etc/hosts", l.Address)
+	switch l.State {
+	case Blocked:
+		return advice.LinkBlocked, name + " is up, but connections from this machine to " + l.Address + " get no response", []advice.Step{
+			advice.OpenLink("allow TCP to "+l.Address+" and the cluster's other ports, in the firewalls of both machines", l.Address),
+		}
+	case NoDNS:
+		return advice.NameUnresolved, "DNS does not respond when asked for " + host, []advice.Step{dns}
+	case UnknownName:
+		return advice.NameUnresolved, "DNS does not know " + host, []advice.Step{dns, start.Else()}
+	case Foreign:
+		return advice.AddressChanged, "the address of " + name + " now leads to another cluster", []advice.Step{dns, start.Else()}
+	case PartlyOpen:
+		return advice.ServerStopped, "the server on " + name + " runs without some of its disks", []advice.Step{
+			advice.Show("on "+name+", find the cause, and try the harmless steps there", "doctor").On(name),
+		}
+	case Refused:
+		return advice.ServerStopped, name + " is up, but nothing listens at " + l.Address, []advice.Step{start}
+	}
+	return advice.MachineUnreachable, name + " does not respond at any port", []advice.Step{
+		advice.StartServer("switch " + name + " on, and start its server").On(name),
+	}
+}
+
+// checkNetwork is for a firewall that looks like a stopped server or machine.
+func checkNetwork(l Link) advice.Step {
+	return advice.OpenLink("if the server runs there, check the network and the firewalls on the way to "+l.Address, l.Address).Else()
+}
+
+func (j *judge) addLink(l Link) {
+	kind, what, steps := l.describe()
+	if l.State == Refused || l.State == Silent {
+		steps = append(steps, checkNetwork(l))
+	}
+	responds := slices.ContainsFunc(j.nodes(), func(n *pb.BlockNode) bool { return n.GetZone() == l.Machine && n.GetReachable() })
+	switch {
+	case j.countUnreadable() > 0:
+		what += "; " + text.Count(j.countUnreadable(), "block") + " cannot be read"
+	case l.mayBeDead() && l.State != Refused && j.IsFromLeader() && !responds:
+		steps = append(steps, advice.Run("if the machine is lost for good, continue without it; this is refused if any object needs it",
+			"node", "remove", "--machine", l.Machine).Else())
+	}
+	j.explainMachine(l.Machine)
+	j.add(kind.New(machineSubject(l.Machine), what, steps...), l.Error)
+}
+
+// reviveAny returns an alternative for each machine, and the evidence.
+func (j *judge) reviveAny(gone []Link) (steps []advice.Step, evidence []string) {
+	for _, l := range gone {
+		_, what, more := l.describe()
+		steps = appendAlternative(steps, more...)
+		evidence = append(evidence, what+": "+l.Error)
+		j.explainMachine(l.Machine)
+	}
+	return append(steps, checkNetwork(gone[0])), evidence
+}
+
+// listSilentMembers returns the voters on these machines that do not respond.
+func (j *judge) listSilentMembers(links []Link) (ids []string) {
+	for _, m := range j.Status.GetMembers() {
+		isThere := func(l Link) bool { return l.Machine == m.GetMachine() && (l.State != PartlyOpen || m.GetSilent()) }
+		if m.GetVoter() && slices.ContainsFunc(links, isThere) {
+			ids = append(ids, m.GetId())
+		}
+	}
+	return ids
+}
+
+func (j *judge) addLostMachines(gone []Link) {
+	var names []string
+	for _, l := range gone {
+		names = append(names, l.Machine)
+	}
+	slices.Sort(names)
+	steps, evidence := j.reviveAny(gone)
+	if slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata) {
+		steps = append(steps, continueWithout([]string{"node", "remove", "--machine", strings.Join(names, ",")})...)
+	} else {
+		steps = append(steps, advice.Read("if they are lost for good, run `ashlar doctor` on a machine that has a metaserver").Else())
+	}
+	j.add(advice.QuorumLost.New("", noQuorumWithout+strings.Join(names, " and "), steps...), evidence...)
+}
+
+// findFormerHost returns the host under which the cluster knows this machine, if that is not its host any more.
+func (j *judge) findFormerHost() string {
+	known := j.FormerHost
+	for _, n := range j.nodes() {
+		if slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.Node == n.GetNode() && !d.IsFaulty() }) {
+			known = hostport.Host(n.GetAddress())
+		}
+	}
+	if known == j.Host {
+		return ""
+	}
+	return known
+}
+
+// addMoved does not need the new addresses of the others: they tell theirs when they call this machine.
+func (j *judge) addMoved(gone []Link) {
+	_, evidence := j.reviveAny(gone)
+	var steps []advice.Step
+	for _, l := range gone {
+		steps = append(steps, advice.RestartServer("restart the server on "+l.Machine+" with --join "+j.Host+", and with its own new address in --listen",
+			"--join", j.Host).On(l.Machine))
+	}
+	if !slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata) {
+		steps = []advice.Step{advice.Read("restart this server with the new address of a machine that has a metaserver in --join")}
+	}
+	steps = append(steps, advice.Read("if they have not moved, see that they run; if this machine is a clone, stop it").See("docs/recover/quorum.md").Else())
+	what := fmt.Sprintf("this machine has moved from %s to %s, and does not find the others at their former addresses", j.findFormerHost(), j.Host)
+	j.add(advice.AddressChanged.New(j.subject(), what, steps...), evidence...)
+}
+
+// judgeInbound finds a firewall in front of this machine: its servers work and reach the leader, which reaches none of them.
+func (j *judge) judgeInbound() {
+	own := filter(j.nodes(), func(n *pb.BlockNode) bool {
+		return slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.Node == n.GetNode() })
+	})
+	if len(j.Causes) > 0 || len(j.Peers) == 0 || j.Uptime < noticeTime || !j.IsFromLeader() || len(own) == 0 ||
+		slices.ContainsFunc(own, (*pb.BlockNode).GetReachable) {
+		return
+	}
+	address := own[0].GetAddress()
+	if hostport.Host(address) != j.Host || strings.Contains(own[0].GetWhySilent(), "certificate") {
+		return
+	}
+	j.explainMachine(j.Name)
+	j.add(advice.LinkBlocked.New(j.subject(), "the server and the disks of this machine work, but the leader cannot connect to "+address,
+		advice.OpenLink("allow incoming TCP to "+address+" and the cluster's other ports", address),
+		advice.FixDNS("if no firewall is in the way, see that "+j.Host+" leads to this machine on the others", address).Else()), own[0].GetWhySilent())
+}

@@ -1,0 +1,261 @@
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// probeTimeout bounds a DNS lookup, and the probe of a port. It allows for one lost SYN.
+	probeTimeout = 2 * time.Second
+	// maxProbedMachines and maxProbedPorts bound the probes, which all run at once. Metaservers come first.
+	maxProbedMachines, maxProbedPorts = 32, 12
+)
+
+// Link is the way from this machine to another one.
+type Link struct {
+	// Machine is the other machine's name, or its host if no metaserver could be asked.
+	Machine string
+	State   LinkState
+	// Address is the port that shows the state, and Error what happened there.
+	Address, Error string
+	// Ahead is how far the other clock is ahead of this one. It is valid if HasClock is set.
+	Ahead    time.Duration
+	HasClock bool
+}
+
+// LinkState is the result of probing the ports of a machine.
+type LinkState int
+
+// These are the states of a link.
+const (
+	// Open: all ports accept connections.
+	Open LinkState = iota
+	// PartlyOpen: the server runs, but not all of its roles do.
+	PartlyOpen
+	// Refused: the machine is up, and nothing listens.
+	Refused
+	// Blocked: some ports respond, and the packets to others are dropped.
+	Blocked
+	// Silent: no port responds.
+	Silent
+	// UnknownName: DNS says that there is no such host.
+	UnknownName
+	// NoDNS: DNS does not respond.
+	NoDNS
+	// Foreign: a server of another cluster responds.
+	Foreign
+)
+
+type target struct {
+	machine   string
+	addresses []string
+	isSilent  bool
+}
+
+// listTargets returns the other machines that may be a cause. With a leader, only those with a silent server are.
+func (f Facts) listTargets() (all []*target) {
+	add := func(machine string, isSilent bool, addresses ...string) {
+		at := slices.IndexFunc(all, func(t *target) bool { return t.machine == machine })
+		if at < 0 {
+			at = len(all)
+			all = append(all, &target{machine: machine})
+		}
+		all[at].addresses = append(all[at].addresses, addresses...)
+		all[at].isSilent = all[at].isSilent || isSilent
+	}
+	if f.Status == nil {
+		for _, address := range f.Peers {
+			add(hostport.Host(address), true, address)
+		}
+		return all
+	}
+	// A client's machine need not reach the ports that servers use among themselves.
+	if !f.exists() {
+		return nil
+	}
+	for _, m := range f.Status.GetMembers() {
+		if m.GetMachine() != "" && !f.isLeftBehind(m) {
+			add(m.GetMachine(), m.GetSilent() || !f.IsFromLeader(), m.GetClientAddress(), m.GetAdminAddress())
+		}
+	}
+	for _, n := range f.nodes() {
+		add(n.GetZone(), f.IsFromLeader() && !n.GetReachable(), n.GetAddress())
+	}
+	return filter(all, func(t *target) bool {
+		// A zone may be a rack. Its hosts do not fail together.
+		isOtherHost := func(address string) bool { return hostport.Host(address) != hostport.Host(t.addresses[0]) }
+		if t.machine == f.Name || f.IsFromLeader() && slices.ContainsFunc(t.addresses, isOtherHost) {
+			return false
+		}
+		return t.isSilent
+	})
+}
+
+func (f Facts) nodes() []*pb.BlockNode {
+	return filter(f.Status.GetNodes(), func(n *pb.BlockNode) bool { return n.GetState() != pb.NodeState_NODE_STATE_REMOVED })
+}
+
+// ProbeLinks sets Links. It connects only to machines of the cluster, and takes at most four seconds.
+func (f *Facts) ProbeLinks(ctx context.Context) {
+	targets := f.listTargets()
+	f.Links = make([]Link, min(len(targets), maxProbedMachines))
+	var probing sync.WaitGroup
+	for i := range f.Links {
+		probing.Go(func() { f.Links[i] = f.probeMachine(ctx, targets[i]) })
+	}
+	probing.Wait()
+}
+
+func (f Facts) probeMachine(ctx context.Context, t *target) Link {
+	link := Link{Machine: t.machine, Address: t.addresses[0]}
+	host := hostport.Host(link.Address)
+	if _, err := lookUp(ctx, host); err != nil {
+		link.State, link.Error = NoDNS, err.Error()
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+			link.State = UnknownName
+		}
+		return link
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	ports := make([]port, min(len(t.addresses), maxProbedPorts))
+	var probing sync.WaitGroup
+	for i := range ports {
+		probing.Go(func() { ports[i] = probePort(ctx, t.addresses[i]) })
+	}
+	isUp := hostport.IsLoopback(host) || f.S3Port != 0 && !connect(ctx, net.JoinHostPort(host, strconv.Itoa(f.S3Port))).isSilent()
+	probing.Wait()
+	link.judge(ports, isUp, f.Cluster)
+	return link
+}
+
+func lookUp(ctx context.Context, host string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return net.DefaultResolver.LookupHost(ctx, host)
+}
+
+// port is the result of one probe. err is that of the TCP connection.
+type port struct {
+	address  string
+	err      error
+	cluster  string
+	hasClock bool
+	ahead    time.Duration
+}
+
+// windowsRefused is WSAECONNREFUSED.
+const windowsRefused = syscall.Errno(10061)
+
+func (p port) isRefused() bool {
+	return errors.Is(p.err, syscall.ECONNREFUSED) || errors.Is(p.err, windowsRefused)
+}
+
+func (p port) isSilent() bool { return p.err != nil && !p.isRefused() }
+
+func connect(ctx context.Context, address string) port {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return port{address: address, err: err}
+}
+
+// probePort calls the readiness check. It verifies no certificate, because a wrong clock would fail that. It sends no
+// secret, and a forged response can only lead to harmless advice.
+func probePort(ctx context.Context, address string) port {
+	p := connect(ctx, address)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz", nil)
+	if cmp.Or(p.err, err) != nil {
+		return p
+	}
+	transport := &http.Transport{
+		DisableKeepAlives: true, TLSHandshakeTimeout: probeTimeout,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
+	}
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return p
+	}
+	_ = response.Body.Close()
+	p.cluster = response.Header.Get(protocol.HeaderCluster)
+	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
+		p.ahead, p.hasClock = time.Until(date), true
+	}
+	return p
+}
+
+func (l *Link) judge(ports []port, isUp bool, cluster protocol.ID) {
+	for _, p := range ports {
+		if id, err := protocol.ParseID(p.cluster); err == nil && !id.IsZero() && !cluster.IsZero() && id != cluster {
+			l.State, l.Address, l.Error = Foreign, p.address, "a server of cluster "+id.String()+" responds at "+p.address
+			return
+		}
+		if p.hasClock {
+			l.Ahead, l.HasClock = p.ahead, true
+		}
+	}
+	silent, refused := filter(ports, port.isSilent), filter(ports, port.isRefused)
+	switch {
+	case len(silent) == len(ports) && !isUp:
+		l.State = Silent
+	case len(silent) > 0:
+		l.State = Blocked
+	case len(refused) == len(ports):
+		l.State = Refused
+	case len(refused) > 0:
+		l.State = PartlyOpen
+	default:
+		return
+	}
+	first := slices.Concat(silent, refused)[0]
+	l.Address, l.Error = first.address, first.err.Error()
+}
+
+// CheckListen sets ListenError and OwnAddress, unless a server can listen at host.
+func (m *Machine) CheckListen(ctx context.Context, host string) {
+	if host == "" || hostport.IsLoopback(host) {
+		return
+	}
+	found, err := lookUp(ctx, host)
+	for _, address := range found {
+		if err = checkOwnAddress(host, address); err == nil {
+			return
+		}
+	}
+	m.ListenError = err.Error()
+	all, _ := net.InterfaceAddrs()
+	usable := filter(all, func(a net.Addr) bool {
+		n, ok := a.(*net.IPNet)
+		return ok && n.IP.IsGlobalUnicast() && n.IP.To4() != nil
+	})
+	if len(usable) == 1 {
+		m.OwnAddress = usable[0].(*net.IPNet).IP.String()
+	}
+}
+
+func checkOwnAddress(host, address string) error {
+	if hostport.IsLoopback(address) {
+		return errors.New(host + " is " + address + " on this machine, which others cannot reach")
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
+	if err != nil {
+		return errors.New("this machine has no address " + address)
+	}
+	return listener.Close()
+}

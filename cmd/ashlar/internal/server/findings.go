@@ -1,0 +1,46 @@
+package server
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// findings returns the current findings, also without a quorum, and while the start waits for its disks. Unless
+// isComplete is set, no leader has responded, so a finding that is absent has not necessarily ended.
+func (s *runningServer) findings(ctx context.Context) (found []*pb.Finding, isComplete bool) {
+	if m := s.opened.Load(); m != nil {
+		return m.Findings(ctx)
+	}
+	facts := diagnosis.Facts{Machine: s.installation.InspectStarting(ctx)}
+	return diagnosis.Diagnose(facts).Complete(facts.Place).Causes, false
+}
+
+// Failure is the error of a server that has a store, and has ended by itself.
+type Failure struct {
+	error
+	// Findings are what `ashlar doctor` would say about its folders.
+	Findings []*pb.Finding
+}
+
+// Unwrap returns the error that has ended the server.
+func (f *Failure) Unwrap() error { return f.error }
+
+// Causes returns the findings that say more than the error does.
+func (f *Failure) Causes() []*pb.Finding {
+	return slices.DeleteFunc(slices.Clone(f.Findings), func(f *pb.Finding) bool { return advice.ServerStopped.Is(f) || advice.ServerIsClone.Is(f) })
+}
+
+func (s *runningServer) explainFailure(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	facts := diagnosis.Facts{Machine: s.cfg.Machine.InspectFailed(ctx, err)}
+	if found := diagnosis.Diagnose(facts).Complete(facts.Place).Causes; len(found) > 0 {
+		return &Failure{err, found}
+	}
+	return err
+}

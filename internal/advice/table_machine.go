@@ -1,0 +1,100 @@
+package advice
+
+// These are the causes that a machine finds by itself. They need no leader.
+var (
+	DiskMissing = define(Kind{
+		code: "disk-missing", severity: warning, topic: topicDisks, page: "recover/disk.md",
+		cause:  "A disk is not in its folder: it is unmounted, emptied, or left out of the command line.",
+		remedy: "Mount it. A replacement is offered only if the store can do without it.",
+	})
+	DiskHung = define(Kind{
+		code: "disk-hung", severity: warning, topic: topicDisks, page: "recover/disk.md",
+		cause:  "A disk has not responded for at least ten seconds.",
+		remedy: "Check its connection. The server uses it again when it responds.",
+	})
+	DiskReadOnly = define(Kind{
+		code: "disk-read-only", severity: warning, topic: topicDisks, page: "recover/disk.md",
+		cause:  "A file system is read-only, usually after an I/O error.",
+		remedy: "Unmount it, check it, and mount it again.",
+	})
+	DiskError = define(Kind{
+		code: "disk-error", severity: warning, topic: topicDisks, page: "recover/disk.md",
+		cause:  "A disk returns errors, or a server on it has stopped.",
+		remedy: "Check its connection and its file system. Replace it only if it is dead.",
+	})
+	DiskOutOfSpace = define(Kind{
+		code: "disk-out-of-space", severity: warning, topic: topicDisks,
+		cause:  "A disk is too full for its servers to run.",
+		remedy: "Remove the files of other programs, or enlarge it.",
+	})
+	WrongOwner = define(Kind{
+		code: "wrong-owner", severity: warning, topic: topicServer,
+		cause:  "The server may not open its files, for example after it was run once as root.",
+		remedy: "Give the folder back to the server's user.",
+	})
+	NoAccess = define(Kind{
+		code: "no-access", severity: warning, topic: topicServer,
+		cause:  "The user who runs `ashlar doctor` may not read the server's folders.",
+		remedy: "Run it as root, or as the server's user.",
+	})
+	FilesDamaged = define(Kind{
+		code: "files-damaged", severity: warning, topic: topicMetadata, page: "recover/restore.md",
+		cause:  "Files of one server are damaged. The disk works, and the metadata is intact elsewhere.",
+		remedy: "A metaserver is rebuilt from its peers by itself. `ashlar rebuild` repairs the other files.",
+	})
+	NeedsRebuild = define(Kind{
+		code: "needs-rebuild", severity: critical, topic: topicMetadata, page: "recover/restore.md", losesData: true,
+		cause:  "The metadata is damaged or rolled back, and no quorum of healthy metaservers can replace it.",
+		remedy: "Stop the server, and run `ashlar rebuild`. It says beforehand if anything would be lost.",
+	})
+	MetadataMissing = define(Kind{
+		code: "metadata-missing", severity: critical, topic: topicMetadata, page: "recover/restore.md", losesData: true,
+		cause:  "No working disk has the metadata.",
+		remedy: "Bring its disk back. Otherwise `ashlar rebuild` restores the newest backup from the data disks.",
+	})
+	QuorumLost = define(Kind{
+		code: "quorum-lost", severity: critical, topic: topicMetadata, page: "recover/quorum.md", losesData: true,
+		cause:  "The machines or disks of at least half of the voters are gone.",
+		remedy: "Bring one of them back. Only if they are lost for good, continue from a surviving metaserver.",
+	})
+	MetaserverLeftBehind = define(Kind{
+		code: "metaserver-left-behind", severity: warning, topic: topicMetadata, page: "recover/machine.md",
+		cause:  "A member last ran at another address, for example in a clone. Its machine now runs a new metaserver.",
+		remedy: "Remove the former member.",
+	})
+	ServerStopped = define(Kind{
+		code: "server-stopped", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "A machine is up, but `ashlar server` does not run on it.",
+		remedy: "Start it. If it has ended with an error, `ashlar doctor` on that machine shows the error.",
+	})
+	ServerWaits = define(Kind{
+		code: "server-waits", severity: critical, topic: topicServer,
+		cause:  "The server runs and its disks work, but no metaserver responds.",
+		remedy: "Wait for the end of its start. Its log says what it waits for.",
+	})
+	ServerIsClone = define(Kind{
+		code: "server-is-clone", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "The server was refused, because a second one with the same identity ran elsewhere.",
+		remedy: "Keep only one of the two.",
+	})
+	MachineUnreachable = define(Kind{
+		code: "machine-unreachable", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "No port of a machine responds: it is switched off, cut off, or has another address.",
+		remedy: "Switch it on, and check the network.",
+	})
+	LinkBlocked = define(Kind{
+		code: "link-blocked", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "A machine is up, but connections to the cluster's ports get no response.",
+		remedy: "Open those ports in the firewalls, in both directions.",
+	})
+	NameUnresolved = define(Kind{
+		code: "name-unresolved", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "DNS does not know the name of a machine, or does not respond.",
+		remedy: "Repair DNS or /etc/hosts.",
+	})
+	AddressChanged = define(Kind{
+		code: "address-changed", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "A machine has another name or address than the cluster knows.",
+		remedy: "Start it with its new `--listen`. If several have moved, tell the others one new address with `--join`.",
+	})
+)
