@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -145,7 +146,7 @@ func TestLeftoversOfAKilledFirstRun(t *testing.T) {
 	inBothModes(t, func(w *world) {
 		w.put("plain/a", "1")
 		w.put("short-lived/a", "2")
-		if _, err := w.call(Write, refusing(runsFolder, errInjected)); !errors.Is(err, errInjected) {
+		if _, err := w.call(Write, refusing(runsFolder, target.ErrFull)); !errors.Is(err, target.ErrFull) {
 			w.Fatal(err)
 		}
 		killed := &writer{Config: w.cfg, Reader: w.open()}
