@@ -9,6 +9,9 @@ package metadamage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"strings"
+	"syscall"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -37,10 +40,8 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	cause := e.Err.Error()
-	if inner := protocol.AsError(e.Err); inner.Error() == cause {
-		cause = inner.Detail
-	}
+	inner := protocol.AsError(e.Err)
+	cause := strings.Replace(e.Err.Error(), inner.Error(), inner.Detail, 1) // the kind is printed once, in front
 	if e.Path == "" {
 		return fmt.Sprintf("the %s is damaged: %s", e.Part, cause)
 	}
@@ -57,6 +58,19 @@ func New(part Part, path string, cause error) error {
 		return cause
 	}
 	return protocol.Errorf(protocol.Corrupt, "%w", &Error{Part: part, Path: path, Err: cause})
+}
+
+// Classify is New for an error from reading files. It returns cause itself if that blames the disk, the system or the
+// configuration.
+func Classify(part Part, path string, cause error) error {
+	var errno syscall.Errno
+	if errors.As(cause, &errno) && !errors.Is(errno, fs.ErrNotExist) {
+		return cause
+	}
+	if kind := protocol.KindOf(cause); kind != protocol.Corrupt && kind != protocol.Internal {
+		return cause
+	}
+	return New(part, path, cause)
 }
 
 // Of returns the damage that err reports, or nil.

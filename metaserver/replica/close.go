@@ -79,6 +79,7 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	// Nothing may write to the folder after Close: it may be moved or deleted.
 	r.watcher.room.measuring.Lock()
 	r.watcher.reach.checking.Lock()
+	r.watcher.scrub.running.Lock()
 	return errors.Join(err, r.closeDisk(ctx.Done()))
 }
 

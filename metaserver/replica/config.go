@@ -100,6 +100,10 @@ type Config struct {
 	// LogInSegments makes a member store its log in segments, which need half as many
 	// syncs as a database. A log in a database moves into segments at the start, and never back.
 	LogInSegments bool
+	// Checksums reports whether the log may get checksums, after which no release before 0.6 can read it. It may be nil.
+	Checksums func() bool
+	// HasJoined says that ID has been a member. Then an empty folder has lost its log and votes, and Open refuses it.
+	HasJoined bool
 	// Witness is shared by the members of one machine. Without it, ViewAlone fails.
 	Witness *readonly.Witness
 	// ReadOnly opens an existing folder without writing to it. Such a replica takes no part in its group, and Open fails
@@ -110,6 +114,8 @@ type Config struct {
 	// responding permanently. The reason is a failed write or sync, or a state that differs
 	// from the majority's. The process should exit then; a new start reads the disk again.
 	OnFatal func(error)
+	// OnRepair is called after damaged entries or snapshots were replaced from the table. Calls do not overlap.
+	OnRepair func(damage error)
 	// OnRemoved is called once, on a goroutine of its own, when the group has removed this
 	// member. Its own log or a leader must show that the removal is committed. A member
 	// that is down or cut off at that time may never learn of it. Raft's pre-vote keeps

@@ -74,6 +74,9 @@
 //
 //   - *one history*: the log, the snapshots and the state in a folder belong to one
 //     cluster, one member and one history. Otherwise the replica does not start.
+//   - *no vote after a loss*: raft does not start on a folder whose vote, identity or unapplied entries are missing or
+//     damaged. Damage that the table can replace stops nothing (repair.go).
+//   - *compared before promoted*: a member gets its vote only when its digest equals the leader's (promotion.go).
 //   - *seen before told*: a proposer gets its result only when every later View on this
 //     member shows the effect.
 //   - *fail-stop*: after a failed write or sync, or if its state differs from the

@@ -53,12 +53,27 @@ func (r *Replica) startRaft() error {
 		fatal: r.fail, healthy: r.checkHealthy, replace: r.replaceRaft,
 	}
 	r.logs.StartAnswering()
-	node, err := raft.NewRaft(rc, machine, witnessedLog{r.logs, r}, r.logs, r.snapshots, transport)
+	node, err := raft.NewRaft(rc, machine, failStopLog{witnessedLog{r.logs, r}}, r.logs, scrubbedSnapshots{r.snapshots, &r.watcher.scrub.sent}, transport)
 	if err != nil {
 		return errors.Join(err, transport.Close())
 	}
 	r.engine.transport = transport
 	r.engine.raft.Store(node)
+	return nil
+}
+
+// failStopLog keeps a failed log from ending the process, which also serves other disks: raft panics if it cannot read
+// a committed entry. A failed log returns only after the port is closed, and a failed replica applies nothing, so the
+// empty entry that raft gets instead has no effect.
+type failStopLog struct{ witnessedLog }
+
+func (l failStopLog) GetLog(index uint64, out *raft.Log) error {
+	err := l.Store.GetLog(index, out)
+	if err == nil || !l.HasReleasedCallers() || l.Err() == nil {
+		return err
+	}
+	l.r.fail(l.Err())
+	*out = raft.Log{Index: index, Type: raft.LogNoop}
 	return nil
 }
 

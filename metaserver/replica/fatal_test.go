@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -76,7 +77,7 @@ func TestDivergedStateEndsTheReplica(t *testing.T) {
 	if _, err := m.Propose(testContext(t), &record.Command{Body: &record.Command_CompareDigest{CompareDigest: other}}); err == nil {
 		t.Fatal("a diverged replica answers")
 	}
-	if err := <-m.fatal; !errors.Is(err, state.ErrDiverged) || !strings.Contains(err.Error(), "replace-member") {
+	if err := <-m.fatal; !errors.Is(err, state.ErrDiverged) || metadamage.Of(err) == nil {
 		t.Fatalf("OnFatal was told %v", err)
 	}
 	if _, err := m.Propose(testContext(t), putCommand("key", "value")); protocol.KindOf(err) != protocol.Unavailable {

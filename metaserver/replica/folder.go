@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -64,7 +65,7 @@ func (f *folder) currentName() (string, error) {
 	}
 	name, found := strings.CutSuffix(string(b), "\n")
 	if _, err := strconv.ParseUint(name, 10, 32); err != nil || !found || len(name) != stateDigits {
-		return "", protocol.Errorf(protocol.Corrupt, "replica: %s holds %q, not the name of a state", currentFile, b)
+		return "", metadamage.New(metadamage.Table, f.dir, fmt.Errorf("%s holds %.32q, not the name of a state", currentFile, b))
 	}
 	return name, nil
 }
@@ -103,12 +104,16 @@ func (f *folder) openState(name string) (*generation, error) {
 	options := f.options
 	options.Dir = filepath.Join(f.dir, name)
 	t, err := table.OpenPebble(options)
-	if err != nil {
+	// A reader of the previous replica may still have the table open. Pebble has no typed error for that.
+	if err != nil && strings.Contains(err.Error(), "lock held by current process") {
 		return nil, err
+	}
+	if err != nil {
+		return nil, metadamage.Classify(metadamage.Table, options.Dir, err)
 	}
 	m, err := state.Open(t)
 	if err != nil {
-		return nil, errors.Join(err, t.Close())
+		return nil, errors.Join(metadamage.Classify(metadamage.Table, options.Dir, err), t.Close())
 	}
 	return &generation{dir: options.Dir, table: t, machine: m}, nil
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
@@ -58,6 +60,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			out[i] = f.applyEntry(l)
 		case raft.LogConfiguration:
 			f.committed.learn(l.Index, raft.DecodeConfiguration(l.Data).Servers)
+			if err := f.logs.SetCommitted(logstore.Committed{Index: l.Index, Term: l.Term, Configuration: l.Data}); err != nil {
+				f.fatal(err)
+			}
 		}
 	}
 	f.states.publishApplied()
@@ -72,14 +77,20 @@ func (f *fsm) applyEntry(l *raft.Log) applied {
 		return applied{err: err}
 	}
 	results, err := f.states.current.machine.Apply(l.Index, l.Term, l.Data)
-	if errors.Is(err, state.ErrDiverged) {
-		err = protocol.Errorf(protocol.Corrupt, "%w: %s", err, recoverBy)
-	}
 	if err != nil {
+		err = f.states.current.applyError(err)
 		f.fatal(err)
 		return applied{err: err}
 	}
 	return applied{results: results}
+}
+
+// applyError marks a failure to apply an entry as damage, if the content of the table is to blame.
+func (g *generation) applyError(err error) error {
+	if errors.Is(err, state.ErrDiverged) || protocol.KindOf(err) == protocol.Corrupt {
+		return metadamage.Classify(metadamage.Table, g.dir, err)
+	}
+	return cmp.Or(g.table.Err(), err)
 }
 
 // Snapshot takes a checkpoint of the state, exactly as the entries applied so far have left
@@ -88,8 +99,11 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.healthy(); err != nil {
 		return nil, err
 	}
-	g := f.states.current
-	c := &checkpoint{snapshots.Checkpoint{Dir: f.snapshots.ScratchPath()}}
+	return newCheckpoint(f.states.current, f.snapshots)
+}
+
+func newCheckpoint(g *generation, store *snapshots.Store) (raft.FSMSnapshot, error) {
+	c := &checkpoint{snapshots.Checkpoint{Dir: store.ScratchPath()}}
 	c.Index, c.Term = g.machine.Applied()
 	c.Level = g.machine.Level()
 	if err := g.table.Checkpoint(c.Dir); err != nil {
@@ -113,6 +127,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	one, ok := f.snapshots.Find(h.Index, h.Term)
 	if !ok {
 		return protocol.Errorf(protocol.NotFound, "restore: no snapshot of entry %d, term %d", h.Index, h.Term)
+	}
+	if err := f.logs.SetCommitted(committedOf(one)); err != nil {
+		return err
 	}
 	if have, _ := f.states.current.machine.Applied(); have < one.StateIndex {
 		g, err := f.folder.installSnapshot(one)

@@ -1,6 +1,11 @@
 package replica
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -18,11 +23,24 @@ type evidence struct {
 	applied, appliedTerm, logTerm uint64
 }
 
-// recoverBy is the recovery advice appended to every error about an inconsistent replica folder.
-const recoverBy = "recovery step replace-member: move its folder away and start this metaserver with --join and the admin address of another one: it comes back as a new member in its old place (docs/recover/machine.md#replace-a-metaserver)"
-
 func corruptFolder(format string, args ...any) error {
-	return protocol.Errorf(protocol.Corrupt, format+"; "+recoverBy, args...)
+	return protocol.Errorf(protocol.Corrupt, format, args...)
+}
+
+// checkVotesKept refuses a folder that has lost its log database, before a new one is made in its place. current is the
+// name of its table.
+func (cfg Config) checkVotesKept(current string) error {
+	if current == "" && !cfg.HasJoined {
+		return nil
+	}
+	path := filepath.Join(cfg.Dir, logFile)
+	switch info, err := os.Stat(path); {
+	case errors.Is(err, os.ErrNotExist):
+		return metadamage.New(metadamage.Log, path, errors.New("the file is missing, so the log and the votes are lost"))
+	case err == nil && info.Size() == 0:
+		return metadamage.New(metadamage.Vote, path, errors.New("the file is empty"))
+	}
+	return nil
 }
 
 // checkHistory returns whether the start has to restore the newest snapshot first. It fails if log,

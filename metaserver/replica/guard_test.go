@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,7 +48,7 @@ func TestCheckHistory(t *testing.T) {
 		switch {
 		case c.refuse == "" && (err != nil || restore != c.restore):
 			t.Errorf("%s: restore %v, %v", name, restore, err)
-		case c.refuse != "" && (protocol.KindOf(err) != protocol.Corrupt || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(err.Error(), "replace-member")):
+		case c.refuse != "" && (protocol.KindOf(err) != protocol.Corrupt || !strings.Contains(err.Error(), c.refuse)):
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -91,8 +92,8 @@ func copyTree(t *testing.T, from string) string {
 func checkRefused(t *testing.T, m *member) {
 	t.Helper()
 	err := m.tryStart()
-	if err == nil || protocol.KindOf(err) != protocol.Corrupt || !strings.Contains(err.Error(), "replace-member") {
-		t.Fatalf("not refused with its recovery step: %v", err)
+	if err == nil || protocol.KindOf(err) != protocol.Corrupt || metadamage.Of(err) == nil {
+		t.Fatalf("not refused as damaged: %v", err)
 	}
 }
 

@@ -60,7 +60,7 @@ type SnapshotStatus struct {
 	Taken time.Time
 }
 
-// caughtUp is how many entries a new member may still lack when it gets its vote.
+// caughtUp is how many entries a new member may still lack when the comparison of its state begins (promotion.go).
 const caughtUp = 64
 
 // askAgain bounds the pause between two requests to a member.
@@ -168,6 +168,9 @@ func (r *Replica) admit(ctx context.Context, id, raftAddress string) (votes bool
 
 // addVoter gives a member its vote, unless the configuration has changed after the entry prev.
 func (r *Replica) addVoter(ctx context.Context, id, raftAddress string, prev uint64) error {
+	if err := r.compareStateWith(ctx, id); err != nil {
+		return err
+	}
 	var voter raft.IndexFuture
 	err := r.changeConfiguration(ctx, func() raft.IndexFuture {
 		voter = r.raftNode().AddVoter(raft.ServerID(id), raft.ServerAddress(raftAddress), prev, r.timeLeft(ctx))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/protocol"
@@ -15,21 +16,25 @@ import (
 func (r *Replica) openDiskReadOnly() (err error) {
 	r.folder = newFolder(r.cfg, r.fail)
 	r.folder.options.ReadOnly = true
+	name, err := r.folder.currentName()
+	if err != nil {
+		return err
+	}
+	if err := r.cfg.checkVotesKept(name); err != nil {
+		return err
+	}
 	r.logs, err = logstore.OpenReadOnly(logstore.Config{
 		Path: filepath.Join(r.cfg.Dir, logFile), Segments: filepath.Join(r.cfg.Dir, logFolder), Key: r.cfg.Key, Logger: r.cfg.Logger, OnFatal: r.fail,
+		AllowDamage: true,
 	})
 	if err != nil {
 		return err
 	}
-	r.snapshots, err = snapshots.Open(snapshots.Config{Dir: filepath.Join(r.cfg.Dir, snapFolder), Key: r.cfg.Key, Cluster: r.Cluster, ReadOnly: true})
+	r.snapshots, err = snapshots.Open(snapshots.Config{Dir: filepath.Join(r.cfg.Dir, snapFolder), Key: r.cfg.Key, Cluster: r.Cluster, ReadOnly: true, AllowDamage: true})
 	if err != nil {
 		return err
 	}
 	if err := r.chooseIdentity(); err != nil {
-		return err
-	}
-	name, err := r.folder.currentName()
-	if err != nil {
 		return err
 	}
 	g, err := r.folder.openState(name)
@@ -37,13 +42,21 @@ func (r *Replica) openDiskReadOnly() (err error) {
 		return err
 	}
 	r.states = newStates(g)
+	p, err := r.planRepair(g)
+	if err != nil {
+		return err
+	}
+	if p.snapshot > 0 {
+		r.openPastDamage(g, p)
+		return nil
+	}
 	e, err := r.collectEvidence(g)
 	if err != nil {
 		return err
 	}
 	switch restore, err := checkHistory(e); {
 	case err != nil:
-		return err
+		return metadamage.New(metadamage.History, r.cfg.Dir, err)
 	case restore:
 		return protocol.Errorf(protocol.Disk, "%s is read-only, and has not finished installing a snapshot; copy the disk to a writable one", r.cfg.Dir)
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
@@ -58,8 +58,8 @@ type Replica struct {
 }
 
 // Open starts a replica on its folder, creating the folder if needed. The replica rejoins the Raft group recorded in
-// the folder; without one, it waits for Bootstrap or for a leader. If the log, snapshots and state are inconsistent,
-// the error is Corrupt and says what to do. For a copy of a live member's folder, it is a *link.Duplicate.
+// the folder; without one, it waits for Bootstrap or for a leader. If the folder has damage that its table cannot replace,
+// the error is Corrupt and names the file. For a copy of a live member's folder, it is a *link.Duplicate.
 func Open(cfg Config) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -90,22 +90,20 @@ func (r *Replica) openDisk() (err error) {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(r.cfg.Dir, logFile)
-	if _, err := os.Stat(path); current != "" && errors.Is(err, os.ErrNotExist) {
-		return corruptFolder("the folder has a metadata table, but no Raft log: terms and votes are lost")
+	if err := r.cfg.checkVotesKept(current); err != nil {
+		return err
 	}
 	r.logs, err = logstore.Open(logstore.Config{
-		Path: path, Segments: filepath.Join(r.cfg.Dir, logFolder), UseSegments: r.cfg.LogInSegments, Key: r.cfg.Key,
+		Path: filepath.Join(r.cfg.Dir, logFile), Segments: filepath.Join(r.cfg.Dir, logFolder), UseSegments: r.cfg.LogInSegments, Key: r.cfg.Key,
 		NoSync: r.cfg.noSync, Logger: r.cfg.Logger, OnFatal: r.fail, MakeRoom: ballastIn(r.cfg.Dir).remove,
+		Checksums: r.cfg.Checksums, AllowDamage: true, Excuse: r.excuseDamage,
 	})
-	if protocol.KindOf(err) == protocol.Corrupt {
-		return corruptFolder("%w", err)
-	}
 	if err != nil {
 		return err
 	}
 	r.snapshots, err = snapshots.Open(snapshots.Config{
 		Dir: filepath.Join(r.cfg.Dir, snapFolder), Key: r.cfg.Key, Cluster: r.Cluster, Covered: r.logs.SetSnapshot, Now: r.cfg.Now,
+		AllowDamage: true, Check: r.checkCheckpoint,
 	})
 	if err != nil {
 		return err
@@ -131,11 +129,17 @@ func (r *Replica) openDisk() (err error) {
 // createState makes the state at the first start. At a later start, a missing state is an
 // error.
 func (r *Replica) createState() error {
-	last, _ := r.logs.LastIndex()
-	if _, kept := r.snapshots.Newest(); kept || last > 0 || r.logs.Term() > 0 {
-		return corruptFolder("the folder has a Raft log or a snapshot, but no metadata table")
+	if r.hasHistory() || r.logs.Term() > 0 {
+		return metadamage.New(metadamage.Table, r.folder.dir, errors.New("the folder has a Raft log or a snapshot, but no metadata table"))
 	}
 	return errors.Join(r.folder.createFirst(), durablefile.SyncDir(r.cfg.Dir))
+}
+
+func (r *Replica) hasHistory() bool {
+	last, _ := r.logs.LastIndex()
+	_, hasSnapshot := r.snapshots.Newest()
+	_, damage := r.snapshots.Damage()
+	return last > 0 || hasSnapshot || damage != nil
 }
 
 // chooseIdentity sets this member's cluster and id: those in the folder, those of the
@@ -145,7 +149,11 @@ func (r *Replica) chooseIdentity() error {
 	if err != nil {
 		return err
 	}
-	switch {
+	switch path := filepath.Join(r.cfg.Dir, logFile); {
+	case r.cfg.HasJoined && !r.hasHistory():
+		return metadamage.New(metadamage.Log, path, errors.New("it belongs to a formed cluster, but its log is empty: it was lost"))
+	case id == "" && r.hasHistory():
+		return metadamage.New(metadamage.Vote, path, errors.New("the file does not name its member"))
 	case r.cfg.ID != "":
 		r.id = r.cfg.ID
 	case id != "":
@@ -175,16 +183,21 @@ func (r *Replica) openState() (*generation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.repairFromTable(g); err != nil {
+		return nil, errors.Join(err, g.close())
+	}
 	e, err := r.collectEvidence(g)
 	if err != nil {
 		return nil, errors.Join(err, g.close())
 	}
 	restore, err := checkHistory(e)
+	err = metadamage.New(metadamage.History, r.cfg.Dir, err)
 	if err == nil && restore {
 		r.cfg.Logger.Info("the state is older than the newest snapshot, which takes its place", "applied", e.applied, "snapshot", e.snapshot.ID)
 		err = g.table.Close()
 		if err == nil {
 			g, err = r.folder.installSnapshot(e.snapshot)
+			err = metadamage.Classify(metadamage.Snapshot, e.snapshot.CheckpointDir(), err)
 		}
 	}
 	if err == nil && e.hasSnapshot {
@@ -192,6 +205,9 @@ func (r *Replica) openState() (*generation, error) {
 	}
 	if err == nil {
 		err = r.learnConfigurations(e.snapshot.Index, e.applied)
+	}
+	if last := r.committed.newest(); err == nil {
+		err = r.logs.SetCommitted(logstore.Committed{Index: last.index, Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: last.servers})})
 	}
 	if err != nil {
 		return nil, errors.Join(err, g.close())
@@ -213,9 +229,8 @@ func (r *Replica) collectEvidence(g *generation) (e evidence, err error) {
 	if c := g.machine.Cluster(); !c.IsZero() && c != r.Cluster() {
 		return e, protocol.Errorf(protocol.WrongCluster, "the state is of cluster %s, the log of %s", c, r.Cluster())
 	}
-	var l raft.Log
-	if e.applied > 0 && r.logs.GetLog(e.applied, &l) == nil {
-		e.logTerm = l.Term
+	if e.applied > e.snapshot.Index {
+		e.logTerm = r.termOf(e.applied)
 	}
 	return e, nil
 }

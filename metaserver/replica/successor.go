@@ -105,6 +105,10 @@ func (r *Replica) describeLog() (s Survivor, err error) {
 	}
 	first, _ := r.logs.FirstIndex()
 	last, _ := r.logs.LastIndex()
+	// A read-only replica may have damaged entries among the applied ones.
+	if applied, term := r.states.current.machine.Applied(); r.cfg.ReadOnly && applied > s.Index {
+		s.Index, s.Term = applied, term
+	}
 	for i := max(first, s.Index+1); i <= last && last > 0; i++ {
 		var l raft.Log
 		if err := r.logs.GetLog(i, &l); err != nil {

@@ -32,6 +32,7 @@ type watcher struct {
 	told  sync.Once
 	room  room
 	reach reach
+	scrub scrub
 	// chosen counts the consecutive periodic checks in which the in-process elector picked this member to start an
 	// election. lonely counts those in which it was the only voter and heard from no leader.
 	chosen, lonely int
@@ -49,6 +50,7 @@ const stallFactor = 2
 
 func (r *Replica) watch() {
 	r.watchDisk()
+	r.watchDamage()
 	r.watchRoom()
 	r.watchReach()
 	r.watchMembership()
@@ -229,6 +231,10 @@ func markOf(d *record.DigestResult) (link.Mark, error) {
 	return link.Mark{Index: d.GetIndex(), At: at, Digest: digest}, err
 }
 
+func digestOf(m link.Mark) *record.DigestResult {
+	return &record.DigestResult{Mark: pbversion.To(m.At), Digest: m.Digest[:], Index: m.Index}
+}
+
 // MajorityDigest returns the state checksum that a majority of voters recorded at a digest mark, the log entry that
 // requests a checksum. own is this member's checksum. The others apply that entry a little later, so they are polled
 // until a majority agrees. Errors:
@@ -249,8 +255,7 @@ func (r *Replica) MajorityDigest(ctx context.Context, own *record.DigestResult) 
 	for {
 		silent, voters := p.countVotes(r.servers())
 		if most, ok := p.majority(voters); ok {
-			mark := pbversion.To(most.At)
-			return &record.DigestResult{Mark: mark, Digest: most.Digest[:], Index: most.Index}, nil
+			return digestOf(most), nil
 		}
 		if voters > 0 && len(silent) == 0 || ctx.Err() != nil {
 			return nil, p.undecidedError(mine, context.Cause(ctx))

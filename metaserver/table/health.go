@@ -7,7 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // health records whether a table has failed. It is also pebble's logger. It stores the
@@ -16,6 +20,7 @@ import (
 // continue, it calls Fatalf and expects that to end the process. A library must not do
 // that, so Fatalf returns, and pebble may panic on a goroutine of its own.
 type health struct {
+	dir     string
 	log     *slog.Logger
 	onFatal func(error)
 	once    sync.Once
@@ -28,6 +33,9 @@ type health struct {
 // failure.
 func (h *health) recordFailure(what string, err error) error {
 	h.once.Do(func() {
+		if pebble.IsCorruptionError(err) || protocol.KindOf(err) == protocol.Corrupt {
+			err = metadamage.Classify(metadamage.Table, h.dir, err)
+		}
 		err := fmt.Errorf("metadata table: %s: %w", what, err)
 		h.failed.Store(&err)
 		h.log.Error("the metadata table failed and no longer responds", "error", err.Error())
@@ -36,6 +44,10 @@ func (h *health) recordFailure(what string, err error) error {
 		}
 	})
 	return h.failure()
+}
+
+func (h *health) noteCorruption(i pebble.DataCorruptionInfo) {
+	_ = h.recordFailure("read", metadamage.New(metadamage.Table, i.Path, i.Details))
 }
 
 func (h *health) failure() error {

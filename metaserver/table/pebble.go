@@ -88,7 +88,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 		// Pebble takes the memory of its memtables out of the cache, and keeps two of them.
 		cfg.MemTableBytes = min(memTableSize(cfg.FS, cfg.Dir), max(uint64(cfg.CacheBytes)/4, leastMemTable))
 	}
-	p := &Pebble{health: &health{log: cfg.Logger, onFatal: cfg.OnFatal}, cache: pebble.NewCache(cfg.CacheBytes)}
+	p := &Pebble{health: &health{dir: cfg.Dir, log: cfg.Logger, onFatal: cfg.OnFatal}, cache: pebble.NewCache(cfg.CacheBytes)}
 	// Pebble can watch the disk by itself, but it goes on doing so after a failed Open. So
 	// the disk monitor is started here, and releaseResources stops it.
 	cfg.FS, p.watch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, p.health.logSlowDisk)
@@ -155,7 +155,7 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 		Logger:              h,
 		EventListener: &pebble.EventListener{
 			BackgroundError: h.noteBackgroundError,
-			DataCorruption:  func(i pebble.DataCorruptionInfo) { h.recordFailure("corruption", errors.New(i.String())) },
+			DataCorruption:  h.noteCorruption,
 		},
 	}
 	for i := range o.Levels {
@@ -163,6 +163,9 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 	}
 	return o
 }
+
+// Err returns the failure after which the table no longer responds; nil while it works.
+func (p *Pebble) Err() error { return p.health.failure() }
 
 // Get returns a copy of the value of key.
 func (p *Pebble) Get(key []byte) ([]byte, bool, error) {

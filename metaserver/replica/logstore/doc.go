@@ -26,6 +26,9 @@
 //     (hashicorp/raft issue 697).
 //   - *stall*: the store reports how long the current write has taken, because raft's
 //     heartbeats go on while its disk hangs.
+//   - *checked*: from feature level 6 on, each entry has a checksum, and so have the term, the vote and the identity
+//     (checksummed.go). The structure of the database is checked at every level (tree.go). A damaged entry stops the
+//     store like a failed read, unless Config.Excuse says that raft can do without it.
 //   - *sealed*: with a key, the data of an entry can be decrypted only at its own index and term (encrypted.go).
 //   - *identity*: the file names its cluster and member, and cannot be opened for another
 //     one.

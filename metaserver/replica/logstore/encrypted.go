@@ -2,7 +2,6 @@ package logstore
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/hashicorp/raft"
 
@@ -39,10 +38,9 @@ func (e encrypted) GetLog(index uint64, out *raft.Log) error {
 	if err := e.disk.GetLog(index, &l); err != nil {
 		return err
 	}
-	l.Index = index // an entry stored under the wrong index fails to decrypt
 	data, err := e.key.Open(nil, entryPurpose, l.Data, authenticated(&l))
 	if err != nil {
-		return fmt.Errorf("entry %d: %w", index, err)
+		return err
 	}
 	l.Data = data
 	*out = l

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/internal/metadamage"
 )
 
 // errBroken means that a write would break the order of the log.
@@ -49,10 +51,12 @@ func (s *Store) GetLog(index uint64, out *raft.Log) error {
 		*out = *cached
 		return nil
 	}
-	err := s.disk.GetLog(index, out)
+	err := s.read(index, out)
 	switch {
 	case err == nil:
 		return nil
+	case metadamage.Of(err) != nil && s.cfg.Excuse != nil && s.cfg.Excuse(index, err):
+		return err
 	case !errors.Is(err, raft.ErrLogNotFound):
 		return s.fail("read", err)
 	case index == snapshot.index && index > 1:
@@ -185,7 +189,7 @@ func (s *Store) DeleteRange(low, high uint64) error {
 
 func (s *Store) deleteRange(low, high uint64) error {
 	s.mu.RLock()
-	first, last := s.first, s.last
+	first, last, term := s.first, s.last, s.lastTerm
 	s.mu.RUnlock()
 	if last == 0 || high < first || low > last {
 		return nil
@@ -196,15 +200,16 @@ func (s *Store) deleteRange(low, high uint64) error {
 	if err := s.disk.DeleteRange(low, high); err != nil {
 		return s.fail("delete", err)
 	}
+	var err error
 	switch {
 	case low <= first && high >= last:
-		first, last = 0, 0
+		first, last, term = 0, 0, 0
 	case low <= first:
 		first = high + 1
 	default:
 		last = low - 1
+		term, err = s.termOnDisk(last)
 	}
-	term, err := s.termOnDisk(last)
 	if err != nil {
 		return s.fail("delete", err)
 	}

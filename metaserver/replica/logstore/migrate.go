@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -110,7 +109,7 @@ func (cfg Config) writeDatabase(path string, old disk, newest uint64) error {
 	}
 	// Twice, so that both meta pages lead to the key: bbolt falls back to the older one if the newer is damaged.
 	for range metaPages {
-		if err := u.BoltStore.Set([]byte(keySegments), binary.BigEndian.AppendUint64(nil, newest)); err != nil {
+		if err := u.BoltStore.Set([]byte(keySegments), encodeNewest(newest, cfg.wantsChecksums())); err != nil {
 			return err
 		}
 	}

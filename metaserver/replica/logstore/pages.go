@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"runtime/debug"
@@ -24,8 +25,13 @@ const closeTimeout = 2 * time.Second
 func catchFaults(fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if p := recover(); p != nil {
-			err = protocol.Errorf(protocol.Corrupt, "a page of the file cannot be read or used: %v", p)
+		switch p := recover().(type) {
+		case nil:
+		case interface{ Addr() uintptr }:
+			// The disk may be dead. If it is not, the next start finds the damage.
+			err = protocol.Errorf(protocol.Corrupt, "a page of the file cannot be read: %w", syscall.EIO)
+		default:
+			err = protocol.Errorf(protocol.Corrupt, "a page of the file cannot be used: %v", p)
 		}
 	}()
 	return fn()
@@ -100,8 +106,7 @@ func (cfg Config) syncFile() error {
 	return errors.Join(err, f.Close())
 }
 
-// checkPages reads every page of an existing file that Open will read. bbolt reads them on
-// a goroutine of its own, where a fault cannot be turned into an error.
+// checkPages checks the tree of an existing file (tree.go), while bbolt holds its lock.
 func checkPages(path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
@@ -114,22 +119,16 @@ func checkPages(path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = readPages(db, info.Size())
-	return errors.Join(err, db.Close())
-}
-
-// readPages reads the pages of a database whose file has size bytes, and returns where the last page ends.
-func readPages(db *bbolt.DB, size int64) (used int64, err error) {
-	err = catchFaults(func() error {
-		return db.View(func(tx *bbolt.Tx) error {
-			used = tx.Size()
-			if used > size {
-				return protocol.Errorf(protocol.Corrupt, "the file has %d bytes and should have %d: its end is lost", size, used)
-			}
-			return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-				return b.ForEach(func(_, _ []byte) error { return nil })
-			})
-		})
-	})
-	return used, err
+	defer db.Close()
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	// Another process may have written until the lock was free.
+	size, err := file.Seek(0, io.SeekEnd)
+	if err == nil {
+		_, err = checkTree(file, size, db.Info().PageSize)
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -76,15 +75,17 @@ func (cfg Config) checkStored() error {
 }
 
 func (cfg Config) findLog(database guarded) (disk, error) {
-	newest, err := database.Get([]byte(keySegments))
+	stored, err := database.Get([]byte(keySegments))
 	switch {
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
 		return database, nil
 	case err != nil:
 		return nil, err
-	case len(newest) != 8:
-		return nil, protocol.Errorf(protocol.Corrupt, "the record of the newest segment must have 8 bytes, not %d", len(newest))
 	}
-	log, err := segments.Open(segments.Config{Dir: cfg.Segments, Newest: binary.BigEndian.Uint64(newest), ReadOnly: true})
+	newest, err := decodeNewest(stored)
+	if err != nil {
+		return nil, err
+	}
+	log, err := segments.Open(segments.Config{Dir: cfg.Segments, Newest: newest, ReadOnly: true, AllowDamage: cfg.AllowDamage})
 	return segmented{guarded: database, log: log}, err
 }

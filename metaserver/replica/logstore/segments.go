@@ -26,7 +26,7 @@ type segmented struct {
 
 // chooseLog returns the log backend that an existing database uses: bbolt or segment files.
 func (cfg Config) chooseLog(database guarded) (disk, error) {
-	newest, err := database.Get([]byte(keySegments))
+	stored, err := database.Get([]byte(keySegments))
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return database, nil
 	} else if err != nil {
@@ -34,8 +34,9 @@ func (cfg Config) chooseLog(database guarded) (disk, error) {
 	} else if !cfg.UseSegments {
 		cfg.Logger.Info("this metaserver keeps its Raft log in segments, because --raft-log database applies only to new ones", "log", cfg.Segments)
 	}
-	if len(newest) != 8 {
-		return nil, protocol.Errorf(protocol.Corrupt, "the record of the newest segment must have 8 bytes, not %d", len(newest))
+	newest, err := decodeNewest(stored)
+	if err != nil {
+		return nil, err
 	}
 	// Otherwise a power cut could undo the rename that ends a migration, and with it all later entries and votes.
 	if err := cfg.syncFolder(); err != nil {
@@ -44,14 +45,41 @@ func (cfg Config) chooseLog(database guarded) (disk, error) {
 	s := segmented{guarded: database}
 	err = cfg.writeWithRoom(func() error {
 		s.log, err = segments.Open(segments.Config{
-			Dir: cfg.Segments, Newest: binary.BigEndian.Uint64(newest), NoSync: cfg.NoSync,
+			Dir: cfg.Segments, Newest: newest, NoSync: cfg.NoSync, AllowDamage: cfg.AllowDamage,
 			SetNewest: func(first uint64) error {
-				return database.Set([]byte(keySegments), binary.BigEndian.AppendUint64(nil, first))
+				return database.Set([]byte(keySegments), encodeNewest(first, cfg.wantsChecksums()))
 			},
 		})
 		return err
 	})
 	return s, err
+}
+
+// encodeNewest returns the value of keySegments: index uint64 │ CRC-32C, if the log has checksums (big endian).
+func encodeNewest(index uint64, hasChecksum bool) []byte {
+	b := binary.BigEndian.AppendUint64(nil, index)
+	if hasChecksum {
+		return appendChecksum(b)
+	}
+	return b
+}
+
+func decodeNewest(b []byte) (uint64, error) {
+	if len(b) != 8 {
+		b, _ = cutChecksum(b)
+	}
+	if len(b) != 8 {
+		return 0, protocol.Errorf(protocol.Corrupt, "the checksum of the record of the newest segment is wrong")
+	}
+	return binary.BigEndian.Uint64(b), nil
+}
+
+func (s segmented) addChecksumToNewest() error {
+	b, err := s.Get([]byte(keySegments))
+	if err != nil || len(b) != 8 {
+		return err
+	}
+	return s.Set([]byte(keySegments), appendChecksum(b))
 }
 
 func (cfg Config) syncFolder() error {

@@ -7,6 +7,7 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -208,7 +209,7 @@ func (s *Store) Identity() (cluster protocol.ID, id string, err error) {
 		return protocol.ID{}, "", err
 	}
 	if len(b) < 17 || b[0] != identityFormat {
-		return protocol.ID{}, "", protocol.Errorf(protocol.Corrupt, "raft log: the stored member identity is corrupt")
+		return protocol.ID{}, "", metadamage.New(metadamage.Identity, s.cfg.Path, errors.New("its format is invalid"))
 	}
 	return protocol.ID(b[1:17]), string(b[17:]), nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/device"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore/segments"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,6 +40,13 @@ type Config struct {
 	UseSegments bool
 	// Key encrypts the entries; nil leaves them unencrypted.
 	Key *atrest.Key
+	// Checksums reports whether the log may get checksums (checksummed.go), which releases before 0.6 cannot read. A log
+	// never loses them. It may be nil.
+	Checksums func() bool
+	// AllowDamage makes Open accept damaged entries. The caller must delete them (FindDamage) before it appends.
+	AllowDamage bool
+	// Excuse reports whether the store may continue although GetLog has found an entry damaged. It may be nil.
+	Excuse func(index uint64, damage error) bool
 	// NoSync turns off all syncs. It is for tests and measurements only.
 	NoSync bool
 	Logger *slog.Logger
@@ -62,6 +70,8 @@ func (cfg Config) reach(step string) {
 type Store struct {
 	cfg  Config
 	disk disk
+	// sums is a layer of disk.
+	sums *checksummed
 	// segments has the log if it is not in the database.
 	segments *segments.Log
 
@@ -135,25 +145,32 @@ func (cfg Config) openError(err error) error {
 	if isFull(err) {
 		return protocol.Errorf(protocol.Full, "the disk of the raft log %s is full: %w", protocol.Quote(cfg.Path), err)
 	}
+	if isInvalidFile(err) {
+		return metadamage.Classify(metadamage.Log, cfg.Path, err)
+	}
 	return fmt.Errorf("raft log %s: %w", cfg.Path, err)
 }
 
 func newStore(cfg Config, d disk) (*Store, error) {
-	s := &Store{cfg: cfg, disk: encrypt(d, cfg.Key), born: time.Now(), released: make(chan struct{})}
+	sums, err := openChecksummed(cfg, d)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{cfg: cfg, disk: encrypt(sums, cfg.Key), sums: sums, born: time.Now(), released: make(chan struct{})}
 	if d, ok := d.(segmented); ok {
 		s.segments = d.log
 	}
-	var err error
 	if s.first, err = d.FirstIndex(); err != nil {
 		return nil, err
 	}
 	if s.last, err = d.LastIndex(); err != nil {
 		return nil, err
 	}
-	if s.lastTerm, err = s.termOnDisk(s.last); err != nil {
+	s.lastTerm, err = s.termOnDisk(s.last)
+	if err != nil && (!cfg.AllowDamage || metadamage.Of(err) == nil) {
 		return nil, err
 	}
-	return s, s.loadVote()
+	return s, metadamage.Classify(metadamage.Vote, cfg.Path, s.loadVote())
 }
 
 // termOnDisk returns the term of the entry at index; 0 for index 0.
@@ -162,15 +179,16 @@ func (s *Store) termOnDisk(index uint64) (uint64, error) {
 		return 0, nil
 	}
 	var l raft.Log
-	if err := s.disk.GetLog(index, &l); err != nil {
-		return 0, fmt.Errorf("raft log: entry %d: %w", index, err)
-	}
-	return l.Term, nil
+	err := s.readStored(index, &l)
+	return l.Term, err
 }
 
 // fail records the first I/O failure and blocks the caller, so that raft cannot respond to peers while the state on
 // disk is unknown.
 func (s *Store) fail(what string, err error) error {
+	if protocol.KindOf(err) == protocol.Corrupt {
+		err = metadamage.Classify(metadamage.Log, s.cfg.Path, err)
+	}
 	err = fmt.Errorf("raft log: %s: %w", what, err)
 	s.once.Do(func() {
 		s.mu.Lock()
@@ -234,6 +252,16 @@ func (s *Store) Err() error {
 // ReleaseCallers lets blocked callers return with their errors. It is called when raft can
 // no longer reach anybody.
 func (s *Store) ReleaseCallers() { s.release.Do(func() { close(s.released) }) }
+
+// HasReleasedCallers reports whether ReleaseCallers was called.
+func (s *Store) HasReleasedCallers() bool {
+	select {
+	case <-s.released:
+		return true
+	default:
+		return false
+	}
+}
 
 // Close closes the file. If the file has failed, that may be impossible. Then it stays
 // open, with its lock, until the process ends.

@@ -119,7 +119,7 @@ func (u *unmapped) copyPages(size int64) error {
 		return err
 	}
 	u.pageSize = db.Info().PageSize
-	used, err := readPages(db, size)
+	used, err := checkTree(u.memory, size, u.pageSize)
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}

@@ -2,7 +2,9 @@ package snapshots
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 
@@ -100,13 +102,38 @@ func readMeta(dir string) (Snapshot, error) {
 	return one, nil
 }
 
+// checksumLevel is the feature level from which meta.json has a checksum.
+const checksumLevel = 6
+
+// storedMeta is meta.json. Checksum is the CRC-32C of Snapshot as compact JSON.
+type storedMeta struct {
+	Snapshot
+	Checksum *uint32 `json:"checksum,omitempty"`
+}
+
+func (s Snapshot) checksum() uint32 {
+	b, _ := json.Marshal(s) // no field can fail
+	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))
+}
+
+func encodeMeta(one Snapshot) ([]byte, error) {
+	stored := storedMeta{Snapshot: one}
+	if one.Level >= checksumLevel {
+		stored.Checksum = new(one.checksum())
+	}
+	return json.MarshalIndent(stored, "", "  ")
+}
+
 func parseMeta(b []byte) (Snapshot, error) {
-	var one Snapshot
+	var one storedMeta
 	if err := json.Unmarshal(b, &one); err != nil {
 		return Snapshot{}, err
 	}
 	if one.Format != format {
 		return Snapshot{}, fmt.Errorf("format %d, but this build needs %d", one.Format, format)
 	}
-	return one, nil
+	if one.Checksum != nil && *one.Checksum != one.checksum() {
+		return Snapshot{}, errors.New("its checksum is wrong")
+	}
+	return one.Snapshot, nil
 }

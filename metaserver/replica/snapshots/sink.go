@@ -2,6 +2,7 @@ package snapshots
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -106,6 +107,12 @@ func (k *Sink) finish() (err error) {
 		}
 	} else if !k.adopted {
 		return protocol.Errorf(protocol.Corrupt, "the snapshot has no metadata table")
+	}
+	// The stream's hashes do not cover what has happened to the files on the sender's disk.
+	if check := k.store.cfg.Check; check != nil && !k.adopted {
+		if err := check(k.checkpointDir(), k.one.StateIndex); err != nil {
+			return fmt.Errorf("the received snapshot is refused: %w", err)
+		}
 	}
 	if k.one.Size, err = k.files().Size(); err != nil {
 		return err

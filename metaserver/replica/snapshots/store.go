@@ -1,7 +1,6 @@
 package snapshots
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -46,13 +46,19 @@ type Config struct {
 	Now func() time.Time
 	// ReadOnly makes Open leave unfinished snapshots where they are.
 	ReadOnly bool
+	// AllowDamage makes Open leave out the snapshots whose meta.json is damaged. See Store.Damage.
+	AllowDamage bool
+	// Check verifies a checkpoint, which must have applied the entry stateIndex last. A received snapshot is added only
+	// if it passes. It may be nil.
+	Check func(dir string, stateIndex uint64) error
 }
 
 // Store is raft's SnapshotStore over checkpoints. It is safe for concurrent use.
 type Store struct {
 	cfg Config
 	// newest is a copy of known[0]. It needs no lock, because mu is held during I/O.
-	newest atomic.Pointer[Snapshot]
+	newest  atomic.Pointer[Snapshot]
+	damaged []damaged // oldest first
 
 	mu      sync.Mutex
 	known   []Snapshot // newest first
@@ -93,6 +99,11 @@ func Open(cfg Config) (*Store, error) {
 			continue // another program has made it
 		}
 		one, err := readMeta(path)
+		err = metadamage.Classify(metadamage.Snapshot, path, err)
+		if cfg.AllowDamage && metadamage.Of(err) != nil {
+			s.damaged = append(s.damaged, damaged{path, err})
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -175,15 +186,19 @@ func (s *Store) stream(one Snapshot) io.ReadCloser {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Skip files that other programs may have added to the checkpoint folder, but only if the remaining files add
-		// up to the recorded snapshot size.
-		files := bundle.Folder{Dir: one.CheckpointDir(), Key: s.cfg.Key, OnlyPebble: true}
-		if size, err := files.Size(); err != nil || size != one.Size {
-			files.OnlyPebble = false
-		}
-		w.CloseWithError(files.Pack(w, one.header()))
+		w.CloseWithError(s.filesOf(one).Pack(w, one.header()))
 	}()
 	return &streaming{PipeReader: r, done: done, end: func() { s.release(one.ID) }}
+}
+
+// filesOf skips files that other programs may have added to the checkpoint folder, but only if the remaining files add
+// up to the recorded snapshot size.
+func (s *Store) filesOf(one Snapshot) bundle.Folder {
+	files := bundle.Folder{Dir: one.CheckpointDir(), Key: s.cfg.Key, OnlyPebble: true}
+	if size, err := files.Size(); err != nil || size != one.Size {
+		files.OnlyPebble = false
+	}
+	return files
 }
 
 func (s *Store) release(id string) {
@@ -226,7 +241,7 @@ func (s *Store) add(scratch string, one Snapshot) (Snapshot, error) {
 	defer s.mu.Unlock()
 	one.ID = fmt.Sprintf("%016d-%010d-%04d", one.Index, one.Term, s.nextNumber(one.Index, one.Term))
 	one.dir = filepath.Join(s.cfg.Dir, one.ID)
-	b, err := json.MarshalIndent(one, "", "  ")
+	b, err := encodeMeta(one)
 	if err != nil {
 		return one, err
 	}

@@ -27,7 +27,7 @@
 //     00000000000000000815.oldest; its content is ignored. Open deletes older files. So any subset of the unlinks may
 //     survive a crash, and a gap anywhere else is still detected.
 //   - *prefix*: after a crash, the log has all synced entries, and perhaps some of the last append. A corrupt entry
-//     that a later entry records as durable is an error, and is never taken for the end of the log.
+//     is taken for the end of the log only if zeros show that it is torn, and no later entry records it as durable.
 //   - *whole or not at all*: a segment file is created or truncated under a temporary name, and then renamed
 //     atomically.
 package segments

@@ -40,6 +40,8 @@ type Config struct {
 	NoSync bool
 	// ReadOnly makes Open ignore what it would delete or repair. Such a log must not be written.
 	ReadOnly bool
+	// AllowDamage makes Open accept damaged entries, if it can tell where the log ends. Reading one is Corrupt.
+	AllowDamage bool
 
 	// With these fields, tests make small files.
 	segmentBytes, growBytes int64
@@ -74,9 +76,6 @@ func Open(cfg Config) (*Log, error) {
 	found, err := l.list()
 	if err != nil {
 		return nil, err
-	}
-	if n := len(found); cfg.Newest != 0 && (n == 0 || found[n-1] != cfg.Newest) {
-		return nil, protocol.Errorf(protocol.Corrupt, "%s is missing", protocol.Quote(filepath.Join(cfg.Dir, nameOf(cfg.Newest))))
 	}
 	for i, first := range found {
 		next := uint64(0)
@@ -120,6 +119,10 @@ func (l *Log) list() (found []uint64, err error) {
 		}
 	}
 	slices.Reverse(found)
+	// Newest may be what is damaged, so nothing is deleted before this check.
+	if l.cfg.Newest != 0 && !slices.Contains(found, l.cfg.Newest) {
+		return nil, protocol.Errorf(protocol.Corrupt, "%s is missing", protocol.Quote(filepath.Join(l.cfg.Dir, nameOf(l.cfg.Newest))))
+	}
 	if l.cfg.ReadOnly {
 		return found, nil
 	}

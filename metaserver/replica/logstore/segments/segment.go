@@ -98,24 +98,27 @@ func (l *Log) load(first, next uint64) (_ *segment, err error) {
 	for {
 		rest := content[s.end:]
 		before, ok := decodeEntry(rest, salt, &entry)
-		if !ok || entry.Index != s.last()+1 {
+		if ok && entry.Index == s.last()+1 {
+			durable = before
+			s.places = append(s.places, s.end)
+			s.end += int64(entrySize(rest))
+			continue
+		}
+		if s.last()+1 == next || next == 0 && (isZero(rest) || s.isTorn(content)) {
 			break
 		}
-		durable = before
-		s.places = append(s.places, s.end)
-		s.end += int64(entrySize(rest))
-	}
-	if next != 0 && s.last()+1 != next {
-		return nil, s.corrupt("entry %d cannot be read, and the next file begins with entry %d", s.last()+1, next)
+		if err := l.skipDamage(s, content, next); err != nil {
+			return nil, err
+		}
 	}
 	if next != 0 {
 		return s, nil
 	}
+	if rest := content[s.end:]; s.size < l.cfg.growBytes && (len(rest) < frameSize || !isZero(rest)) {
+		return nil, s.corrupt("it has only %d bytes: its end is lost", s.size)
+	}
 	if isZero(content[s.end:]) {
 		return s, l.renewLastAppend(s, content, durable)
-	}
-	if s.isDurable(s.last()+1, content[s.end:]) {
-		return nil, s.corrupt("entry %d cannot be read, but it was complete before later ones were written", s.last()+1)
 	}
 	if l.cfg.ReadOnly {
 		return s, nil
@@ -134,22 +137,6 @@ func (l *Log) renewLastAppend(s *segment, content []byte, durable uint64) error 
 		return err
 	}
 	return l.syncFile(s.file.Sync)
-}
-
-// isDurable reports whether a later entry in b records that the entry at index had been fsynced. If so, damage at index
-// is corruption and not a torn write.
-func (s *segment) isDurable(index uint64, b []byte) bool {
-	var entry raft.Log
-	for ; len(b) >= frameSize+fixedSize; b = b[alignment:] {
-		// Check the index first: few offsets hold a plausible later index, and the checksum is expensive.
-		if at := little.Uint64(b[frameSize:]); at <= index || at-index > uint64(len(b)) {
-			continue
-		}
-		if durable, ok := decodeEntry(b, s.salt, &entry); ok && durable >= index {
-			return true
-		}
-	}
-	return false
 }
 
 func isZero(b []byte) bool {
@@ -199,7 +186,7 @@ func (s *segment) read(index uint64, out *raft.Log) error {
 		return err
 	}
 	if _, ok := decodeEntry(b, s.salt, out); !ok || out.Index != index {
-		return s.corrupt("entry %d has changed on the disk", index)
+		return s.corrupt("the checksum of entry %d is wrong", index)
 	}
 	return nil
 }
