@@ -51,6 +51,7 @@ type Server struct {
 	leading    atomic.Bool
 	met        atomic.Uint32 // the highest generation that a blockserver had met at the start
 	contacts   contacts
+	repairs    repairs
 	service    atomic.Pointer[service]
 	secrets    *credentials.Secrets
 	asked      bool // used only by finishForming: a generation may have been started
@@ -87,7 +88,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	if err := cfg.unlock(ctx); err != nil {
-		return nil, err
+		return nil, cfg.markOwnFiles(err, protocol.Corrupt)
 	}
 	if err := refuseKnownCopy(cfg.Dir); err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	if err != nil {
 		p.close()
-		return nil, err
+		return nil, cfg.adviseOnDamage(err)
 	}
 	if err := s.raiseFormat(featurelevel.Automatic); err != nil {
 		cfg.Logger.Warn("this server announces the feature level of an earlier release until its folder is writable", "error", err)
@@ -128,7 +129,7 @@ func (s *Server) identify(ctx context.Context) (err error) {
 		return err
 	}
 	if s.authority, err = s.findAuthority(ctx); err != nil {
-		return err
+		return s.cfg.markOwnFiles(err, protocol.Corrupt)
 	}
 	if s.cfg.RequireKeys && (s.cfg.trust == nil && s.authority == nil || s.cfg.Insecure) {
 		return protocol.Errorf(protocol.InvalidArgument, "--require-keys needs TLS, and no --insecure: a client without TLS cannot authenticate with a key")
@@ -169,6 +170,8 @@ func (s *Server) identify(ctx context.Context) (err error) {
 }
 
 func (s *Server) openReplica() error {
+	s.announcedLevel.Store(s.identity.Format)
+	s.repairs.load(s.cfg.Dir)
 	rc := s.cfg.Replica
 	rc.Dir = filepath.Join(s.cfg.Dir, replicaFolder)
 	rc.Listener = s.ports.raft.Listener
@@ -176,7 +179,10 @@ func (s *Server) openReplica() error {
 	rc.Cluster = s.identity.Cluster
 	rc.ID = s.identity.Server.String()
 	rc.Logger = s.cfg.Logger
-	rc.OnFatal = func(err error) { s.fail(s.markIfCopy(err)) }
+	rc.OnFatal = func(err error) { s.fail(s.cfg.adviseOnDamage(s.markIfCopy(err))) }
+	rc.OnRepair = s.noteRepair
+	rc.HasJoined = s.identity.Formed
+	rc.Checksums = func() bool { return s.announcedLevel.Load() >= checksumLevel }
 	rc.OnDuplicate = s.queueDuplicate
 	rc.Now = s.cfg.now
 	rc.Refused = &s.refused.raft
@@ -199,10 +205,8 @@ func (s *Server) openReplica() error {
 	}
 	r, err := replica.Open(rc)
 	if err != nil {
-		return s.markIfCopy(err)
-	}
-	if err := s.refuseLostLog(r.Status()); err != nil {
-		return errors.Join(err, r.Close(context.Background()))
+		// These kinds mean that the identity file and the log name different members or clusters.
+		return s.markIfCopy(s.cfg.markOwnFiles(err, protocol.WrongCluster, protocol.InvalidArgument))
 	}
 	if err := s.cfg.refusePlainState(r); err != nil {
 		return errors.Join(err, r.Close(context.Background()), s.discardRestored())
@@ -211,15 +215,6 @@ func (s *Server) openReplica() error {
 		return errors.Join(err, r.Close(context.Background()))
 	}
 	s.replica = r
-	return nil
-}
-
-// refuseLostLog refuses a folder that has lost its log.
-func (s *Server) refuseLostLog(st replica.Status) error {
-	if s.identity.Formed && st.LastLog == 0 && st.AppliedIndex == 0 {
-		return protocol.Errorf(protocol.Corrupt,
-			"%s belongs to a formed cluster but its log is empty: it was lost; move the folder away, and start with --join and the admin address of another metaserver", s.cfg.Dir)
-	}
 	return nil
 }
 

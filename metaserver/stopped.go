@@ -3,6 +3,7 @@ package metaserver
 import (
 	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
@@ -26,7 +27,10 @@ func (f Folder) replicaOf(id identity) (replica.Config, error) {
 	if err == nil {
 		err = folder.CheckID(f.Dir, id.KeyID)
 	}
-	return replica.Config{Dir: filepath.Join(f.Dir, replicaFolder), Cluster: id.Cluster, Key: folder.Key()}, err
+	return replica.Config{
+		Dir: filepath.Join(f.Dir, replicaFolder), Cluster: id.Cluster, Key: folder.Key(), HasJoined: id.Formed,
+		OnRepair: func(damage error) { _ = recordRepair(f.Dir, time.Now(), damage) }, // it is only displayed
+	}, err
 }
 
 // Group is the Raft group according to the log in one folder.

@@ -109,6 +109,8 @@ type Config struct {
 	// Clock asks the server at addr for its time, accurate to a second. A metaserver also returns the id of its disk
 	// (see Device). If Clock is nil, clock skew is not checked.
 	Clock func(ctx context.Context, role Role, addr string) (now time.Time, device uint64, err error)
+	// Repairs returns what the metaserver id at addr, which may be this one, has repaired in its folder. It may be nil.
+	Repairs func(ctx context.Context, id, addr string) []*pb.MetadataRepair
 	// Release asks the metaserver at addr which release it runs. If it is nil, releases are not compared.
 	Release func(ctx context.Context, addr string) (string, error)
 	// PlanUpgrade is [dispatch.Dispatcher.PlanUpgrade]. If it is nil, an upgrade cannot be held or finalized.

@@ -158,7 +158,10 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 		func(r state.Reader, _ struct{}) ([]*pb.LastExport, error) { return LastExports(r) }); err != nil {
 		return nil, err
 	}
+	var asking sync.WaitGroup
+	asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
 	facts.Releases = a.listReleases(ctx, status)
+	asking.Wait()
 	a.addDiskFacts(&facts)
 	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
 	return &pb.FindingsAnswer{

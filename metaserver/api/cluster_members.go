@@ -35,6 +35,9 @@ func (a *API) memberList(ctx context.Context, q *pb.MemberListRequest) (*pb.Memb
 	}
 	ans := &pb.MemberListAnswer{Members: known.GetMembers(), AnsweredBy: a.cfg.Self, Device: a.cfg.Device, Release: release.Name()}
 	ans.SupportedLevel = state.FeatureLevel
+	if a.cfg.Repairs != nil && isOperator(ctx) {
+		ans.Repairs = a.cfg.Repairs(ctx, a.cfg.Self, "")
+	}
 	group := a.cfg.Group()
 	for _, id := range group.Members {
 		if !slices.ContainsFunc(ans.Members, func(m *pb.MetaMember) bool { return m.GetId() == id }) {

@@ -101,6 +101,8 @@ type Facts struct {
 	AdminGroupsWithoutPath []string
 	// KeysOfFormerUsers are the ids of the keys that disabled or deleted users have made for others.
 	KeysOfFormerUsers []string
+	// Repairs has the damage that each metaserver has overcome, by its id.
+	Repairs map[string][]*pb.MetadataRepair
 	// Releases lists the reachable servers by the software release that they report.
 	Releases map[string][]string
 	// Adopting are the buckets whose settings migration is unfinished.
@@ -205,6 +207,7 @@ func List(f Facts) []*pb.Finding {
 	j.noteRecoveryKey()
 	j.noteAuthority()
 	j.notePasses()
+	j.noteRepairs()
 	j.noteReleases()
 	j.noteNodes()
 	j.noteUnusableCapacity()

@@ -98,6 +98,9 @@ func Load(cfg Config) (*Keeper, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	if protocol.KindOf(err) == protocol.Corrupt {
+		return nil, err
+	}
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Disk, "CA: %w", err)
 	}

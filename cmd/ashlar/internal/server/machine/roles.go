@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -31,7 +32,7 @@ const (
 	checkEvery = 2 * time.Second
 	// firstRestart and lastRestart bound the backoff before a failed role is restarted.
 	firstRestart, lastRestart = 5 * time.Second, 5 * time.Minute
-	// lastRestartIfFull is shorter, because space may be freed at any time.
+	// lastRestartIfFull is shorter, because space may be freed at any time. So may a quorum return for damaged metadata.
 	lastRestartIfFull = 15 * time.Second
 	// closeTimeout bounds the stop of one server.
 	closeTimeout = 5 * time.Second
@@ -63,7 +64,7 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		m.noteTrouble(part{d.id, role}, err)
 		if time.Since(began) > lastRestart {
 			pause = firstRestart
-		} else if protocol.KindOf(err) == protocol.Full || errors.Is(err, syscall.ENOSPC) {
+		} else if protocol.KindOf(err) == protocol.Full || errors.Is(err, syscall.ENOSPC) || metadamage.Of(err) != nil {
 			pause = min(pause, lastRestartIfFull)
 		}
 		if err == nil || protocol.KindOf(err) == protocol.Removed || !awaitRestart(ctx, d, pause) {
@@ -358,7 +359,7 @@ func (m *Machine) keepMetaserver(d *disk, s *metaserver.Server) {
 		m.keepRunning(ctx, d, roleMeta, func(ctx context.Context, d *disk) error {
 			running := s
 			s = nil
-			return m.runMetaserver(ctx, d, running)
+			return m.runOrRebuildMetaserver(ctx, d, running)
 		})
 		if s != nil {
 			m.closeServer(d, roleMeta, s.Close)
