@@ -65,7 +65,9 @@ func Examine(cfg Config, readAll bool) (c Condition, err error) {
 	if all := snapshots.ListReadable(filepath.Join(cfg.Dir, snapFolder)); len(all) > 0 {
 		e.snapshot, e.hasSnapshot = all[0], true
 	}
-	log, logErr := openStoppedLog(cfg)
+	files := stoppedLogConfig(cfg)
+	files.AllowDamage = true
+	log, logErr := openStoppedLog(files)
 	if logErr != nil {
 		note(metadamage.Log, logErr)
 		return c, err
@@ -74,6 +76,9 @@ func Examine(cfg Config, readAll bool) (c Condition, err error) {
 	c.Cluster, c.ID, _ = log.Identity()
 	e.first, _ = log.FirstIndex()
 	e.last, _ = log.LastIndex()
+	if tableErr == nil {
+		note(metadamage.Log, e.assumeRepair(cfg, log, machine))
+	}
 	if tableErr != nil || e.applied < e.snapshot.StateIndex {
 		machine = nil
 	}
@@ -114,8 +119,7 @@ func stoppedLogConfig(cfg Config) logstore.Config {
 	return logstore.Config{Path: filepath.Join(cfg.Dir, logFile), Segments: filepath.Join(cfg.Dir, logFolder), Key: cfg.Key, Logger: cfg.Logger}
 }
 
-func openStoppedLog(cfg Config) (*logstore.Store, error) {
-	files := stoppedLogConfig(cfg)
+func openStoppedLog(files logstore.Config) (*logstore.Store, error) {
 	if info, err := os.Stat(files.Path); err != nil {
 		return nil, err
 	} else if info.Size() == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
+	"github.com/ashlar/ashlar/metaserver/state"
 )
 
 // Applied entries and snapshots only repeat what the table has. If they are damaged, a start takes a new snapshot and
@@ -156,6 +157,24 @@ func (r *Replica) openPastDamage(g *generation, p repair) {
 	applied, _ := g.machine.Applied()
 	r.committed.learn(p.group.Index, raft.DecodeConfiguration(p.group.Configuration).Servers)
 	r.progress.publish(applied, g.machine.Version())
+}
+
+// assumeRepair changes the evidence of a stopped replica to what its next start will make of it.
+func (e *evidence) assumeRepair(cfg Config, log *logstore.Store, machine *state.Machine) (err error) {
+	r := &Replica{cfg: cfg, logs: log}
+	r.snapshots, err = snapshots.Open(snapshots.Config{Dir: filepath.Join(cfg.Dir, snapFolder), ReadOnly: true, AllowDamage: true})
+	if err != nil {
+		return err
+	}
+	p, err := r.planRepair(&generation{machine: machine})
+	if err != nil || p.snapshot == 0 {
+		return err
+	}
+	e.snapshot, e.hasSnapshot = snapshots.Snapshot{Index: e.applied, Term: e.appliedTerm, StateIndex: e.applied, StateTerm: e.appliedTerm}, true
+	for _, m := range membersOf(raft.DecodeConfiguration(p.group.Configuration).Servers) {
+		e.snapshot.Servers = append(e.snapshot.Servers, snapshots.Server{ID: m.ID, Address: m.RaftAddress, Voter: m.Voter})
+	}
+	return nil
 }
 
 func (r *Replica) reportRepair(cause error) {

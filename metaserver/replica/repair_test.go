@@ -104,6 +104,13 @@ func TestAppliedDamageDoesNotStopTheStart(t *testing.T) {
 			after()
 			m.stop()
 			m.flipInLog(t, key)
+			stopped := Config{Dir: m.dir, Cluster: g.cluster, ReadOnly: true}
+			c, err := Examine(stopped, false)
+			check(t, errors.Join(err, c.Damage))
+			s, err := Describe(stopped)
+			if err != nil || s.Index != c.Index || s.Voters() != 1 || c.Voters() != 1 {
+				t.Fatalf("read-only: %+v and %+v, %v", s, c, err)
+			}
 			m.start()
 			if g.read(key) != "value" || int(repairs.Load()) != i+1 {
 				t.Fatalf("%s is %q after %d repairs", key, g.read(key), repairs.Load())

@@ -68,7 +68,7 @@ type foundLog struct {
 func findLogs(cfg Config) ([]foundLog, io.Closer) {
 	salvaged := logstore.Salvage(stoppedLogConfig(cfg))
 	logs := []foundLog{{cfg.Dir, cfg.ID, salvaged.LastIndex, salvaged.LastTerm, salvaged.GetLog}}
-	store, err := openStoppedLog(cfg)
+	store, err := openStoppedLog(stoppedLogConfig(cfg))
 	if err != nil {
 		return logs, io.NopCloser(nil)
 	}

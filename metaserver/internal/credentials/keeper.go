@@ -113,7 +113,7 @@ func Load(cfg Config) (*Keeper, error) {
 
 // Restore returns the CA whose file had this text.
 func Restore(cfg Config, text []byte) (*Keeper, error) {
-	a, err := authority.Parse(text)
+	a, err := parseVerified(text)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // AuthorityCopy duplicates AuthorityFile, because one bad sector must not void all access keys. Only Rescue uses it.
@@ -27,7 +28,10 @@ func parseVerified(text []byte) (*authority.Authority, error) {
 		return nil, err
 	}
 	own := a.Certificates()[0]
-	return a, own.CheckSignatureFrom(own)
+	if err := own.CheckSignatureFrom(own); err != nil {
+		return nil, protocol.Errorf(protocol.Corrupt, "the CA's certificate: %w", err)
+	}
+	return a, nil
 }
 
 // copyAuthority updates AuthorityCopy. If that fails, the next start tries again.

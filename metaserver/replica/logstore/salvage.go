@@ -14,15 +14,11 @@ import (
 )
 
 // A copy of a database in use has a root from before the copy, and pages that were reused since. Its full leaves are
-// still there, so Salvage looks for them without the tree. A leaf of bbolt, in the machine's byte order:
-//
-//	header   page number uint64 │ flags uint16 │ elements uint16 │ further pages uint32
-//	element  flags uint32 │ distance to the key uint32 │ key size uint32 │ value size uint32
+// still there, so Salvage looks for them without the tree. tree.go has the layout of a leaf.
 const (
-	leastPageSize               = 4 << 10
-	leafHeaderSize, elementSize = 16, 16
-	leafFlags, indexSize        = 2, 8
-	maxSalvagedValue            = 2 * protocol.MaxEntrySize
+	leastPageSize    = 4 << 10
+	indexSize        = 8
+	maxSalvagedValue = 2 * protocol.MaxEntrySize
 )
 
 // Salvaged is the set of the entries of a log that are provably undamaged. It may have gaps. It keeps only their places
@@ -62,7 +58,7 @@ func (s *Salvaged) GetLog(index uint64, out *raft.Log) error {
 }
 
 func (s *Salvaged) decode(e salvagedEntry, index uint64, out *raft.Log) error {
-	return encrypt(e, s.cfg.Key).GetLog(index, out)
+	return encrypt(&checksummed{disk: e}, s.cfg.Key).GetLog(index, out)
 }
 
 // add prefers the higher term, because a free page may have an entry that a later leader has replaced.
@@ -87,17 +83,17 @@ func (s *Salvaged) searchDatabase() {
 		return
 	}
 	order := binary.NativeEndian
-	var header [leafHeaderSize]byte
+	var header [pageHeaderSize]byte
 	for page := int64(0); page < info.Size(); page += leastPageSize {
 		if _, err := f.ReadAt(header[:], page); err != nil {
 			continue
 		}
-		if number := order.Uint64(header[:]); number == 0 || uint64(page)%number != 0 || order.Uint16(header[8:]) != leafFlags {
+		if number := order.Uint64(header[:]); number == 0 || uint64(page)%number != 0 || order.Uint16(header[8:]) != leafPage {
 			continue
 		}
 		for i := range int64(order.Uint16(header[10:])) {
 			var element [elementSize]byte
-			at := page + leafHeaderSize + i*elementSize
+			at := page + pageHeaderSize + i*elementSize
 			_, err := f.ReadAt(element[:], at)
 			if size := order.Uint32(element[12:]); err == nil && order.Uint32(element[8:]) == indexSize && size <= maxSalvagedValue {
 				s.addValue(at+int64(order.Uint32(element[4:]))+indexSize, size)
@@ -121,8 +117,11 @@ func (s *Salvaged) addValue(offset int64, size uint32) {
 		return codec.NewDecoderBytes(value, &codec.MsgpackHandle{}).Decode(out)
 	}
 	var l raft.Log
+	if read(&l) != nil {
+		return
+	}
 	// Without a checksum or encryption, a torn entry cannot be told from a whole one.
-	if read(&l) != nil || s.cfg.Key == nil && len(l.Extensions) == 0 {
+	if found, _ := stripChecksum(&l); !found && s.cfg.Key == nil {
 		return
 	}
 	if s.decode(salvagedEntry{read: read}, l.Index, &raft.Log{}) == nil {

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -75,12 +76,14 @@ func Open(cfg Config) (*Store, error) {
 		cfg.Now = time.Now
 	}
 	dir := cfg.Dir
-	if err := durablefile.MakeDir(dir); err != nil {
-		return nil, err
+	if !cfg.ReadOnly {
+		if err := durablefile.MakeDir(dir); err != nil {
+			return nil, err
+		}
 	}
 	s := &Store{cfg: cfg, readers: map[string]int{}}
 	entries, err := os.ReadDir(dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	for _, e := range entries {

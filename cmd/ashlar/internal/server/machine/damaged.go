@@ -37,7 +37,11 @@ var errRebuiltTooOften = errors.New("keeps damaging its metadata")
 func (m *Machine) runOrRebuildMetaserver(ctx context.Context, d *disk, s *metaserver.Server) error {
 	for {
 		err := m.runMetaserver(ctx, d, s)
-		if metadamage.Of(err) == nil || ctx.Err() != nil || !m.hasPeers(d) {
+		if metadamage.Of(err) == nil || ctx.Err() != nil {
+			return err
+		}
+		m.stopForRebuild(d, err)
+		if !m.hasPeers(d) {
 			return err
 		}
 		s, err = m.rebuildFromPeers(ctx, d, err)
