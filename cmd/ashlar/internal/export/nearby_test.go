@@ -28,7 +28,7 @@ func TestNestedFolder(t *testing.T) {
 func TestNestedPrefix(t *testing.T) {
 	w := newWorld(t)
 	key := s3.OneKey{ID: "export", Secret: "secret-of-the-export"}
-	server := httptest.NewServer(must(s3.New(s3.Config{Client: w.c, Keys: key})))
+	server := httptest.NewServer(must(s3.New(s3.Config{Client: newWorld(t).c, Keys: key})))
 	defer server.Close()
 	exportTo := func(place string) error {
 		to := must(target.OpenS3(target.S3Config{URL: server.URL + place, Access: remote.Config{KeyID: key.ID, Secret: key.Secret}}))
