@@ -40,7 +40,7 @@ func (a *App) serviceLogins() []string {
 // ServerMemories returns the folders in which the servers of this machine have recorded their disks.
 func (a *App) ServerMemories() []string {
 	if a.standsForService() {
-		return []string{a.ServerMemory(), filepath.Join(serviceFolder, "servers")}
+		return []string{filepath.Join(serviceFolder, "servers"), a.ServerMemory()}
 	}
 	return []string{a.ServerMemory()}
 }

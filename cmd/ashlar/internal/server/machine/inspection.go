@@ -35,11 +35,14 @@ type Installation struct {
 	guards sync.Map
 }
 
-// ListInstallations returns the servers that have left a record in these folders (Config.Memory). It touches no disk.
+// ListInstallations returns the servers that have left a record in these folders (Config.Memory). The first record of
+// a machine counts. It touches no disk.
 func ListInstallations(memories ...string) (all []*Installation) {
 	for _, dir := range memories {
 		for _, m := range recall(dir) {
-			all = append(all, &Installation{memory: m, start: m.readStart()})
+			if !slices.ContainsFunc(all, func(in *Installation) bool { return in.memory.Machine == m.Machine }) {
+				all = append(all, &Installation{memory: m, start: m.readStart()})
+			}
 		}
 	}
 	return all
