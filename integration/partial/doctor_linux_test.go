@@ -15,6 +15,7 @@ func startIdleSite(t *testing.T, l Layout) *Scene {
 	needSites(t)
 	t.Parallel()
 	s := NewSite(t, Config{Layout: l, Binary: ashlar, Limit: *limit, WithoutClients: true})
+	t.TempDir() // Its removal must come after the unmount.
 	t.Cleanup(func() { closeSite(t, s, t.Failed()) })
 	must(t, s.Start())
 	return &Scene{Site: s}
@@ -76,7 +77,10 @@ func TestDoctorTellsTheFaultsOfLinksApart(t *testing.T) {
 	three.shutDown()
 	awaitCause(t, s, one, "server-stopped", three.Name)
 	awaitCause(t, s, three, "server-stopped", "this machine")
+	three.SwitchOn()
+	must(t, s.Await("the start", three.checkStarted))
 	whileStruck(t, s, DNSAway, one, func() {
+		three.shutDown()
 		three.SwitchOn()
 		awaitCause(t, s, three, "name-unresolved", three.Name+machines.Domain)
 	})

@@ -90,15 +90,13 @@ func TestServerPagesReplace(t *testing.T) {
 	c.awaitMembersOf("host1", "host2", "host3")
 	c.awaitWell()
 
-	lost := c.nodesAt("10.0.0.3")[0].GetNode()
 	c.kill("host3")
 	c.addMachine("host7")
-	remove := strings.Replace(c.open("recover/machine").blocks("Replace a machine", 1)[0], "remove 4", fmt.Sprint("remove ", lost), 1)
 	c.await("the cluster to miss the machine", func() bool {
 		nodes := c.nodesAt("10.0.0.3")
 		return len(nodes) == 1 && !nodes[0].GetReachable()
 	})
-	c.follow(remove)
+	c.open("recover/machine").follow("Replace a machine")
 	c.awaitMembersOf("host1", "host2", "host7")
 	c.awaitWell()
 	c.checkReadsBack("kept", c.kept)
@@ -142,7 +140,11 @@ func TestServerPagesRestore(t *testing.T) {
 	c.awaitWell()
 	c.checkReadsBack("kept", c.kept)
 
-	c.kill(metaHosts...)
+	c.kill("host1", "host3")
+	c.await("doctor to print the page's command", func() bool {
+		out, err := c.try("host2$", "ashlar doctor")
+		return err != nil && strings.Contains(out, "node remove --machine host1,host3 --accept-loss")
+	})
 	c.open("recover/quorum").follow("Recover with ashlar server")
 	c.awaitLog("host2", "Ashlar serves S3")
 	c.awaitMembersOf("host2")

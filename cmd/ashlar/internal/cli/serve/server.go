@@ -39,9 +39,8 @@ func ServerCommands(a *app.App) (plain, minio *cobra.Command) {
 			"of the list bootstraps the cluster when all others have reported that they are empty. They discover each\n" +
 			"other on port 7470.\n\n" +
 			"Restarting with the same command line is always safe. An empty folder where a disk was is not used: the\n" +
-			"disk may only be unmounted. If a disk or machine is lost, the log prints the command with --lost that\n" +
-			"continues without it. If that may lose anything, it needs --accept-loss. Without that flag, it counts\n" +
-			"the objects that would be damaged, by bucket, and changes nothing.",
+			"disk may only be unmounted. If a disk or machine fails, or the server does not start, `ashlar doctor`\n" +
+			"names the cause and prints the steps.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --listen host1\n" +
 			"  ashlar server /srv/disk{1...4} --code auto\n" +
