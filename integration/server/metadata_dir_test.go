@@ -60,12 +60,12 @@ func TestMetadataDirOfOneMachine(t *testing.T) {
 	refusal := m.Refused(with(ssd.dir)...)
 	ssd.expectUntouched()
 	ssd.insertNew()
-	steps := regexp.MustCompile(`ashlar (rebuild .*)\n +ashlar server (.*) -\n`).FindStringSubmatch(refusal)
-	if steps == nil {
+	step := regexp.MustCompile(`ashlar (rebuild .* --accept-loss)\n`).FindStringSubmatch(refusal)
+	if step == nil {
 		t.Fatal("no way back is named: ", refusal)
 	}
-	generation := regexp.MustCompile(`--restore-generation (\d+)`).FindStringSubmatch(m.Run(strings.Fields(steps[1])...))[1]
-	m.Start(strings.Fields(strings.Replace(steps[2], "GENERATION", generation, 1) + " recovery")...)
+	m.Run(append(strings.Fields(step[1]), "--recovery-key-file", "recovery")...)
+	m.Start(with(ssd.dir)...)
 	awaitMetadataOn(m, []string{ssd.dir}, data)
 	load.Verify(s3)
 	m.Stop()

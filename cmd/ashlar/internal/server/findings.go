@@ -3,9 +3,13 @@ package server
 import (
 	"context"
 	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -30,8 +34,16 @@ type Failure struct {
 func (f *Failure) Unwrap() error { return f.error }
 
 // Causes returns the findings that say more than the error does.
-func (f *Failure) Causes() []*pb.Finding {
-	return slices.DeleteFunc(slices.Clone(f.Findings), func(f *pb.Finding) bool { return advice.ServerStopped.Is(f) || advice.ServerIsClone.Is(f) })
+func (f *Failure) Causes() (causes []*pb.Finding) {
+	repeats := func(line string) bool { return strings.Contains(line, protocol.AsError(f.error).Detail) }
+	for _, found := range f.Findings {
+		if !advice.ServerStopped.Is(found) && !advice.ServerIsClone.Is(found) {
+			short := proto.CloneOf(found)
+			short.Evidence = slices.DeleteFunc(short.Evidence, repeats)
+			causes = append(causes, short)
+		}
+	}
+	return causes
 }
 
 func (s *runningServer) explainFailure(ctx context.Context, err error) error {

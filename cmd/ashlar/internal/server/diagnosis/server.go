@@ -35,7 +35,10 @@ func (j *judge) judgeStoppedServer() {
 	case j.IsClone:
 		j.addClone()
 	case slices.ContainsFunc(j.Disks, Disk.IsFaulty), j.needsRebuild(), j.ListenError != "":
-		// Their steps start the server.
+		// Their steps start the server. Its error may have yet another cause.
+		if first := j.Causes[0]; j.LastError != "" && !j.needsRebuild() {
+			first.Evidence = append(first.Evidence, "the last run has ended with: "+j.LastError)
+		}
 	case j.LastError != "":
 		j.add(advice.ServerStopped.New(j.subject(), what+"; it has ended with an error",
 			advice.StartServer("remove the cause of that error, if it still exists, and start the server")), j.LastError)

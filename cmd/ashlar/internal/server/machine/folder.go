@@ -57,7 +57,7 @@ func inspect(path string) folder {
 	switch f.marker, f.err = readMarker(filepath.Join(path, markerFile)); {
 	case f.err == nil && find(f.marker.Disks, f.marker.Disk) == nil:
 		f.marker, f.err = nil, protocol.Errorf(protocol.Corrupt,
-			"%s is damaged: it does not name its own disk; start without this disk, or give it up with --lost", filepath.Join(path, markerFile))
+			"%s is damaged: it does not name its own disk; `ashlar rebuild` repairs it", filepath.Join(path, markerFile))
 		return f
 	case !errors.Is(f.err, fs.ErrNotExist):
 		return f

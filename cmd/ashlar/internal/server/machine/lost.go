@@ -107,7 +107,7 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 	case len(m.otherMetaservers())+len(m.cfg.Join) > 0 || m.cfg.AcceptLoss:
 	case slices.ContainsFunc(gone, hasMeta):
 		if m.cfg.Restore.From == "" {
-			return m.refuseWithoutMetadataDisks(gone, missing)
+			return refuse("all metadata is on %s, which is missing; mount it, and name it with --metadata-dir", describeDisks(gone))
 		}
 	case len(givenUp) > 0:
 		return refuse("--lost would give up all metadata that this machine knows of, on %s. Mount it if you can. "+

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -195,16 +194,4 @@ func (m *Machine) warnOfSingleMetadataDisk() {
 		cost = "all objects are lost, because --backup-every 0 makes no backups"
 	}
 	m.log.Warn("one disk has all metadata; if it fails, "+cost+". A second --metadata-dir on another disk prevents that", "folder", all[0].Path)
-}
-
-// refuseWithoutMetadataDisks returns an error with recovery instructions for when the only metadata was on these disks.
-func (m *Machine) refuseWithoutMetadataDisks(gone, missing []entry) error {
-	rebuild := fmt.Sprintf("ashlar rebuild found --data %s", m.disks.all()[0].path)
-	if m.disks.all()[0].folder != nil {
-		rebuild += " --recovery-key-file -"
-	}
-	return refuse("all metadata is on %s, which is missing. If it is only unmounted, mount it and name it with --metadata-dir. "+
-		"If it is lost permanently, restore the newest backup from the data disks; changes after that backup are lost. The first command prints the GENERATION:\n\n"+
-		"  %s\n  %s --restore-from found --restore-generation GENERATION --recovery-key-file -\n\nIf the cluster has no recovery key, leave that flag out.",
-		describeDisks(gone), rebuild, m.lostCommand(idsOf(missing), nil, false))
 }
