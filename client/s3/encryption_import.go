@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -38,7 +39,7 @@ func (b *bucketImport) admitEncrypted(algorithm string) error {
 func (b *bucketImport) readEncryption(ctx context.Context) ([]importedSetting, error) {
 	var c encryptionConfiguration
 	switch err := b.readDocument(ctx, remote.Version{Bucket: b.place.Bucket}, "encryption", &c); {
-	case isImportOutage(ctx, err):
+	case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
 		return nil, err
 	case err != nil:
 		b.leave("cannot read the bucket's ?encryption setting: %s", explainImport(err))

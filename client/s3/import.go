@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/remote"
@@ -36,6 +37,8 @@ type Import struct {
 	Source ImportSource
 	// Parallel is how many names are copied at the same time; 0 means DefaultImportParallel.
 	Parallel int
+	// BytesPerSecond limits the throughput from the source; 0 means no limit.
+	BytesPerSecond int64
 	// Delete propagates removals: imported object versions and legal holds that no longer exist at the source are
 	// removed from this cluster.
 	Delete bool
@@ -139,10 +142,11 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		return err
 	}
 	usage := sync.OnceValue(func() remote.Usage { return store.Usage(ctx) })
+	limit := bwlimit.New(m.BytesPerSecond)
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
 		b := &bucketImport{
-			Import: m, place: place, store: store, usage: usage, webhooks: webhooks,
+			Import: m, place: place, store: store, limit: limit, usage: usage, webhooks: webhooks,
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
 		}
 		b.clusterEncrypts, b.previewed = status.GetEncryptionRequired(), map[*carry.BucketProperty][]byte{}
@@ -165,6 +169,7 @@ type bucketImport struct {
 	Import
 	place ImportPlace
 	store *remote.Store
+	limit *bwlimit.Limiter
 	usage func() remote.Usage
 	// names counts the names that the source has listed.
 	names atomic.Int64
@@ -310,7 +315,7 @@ func (b *bucketImport) noteProblem(p ImportProblem) {
 
 // explainImport returns the text of an error for a problem.
 func explainImport(err error) string {
-	if e, known := errors.AsType[*protocol.Error](err); known && error(e) == err {
+	if e, known := errors.AsType[*protocol.Error](err); known && e.Error() == err.Error() {
 		return e.Detail
 	}
 	if remote.StatusOf(err) == http.StatusForbidden {

@@ -8,18 +8,14 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// maxImportOutages is how many objects in a row may fail because the source or this cluster is unreachable, before the
-// bucket's import is abandoned.
-const maxImportOutages = 32
 
 // ownVersion is a version or a delete marker in this cluster. Its ID is never empty.
 type ownVersion struct {
@@ -181,9 +177,8 @@ func (b *bucketImport) findOwnName(ctx context.Context, name string) ([]ownVersi
 
 // nameGroup imports several names concurrently. It stops at an error that affects them all.
 type nameGroup struct {
-	ctx     context.Context
-	group   *errgroup.Group
-	outages atomic.Int32
+	ctx   context.Context
+	group *errgroup.Group
 }
 
 func (b *bucketImport) newNameGroup(ctx context.Context) *nameGroup {
@@ -195,10 +190,7 @@ func (b *bucketImport) newNameGroup(ctx context.Context) *nameGroup {
 
 func (g *nameGroup) start(work func(context.Context) error) {
 	g.group.Go(func() error {
-		switch err := work(g.ctx); {
-		case err == nil:
-			g.outages.Store(0)
-		case endsImport(g.ctx, err) || g.outages.Add(1) >= maxImportOutages:
+		if err := work(g.ctx); endsImport(g.ctx, err) {
 			return err
 		}
 		return nil
@@ -237,20 +229,10 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 	return b.bringUnlisted(ctx, unlisted)
 }
 
-// isImportOutage reports whether err is not specific to one object or setting, so that the next would fail too.
-func isImportOutage(ctx context.Context, err error) bool {
-	if err == nil {
-		return false
-	}
-	kinds := []protocol.Kind{
-		protocol.Unavailable, protocol.NotLeader, protocol.Busy, protocol.UnknownOutcome,
-		protocol.SessionExpired, protocol.ClaimsRefused, protocol.LayoutUnready,
-	}
-	return ctx.Err() != nil || slices.Contains(kinds, protocol.KindOf(err))
-}
-
+// endsImport reports whether the next object of the bucket would fail too.
 func endsImport(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || slices.Contains([]protocol.Kind{protocol.Full, protocol.QuotaExceeded, protocol.NoSuchBucket}, protocol.KindOf(err))
+	return ctx.Err() != nil || errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
+		slices.Contains([]protocol.Kind{protocol.Full, protocol.QuotaExceeded, protocol.NoSuchBucket}, protocol.KindOf(err))
 }
 
 // check reports err as an import problem of version v. It returns err only if the object's remaining versions must be
@@ -262,7 +244,8 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 	case endsImport(ctx, err):
 		return err
 	}
-	if b.fail(v, "%s", explainImport(err)); isImportOutage(ctx, err) {
+	b.fail(v, "%s", explainImport(err))
+	if retry.IsTemporary(err) {
 		return err
 	}
 	return nil
@@ -313,7 +296,7 @@ func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error 
 		if _, err := b.Client.ImportDelete(ctx, b.place.Into, v.Name, b.importOf(v)); err != nil {
 			return err
 		}
-		if _, err := b.Client.ImportMarker(ctx, b.place.Into, v.Name, b.importOf(v)); err != nil {
+		if err := b.putMarker(ctx, v); err != nil {
 			return err
 		}
 	}

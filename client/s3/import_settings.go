@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -105,7 +106,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
 		s, told, err := b.readSetting(ctx, p, lock)
 		switch {
-		case isImportOutage(ctx, err):
+		case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
 			return nil, err
 		case err != nil:
 			b.fail(remote.Version{}, "its %s: not imported: %s", p.Name, explainImport(err))
@@ -170,7 +171,7 @@ func (b *bucketImport) reportLeftBehind(ctx context.Context, whole remote.Versio
 	for _, l := range leftBehind {
 		var root element
 		switch err := b.readDocument(ctx, whole, l.subresource, &root); {
-		case isImportOutage(ctx, err):
+		case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
 			return err
 		case err != nil:
 			b.leave("whether the bucket has a setting ?%s is not known: %s", l.subresource, explainImport(err))
@@ -369,7 +370,7 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 		if s.followsObjects(b.before) != afterObjects {
 			continue
 		}
-		if err := b.bringSetting(ctx, s); isImportOutage(ctx, err) {
+		if err := b.bringSetting(ctx, s); retry.IsTemporary(err) || err != nil && ctx.Err() != nil {
 			return err
 		} else if err != nil {
 			b.fail(remote.Version{}, "its %s: not imported: %s", s.Name, explainImport(err))

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,7 +35,7 @@ func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error
 		err = b.previewVersion(ctx, v)
 	case err != nil || !b.writes():
 	case v.Marker:
-		_, err = b.Client.ImportMarker(ctx, b.place.Into, v.Name, b.importOf(v))
+		err = b.putMarker(ctx, v)
 	default:
 		checked, err = b.copyVersion(ctx, v)
 	}
@@ -77,18 +78,67 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 	return false, fmt.Errorf("%d reads gave different bytes, and none matches its ETag; check the source and the network", maxImportReads)
 }
 
-// putVersion makes one attempt to copy an object version. last is the content hash from the previous attempt, or nil.
+// writeOnce repeats write through outages of this cluster. After an unknown outcome it first looks v up.
+func (b *bucketImport) writeOnce(ctx context.Context, v remote.Version, write func() error) error {
+	return retry.ForCluster(b.Client).DoWrite(ctx, write, func() (bool, error) {
+		ours, err := b.findOwnName(ctx, v.Name)
+		return slices.ContainsFunc(ours, func(o ownVersion) bool { return o.ID == importedID(v) && o.is(v) }), err
+	})
+}
+
+func (b *bucketImport) putMarker(ctx context.Context, v remote.Version) error {
+	return b.writeOnce(ctx, v, func() error {
+		_, err := b.Client.ImportMarker(ctx, b.place.Into, v.Name, b.importOf(v))
+		return err
+	})
+}
+
+func (b *bucketImport) putPartTable(ctx context.Context, v remote.Version, table []byte, metadata map[string]string) error {
+	write := func() error { return storePartTable(ctx, b.Client, b.place.Into, v.Name, table, metadata) }
+	return retry.ForCluster(b.Client).DoWrite(ctx, write, retry.Idempotent)
+}
+
+// sentVersion is what an attempt to copy an object version has learned about it.
+type sentVersion struct {
+	proof       *contentProof
+	metadata    map[string]string
+	leftOut     []string
+	partTable   []byte
+	isEncrypted bool
+}
+
+// putVersion copies an object version, or fails with errUnproven. last is the content hash from the previous call, or nil.
 func (b *bucketImport) putVersion(
 	ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option,
 ) (*contentProof, error) {
+	var sent sentVersion
+	err := b.writeOnce(ctx, v, func() error { return b.sendVersion(ctx, v, told, parts, last, opts, &sent) })
+	if err != nil {
+		return sent.proof, err
+	}
+	b.reportLeftOut(v, strings.Join(sent.leftOut, ", "), told)
+	if sent.proof.fails() && !sent.isEncrypted {
+		b.warn(v, "its content does not match its ETag or checksum; it was copied as the source sends it, and may be damaged there")
+	}
+	// If the part table were stored before its object, a gateway would delete it as orphaned. After a crash,
+	// completePartTable stores it.
+	if sent.partTable != nil {
+		err = b.putPartTable(ctx, v, sent.partTable, sent.metadata)
+	}
+	return sent.proof, err
+}
+
+func (b *bucketImport) sendVersion(
+	ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option, sent *sentVersion,
+) error {
 	src, err := b.store.Open(ctx, v)
 	if err != nil {
-		return nil, explainCustomerKey(err)
+		return explainCustomerKey(err)
 	}
 	defer src.Close()
 	headers, err := b.admitHeaders(src.Header, v, told)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	metadata := headers.metadata
 	var table []byte
@@ -102,19 +152,9 @@ func (b *bucketImport) putVersion(
 		}
 		return metadata, nil
 	}))
-	if _, err := b.Client.Put(ctx, b.place.Into, v.Name, io.TeeReader(src, proof), opts...); err != nil {
-		return proof, err
-	}
-	b.reportLeftOut(v, strings.Join(headers.leftOut, ", "), told)
-	if proof.fails() && src.Header.Get(encryptionHeader) == "" {
-		b.warn(v, "its content does not match its ETag or checksum; it was copied as the source sends it, and may be damaged there")
-	}
-	// If the part table were stored before its object, a gateway would delete it as orphaned. After a crash,
-	// completePartTable stores it.
-	if table != nil {
-		err = storePartTable(ctx, b.Client, b.place.Into, v.Name, table, metadata)
-	}
-	return proof, err
+	*sent = sentVersion{proof: proof, metadata: metadata, leftOut: headers.leftOut, partTable: table, isEncrypted: src.Header.Get(encryptionHeader) != ""}
+	_, err = b.Client.Put(ctx, b.place.Into, v.Name, io.TeeReader(b.limit.Reader(ctx, src), proof), opts...)
+	return err
 }
 
 // completePartTable imports the separately stored part table that a version refers to, if the table is missing.
@@ -138,7 +178,7 @@ func (b *bucketImport) completePartTable(ctx context.Context, v remote.Version, 
 		return errors.New("the source describes its parts differently now, so reads by partNumber may get it as one part")
 	}
 	if b.writes() {
-		err = storePartTable(ctx, b.Client, b.place.Into, v.Name, parts.encode(), map[string]string{keyPartTable: table})
+		err = b.putPartTable(ctx, v, parts.encode(), map[string]string{keyPartTable: table})
 	}
 	if err == nil {
 		b.count(func(p *ImportProgress) { p.Updated++ })
@@ -271,21 +311,27 @@ func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version, told
 	}
 	defer theirs.Close()
 	there, here := sha256.New(), sha256.New()
-	if _, err := io.Copy(there, theirs); err != nil {
+	if _, err := io.Copy(there, b.limit.Reader(ctx, theirs)); err != nil {
 		return err
 	}
-	ours, err := b.Client.Get(ctx, b.place.Into, v.Name, client.WithVersionID(importedID(v)))
+	var o client.Object
+	err = retry.ForCluster(b.Client).Do(ctx, func() error {
+		ours, err := b.Client.Get(ctx, b.place.Into, v.Name, client.WithVersionID(importedID(v)))
+		if err != nil {
+			return err
+		}
+		defer ours.Close()
+		o = ours.Object()
+		here.Reset()
+		_, err = io.Copy(here, ours)
+		return err
+	})
 	if err != nil {
-		return err
-	}
-	defer ours.Close()
-	if _, err := io.Copy(here, ours); err != nil {
 		return err
 	}
 	want, err := readImportedHeaders(theirs.Header, v, told)
 	b.reportLeftOut(v, strings.Join(want.leftOut, ", "), told)
 	delete(want.metadata, keyLeftOut)
-	o := ours.Object()
 	got := maps.Clone(o.UserMetadata)
 	delete(got, keyLeftOut)
 	delete(got, keyParts)

@@ -30,7 +30,7 @@ func mayPass(err error) bool {
 // stores also send it for an object on a dead disk.
 func (c call) classify(err error) error {
 	if err == nil || !mayPass(err) {
-		return err
+		return retry.Mark(err, retry.Permanent)
 	}
 	switch status := StatusOf(err); {
 	case status == http.StatusTooManyRequests:

@@ -31,6 +31,8 @@ const (
 type Budget struct {
 	// Side is the subject of messages, as in "the target s3.example.com".
 	Side string
+	// Cluster is set if the side is a cluster, which NameCluster may have given another name.
+	Cluster protocol.ID
 	// Probe tells an outage from the failure of an item. It sends a request that depends on no failing item, and a
 	// Permanent error counts as a response. If it is nil, only errors of the class Outage are waited out.
 	Probe func(context.Context) error
@@ -48,7 +50,7 @@ func (b Budget) Do(ctx context.Context, try func() error) error {
 	if !mayPass(err) {
 		return err
 	}
-	s := &step{Budget: b, side: sideOf(ctx, b.Side), begun: begun}
+	s := &step{Budget: b, side: sideOf(ctx, b), begun: begun}
 	s.backoff = sleep.Backoff{First: Scale(ctx, cmp.Or(b.FirstPause, defaultFirstPause)), Max: Scale(ctx, maxPause)}
 	for mayPass(err) {
 		if stopped := s.awaitRetry(ctx, err); stopped != nil {

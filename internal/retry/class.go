@@ -103,3 +103,6 @@ func Classify(err error) Class {
 	}
 	return class
 }
+
+// IsTemporary reports whether a later run may succeed where err has occurred, even if this run has stopped trying.
+func IsTemporary(err error) bool { return classes[protocol.KindOf(err)] != Permanent }

@@ -20,13 +20,14 @@ const (
 
 // Cluster is the part of the SDK's client that a probe needs.
 type Cluster interface {
+	Cluster() protocol.ID
 	Ask(ctx context.Context, path string, req, ans rpc.Message) error
 	ProbeNode(ctx context.Context, address string) (time.Time, error)
 }
 
 // ForCluster returns the budget for transfers of content. The cluster is away unless its leader and a blockserver respond.
 func ForCluster(c Cluster) Budget {
-	return Budget{Side: ClusterSide, FirstPause: clusterPause, Probe: func(ctx context.Context) error { return probeCluster(ctx, c) }}
+	return Budget{Side: ClusterSide, Cluster: c.Cluster(), FirstPause: clusterPause, Probe: func(ctx context.Context) error { return probeCluster(ctx, c) }}
 }
 
 func probeCluster(ctx context.Context, c Cluster) error {

@@ -1,12 +1,14 @@
 package retry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // DefaultLimit is how long a side may be away, unless the user chooses another time.
@@ -26,8 +28,9 @@ type run struct {
 	ctx  context.Context
 	stop context.CancelCauseFunc
 
-	mu    sync.Mutex
-	sides map[string]*side
+	mu           sync.Mutex
+	sides        map[string]*side
+	clusterNames map[protocol.ID]string
 }
 
 type runKey struct{}
@@ -41,7 +44,7 @@ func Run(ctx context.Context, cfg Config, work func(context.Context) error) erro
 	if cfg.Notef == nil {
 		cfg.Notef = func(string, ...any) {}
 	}
-	r := &run{Config: cfg, sides: map[string]*side{}}
+	r := &run{Config: cfg, sides: map[string]*side{}, clusterNames: map[protocol.ID]string{}}
 	r.ctx, r.stop = context.WithCancelCause(context.WithValue(ctx, runKey{}, r))
 	defer r.stop(nil)
 	err := work(r.ctx)
@@ -86,14 +89,24 @@ func ForCleanup(ctx context.Context, grace time.Duration) (context.Context, cont
 	}
 }
 
+// NameCluster makes a second cluster a side of its own in the run of ctx.
+func NameCluster(ctx context.Context, id protocol.ID, name string) {
+	if r := runOf(ctx); r != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.clusterNames[id] = name
+	}
+}
+
 // sideOf returns what the steps of a run share about a side. Outside a run they share nothing.
-func sideOf(ctx context.Context, name string) *side {
+func sideOf(ctx context.Context, b Budget) *side {
 	r := runOf(ctx)
 	if r == nil {
-		return &side{name: name}
+		return &side{name: b.Side}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	name := cmp.Or(r.clusterNames[b.Cluster], b.Side)
 	if r.sides[name] == nil {
 		r.sides[name] = &side{name: name, run: r}
 	}

@@ -26,7 +26,11 @@ func (g *Group) call(ctx context.Context, path string, req, ans rpc.Message) (er
 		return g.callWithRetries(ctx, path, req, ans, g.cfg.RetryTimeout, false)
 	}
 	round := max(minRound, retry.Scale(ctx, g.cfg.RetryTimeout))
-	stopped := retry.Budget{Side: retry.ClusterSide}.Do(ctx, func() error {
+	budget := retry.Budget{Side: retry.ClusterSide}
+	if g.cfg.Cluster != nil {
+		budget.Cluster = g.cfg.Cluster()
+	}
+	stopped := budget.Do(ctx, func() error {
 		err, unknown = g.callWithRetries(ctx, path, req, ans, round, unknown)
 		if !errors.As(err, new(unanswered)) {
 			return nil

@@ -93,7 +93,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				m.Client = c
+				m.Client, m.BytesPerSecond = c, f.source.BytesPerSecond
 				return runImport(cmd.Context(), a, m, places)
 			})
 		},
