@@ -114,23 +114,29 @@ func withoutContentKeys(metadata map[string]string) map[string]string {
 func (m *mover) copyObject(ctx context.Context, p pair, to location.Object) error {
 	name := to.Below() + p.name
 	from := client.Source{Bucket: p.source.Bucket, Name: p.source.Name, At: m.At}
-	err := retry(ctx, func() error {
+	var leftOut []*carry.VersionProperty
+	o, err := storeOnce(ctx, m.Client, to.Bucket, name, func() (o client.Object, err error) {
 		if m.DryRun {
-			leftOut, err := previewCopy(ctx, m.Client, carry.Copy, from, to.Bucket)
-			if err != nil {
-				return err
-			}
-			m.countLeftOut(leftOut)
-			return m.planPut(ctx, to.Bucket, name, Step{Name: p.name, Size: p.source.Size}, 0)
+			leftOut, err = previewCopy(ctx, m.Client, carry.Copy, from, to.Bucket)
+		} else {
+			o, leftOut, err = CopyObject(ctx, m.Client, carry.Copy, from, to.Bucket, name)
 		}
-		o, leftOut, err := CopyObject(ctx, m.Client, carry.Copy, from, to.Bucket, name)
-		if err == nil {
-			m.files.Add(1)
-			m.bytes.Add(o.Size)
-			m.countLeftOut(leftOut)
-		}
-		return err
+		return o, err
+	}, func(o client.Object) bool {
+		var err error
+		leftOut, err = previewCopy(ctx, m.Client, carry.Copy, from, to.Bucket)
+		return err == nil && m.isCopied(pair{p.name, p.source, &o})
 	})
+	switch {
+	case err != nil:
+	case m.DryRun:
+		m.countLeftOut(leftOut)
+		err = m.planPut(ctx, to.Bucket, name, Step{Name: p.name, Size: p.source.Size}, 0)
+	default:
+		m.countLeftOut(leftOut)
+		m.files.Add(1)
+		m.bytes.Add(o.Size)
+	}
 	m.Progress.Add(p.source.Size)
 	if errors.Is(err, client.ErrNotFound) {
 		if _, gone := m.Client.Stat(ctx, p.source.Bucket, p.source.Name, client.At(m.At)); errors.Is(gone, client.ErrNotFound) {

@@ -45,14 +45,14 @@ type File struct {
 	Once bool
 	// Options returns the put options for the file's current attributes, which may have changed since it was listed.
 	Options func(localfs.Item) []client.Option
-
-	limit *bwlimit.Limiter
+	// Limit may be nil.
+	Limit *bwlimit.Limiter
 }
 
 // PutFile stores a consistent copy of a file. If the file changes while it is read, nothing is stored, and it is read
 // again. If it also changes during the last read, there are two outcomes. If the file has only grown, PutFile stores
 // what it contained when it was last opened, and returns the object with ErrGrowing. Otherwise it stores nothing and
-// returns ErrChanging. An attempt whose outcome is unknown is repeated unless f.Once forbids it.
+// returns ErrChanging. A failed attempt is repeated unless f.Once forbids it.
 func PutFile(ctx context.Context, c *client.Client, p *terminal.Progress, f File) (client.Object, error) {
 	done := p.CountPart()
 	backoff := sleep.Backoff{First: changePause}
@@ -79,17 +79,16 @@ func (f File) putOnce(ctx context.Context, c *client.Client, done func(int64), m
 	defer file.Close()
 	opts := append(f.Options(localfs.ItemOf(f.Path, file.before)), client.WithProgress(done))
 	var object client.Object
-	try := func() error {
+	try := func() (client.Object, error) {
 		if err := file.rewind(); err != nil {
-			return err
+			return client.Object{}, err
 		}
-		object, err = c.Put(ctx, f.Bucket, f.Name, limitedFile{file, func(n int) error { return f.limit.Wait(ctx, n) }}, opts...)
-		return err
+		return c.Put(ctx, f.Bucket, f.Name, limitedFile{file, func(n int) error { return f.Limit.Wait(ctx, n) }}, opts...)
 	}
 	if f.Once {
-		err = try()
+		object, err = try()
 	} else {
-		err = retry(ctx, try)
+		object, err = storeOnce(ctx, c, f.Bucket, f.Name, try, file.isStoredAs)
 	}
 	if err == nil && file.grew {
 		err = fmt.Errorf("%w: the %d bytes that it had when it was opened are stored", ErrGrowing, object.Size)
@@ -130,6 +129,11 @@ func openSteady(ctx context.Context, path string, mayGrow bool) (*steadyFile, er
 		s.first = protocol.NewHasher()
 	}
 	return s, nil
+}
+
+func (s *steadyFile) isStoredAs(o client.Object) bool {
+	digest, err := localfs.HashReader(io.NewSectionReader(s.File, 0, s.before.Size()))
+	return err == nil && digest == o.Digest
 }
 
 func (s *steadyFile) rewind() error {

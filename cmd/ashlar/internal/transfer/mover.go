@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/bwlimit"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,11 +23,6 @@ const (
 	DefaultParallel = 32
 	// MaxParallel bounds --parallel.
 	MaxParallel = 1024
-	// maxAttempts limits the attempts to transfer one file. Within each attempt, the client already retries many times.
-	maxAttempts = 5
-	// firstPause is the pause before the second attempt; each further pause is twice as
-	// long.
-	firstPause = 250 * time.Millisecond
 )
 
 // Config describes a transfer.
@@ -231,41 +226,16 @@ func (m *mover) noteLoss(name, what string) {
 	}
 }
 
-// retry repeats do until it succeeds, fails permanently, or was tried maxAttempts times.
-func retry(ctx context.Context, do func() error) error {
-	backoff := sleep.Backoff{First: firstPause}
-	for n := 1; ; n++ {
-		err := do()
-		if err == nil || n == maxAttempts || !isTemporary(err) || ctx.Err() != nil {
-			return err
-		}
-		if !backoff.Wait(ctx, n-1) {
-			return err
-		}
-	}
-}
-
-// isTemporary reports whether a later attempt may succeed.
-func isTemporary(err error) bool {
-	if o, found := errors.AsType[*protocol.Obstacle](err); found && o.Lasting {
-		return false
-	}
-	switch protocol.KindOf(err) {
-	case protocol.Unavailable, protocol.NotLeader, protocol.Busy, protocol.UnknownOutcome, protocol.SessionExpired,
-		protocol.ClaimsRefused, protocol.StaleRequest, protocol.LayoutUnready, protocol.NotRegistered, protocol.ShortBody:
-		return true
-	}
-	return false
-}
-
 // isSharedFailure reports whether every other item would fail with this error too.
 func isSharedFailure(err error) bool {
 	switch protocol.KindOf(err) {
-	case protocol.Unavailable, protocol.NotLeader, protocol.LayoutUnready, protocol.WrongCluster, protocol.Unauthorized,
+	case protocol.Unavailable: // Otherwise it is one object on a dead node.
+		return errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle))
+	case protocol.NotLeader, protocol.LayoutUnready, protocol.WrongCluster, protocol.Unauthorized,
 		protocol.Removed, protocol.Canceled, protocol.Full:
 		return true
 	}
-	return errors.Is(err, context.Canceled) || errors.Is(err, localfs.ErrTargetRefuses)
+	return errors.Is(err, context.Canceled) || errors.Is(err, retry.ErrGaveUp) || errors.Is(err, localfs.ErrTargetRefuses)
 }
 
 func asCanceled(err error) error {

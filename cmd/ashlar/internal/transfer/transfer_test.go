@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -15,36 +14,6 @@ import (
 )
 
 func errorOfKind(k protocol.Kind) error { return fmt.Errorf("wrapped: %w", &protocol.Error{Kind: k}) }
-
-func TestAttemptTriesAgainOnlyWhatMayPass(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want int
-	}{
-		{nil, 1},
-		{errorOfKind(protocol.UnknownOutcome), 2},
-		{errorOfKind(protocol.Unavailable), 2},
-		{errorOfKind(protocol.NotFound), 1},
-		{errorOfKind(protocol.PreconditionFailed), 1},
-		{errors.New("local"), 1},
-	} {
-		calls := 0
-		err := retry(t.Context(), func() error {
-			if calls++; calls == 2 {
-				return nil
-			}
-			return c.err
-		})
-		if calls != c.want || (calls == 2 && err != nil) {
-			t.Errorf("%v: %d calls, %v", c.err, calls, err)
-		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := retry(ctx, func() error { return errorOfKind(protocol.Busy) }); protocol.KindOf(err) != protocol.Busy {
-		t.Errorf("got %v", err)
-	}
-}
 
 // TestRunGoesOnUnlessAllWouldFail: an error of one item does not stop the others. An
 // error that all items would meet does.

@@ -224,7 +224,7 @@ func (m *mover) putItem(ctx context.Context, dir, bucket, name string, u upload)
 	case fs.ModeSymlink:
 		return countDone(&m.links, m.putText(ctx, bucket, name, it.Target, it))
 	}
-	o, err := PutFile(ctx, m.Client, m.Progress, File{Path: local, Bucket: bucket, Name: name, limit: m.limit, Options: func(now localfs.Item) []client.Option {
+	o, err := PutFile(ctx, m.Client, m.Progress, File{Path: local, Bucket: bucket, Name: name, Limit: m.limit, Options: func(now localfs.Item) []client.Option {
 		it = now
 		metadata := now.Metadata()
 		if text, ok := localfs.FormatRcloneTime(now.Modified); ok && m.Sync {
@@ -283,10 +283,10 @@ func ListLosses(it localfs.Item) []string {
 }
 
 func (m *mover) putText(ctx context.Context, bucket, name, text string, it localfs.Item) error {
-	return retry(ctx, func() error {
-		_, err := m.Client.Put(ctx, bucket, name, strings.NewReader(text), client.WithUserMetadata(it.Metadata()))
-		return err
-	})
+	_, err := storeOnce(ctx, m.Client, bucket, name, func() (client.Object, error) {
+		return m.Client.Put(ctx, bucket, name, strings.NewReader(text), client.WithUserMetadata(it.Metadata()))
+	}, func(o client.Object) bool { return m.compare(upload{it, &o}) == same })
+	return err
 }
 
 // ContentType guesses the content type from the end of the name. It returns "" for

@@ -32,10 +32,10 @@ type treeFlags struct {
 	checksum bool
 	choice   cmdutil.FilterFlags
 	// at is the point in time to copy from. Only `ashlar cp` sets it.
-	at cmdutil.Moment
+	at             cmdutil.Moment
+	bytesPerSecond int64
 	// Only sync sets these.
 	sync, deletes, force bool
-	bytesPerSecond       int64
 }
 
 func (f *treeFlags) bind(cmd *cobra.Command, which string) {
@@ -109,6 +109,8 @@ func CpCommand(a *app.App) *cobra.Command {
 	f.at.Bind(cmd, "copy FROM", "version-id")
 	f.bind(cmd, " (from or to this machine)")
 	f.choice.Bind(cmd, "with -r: ")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &f.bytesPerSecond)
 	return cmd
 }
 
@@ -149,7 +151,7 @@ func (f *cpFlags) copyIn(cmd *cobra.Command, a *app.App, from, to string) error 
 	if refused := f.choice.Check(cmd, false); refused != nil {
 		return cmp.Or(err, refused)
 	}
-	return new(putFlags).put(ctx, a, from, to)
+	return (&putFlags{treeFlags: f.treeFlags}).put(ctx, a, from, to)
 }
 
 func (f *cpFlags) copyOut(ctx context.Context, a *app.App, from, to string) error {
@@ -158,7 +160,7 @@ func (f *cpFlags) copyOut(ctx context.Context, a *app.App, from, to string) erro
 		if err != nil {
 			return err
 		}
-		return (&getFlags{versionID: f.versionID, at: f.at, isCopy: true}).get(ctx, a, o, to)
+		return (&getFlags{versionID: f.versionID, at: f.at, isCopy: true, bytesPerSecond: f.bytesPerSecond}).get(ctx, a, o, to)
 	}
 	return f.download(ctx, a, from, to)
 }

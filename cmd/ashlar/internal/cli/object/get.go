@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -33,7 +34,8 @@ type getFlags struct {
 	// keep prevents overwriting an existing file.
 	keep bool
 	// isCopy is set for cp, which reports the object properties that a file cannot preserve.
-	isCopy bool
+	isCopy         bool
+	bytesPerSecond int64
 }
 
 // GetCommand returns `ashlar get`.
@@ -105,7 +107,15 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 		return f.at.ExplainMissing(ctx, c, o, err)
 	}
 	result.Object, result.Path = r.Object(), to
-	result.Bytes, err = f.save(a, r, to)
+	result.Bytes, err = f.save(a, r, to, func(w io.Writer) (int64, error) {
+		switch {
+		case f.nothing:
+			return 0, nil
+		case f.isCopy:
+			return transfer.CopyContent(ctx, c, bwlimit.New(f.bytesPerSecond).Writer(ctx, w), r, client.WithVersionID(f.versionID), client.At(at))
+		}
+		return io.Copy(w, r)
+	})
 	if closed := r.Close(); err == nil {
 		err = closed
 	}
@@ -146,20 +156,16 @@ func ownFileName(o location.Object) (string, error) {
 	return name, nil
 }
 
-func (f *getFlags) save(a *app.App, r *client.Reader, to string) (int64, error) {
-	var content io.Reader = r
-	if f.nothing {
-		content = strings.NewReader("")
-	}
+func (f *getFlags) save(a *app.App, r *client.Reader, to string, write func(io.Writer) (int64, error)) (int64, error) {
 	if to == "-" {
-		return f.writeToOutput(a, r, content)
+		return f.writeToOutput(a, r, write)
 	}
 	it := f.item(r.Object(), filepath.Base(to))
 	p := a.Screen.ShowProgress(it.Path, f.expectedBytes(r.Object().Size))
 	defer p.Done()
 	var n int64
 	err := localfs.SaveFile(to, it, f.keep, func(w io.Writer) (err error) {
-		n, err = io.Copy(p.CountWrites(w), content)
+		n, err = write(p.CountWrites(w))
 		return err
 	})
 	return n, err
@@ -167,13 +173,13 @@ func (f *getFlags) save(a *app.App, r *client.Reader, to string) (int64, error) 
 
 // writeToOutput writes the content to standard output. It shows the progress unless
 // standard output is a terminal.
-func (f *getFlags) writeToOutput(a *app.App, r *client.Reader, content io.Reader) (int64, error) {
+func (f *getFlags) writeToOutput(a *app.App, r *client.Reader, write func(io.Writer) (int64, error)) (int64, error) {
 	p := &terminal.Progress{}
 	if !terminal.IsTerminal(a.Out) {
 		p = a.Screen.ShowProgress(r.Object().Name, f.expectedBytes(r.Object().Size))
 	}
 	defer p.Done()
-	return io.Copy(p.CountWrites(a.Out), content)
+	return write(p.CountWrites(a.Out))
 }
 
 // item describes the file to write. It takes the mode and modification time from the object's metadata if they are

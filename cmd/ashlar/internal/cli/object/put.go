@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -129,7 +130,7 @@ func (f *putFlags) putFile(
 	defer c.Close()
 	p := a.Screen.ShowProgress(filepath.Base(from), size)
 	object, err := transfer.PutFile(ctx, c, p, transfer.File{
-		Path: from, Bucket: o.Bucket, Name: o.Key, Once: f.ifAbsent || f.ifVersion != "",
+		Path: from, Bucket: o.Bucket, Name: o.Key, Once: f.ifAbsent || f.ifVersion != "", Limit: bwlimit.New(f.bytesPerSecond),
 		Options: func(it localfs.Item) []client.Option {
 			all := it.Metadata()
 			maps.Copy(all, metadata)
@@ -167,7 +168,7 @@ func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o loc
 	}
 	defer c.Close()
 	p := a.Screen.ShowStream(o.String())
-	object, err := c.Put(ctx, o.Bucket, o.Key, p.CountReads(r), opts...)
+	object, err := c.Put(ctx, o.Bucket, o.Key, bwlimit.New(f.bytesPerSecond).Reader(ctx, p.CountReads(r)), opts...)
 	p.Done()
 	if err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 // SyncCommand returns `ashlar sync`.
 func SyncCommand(a *app.App) *cobra.Command {
 	f := treeFlags{sync: true}
-	var bwlimit string
 	cmd := &cobra.Command{
 		Use:   "sync SOURCE TARGET",
 		Short: "Mirror a folder or a prefix: copy what is new or has changed",
@@ -30,10 +29,7 @@ func SyncCommand(a *app.App) *cobra.Command {
 			"  ashlar sync ashlar://backup/photos ./photos --include '*.jpg' --bwlimit 10MiB\n" +
 			"  ashlar sync ashlar://backup ashlar://archive --exclude /tmp/",
 		Args: cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if f.bytesPerSecond, err = cmdutil.ParseBandwidth(a, bwlimit); err != nil {
-				return err
-			}
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.force && !f.deletes {
 				return protocol.Errorf(protocol.InvalidArgument, "--force has an effect only with --delete; add --delete, or leave out --force")
 			}
@@ -47,7 +43,8 @@ func SyncCommand(a *app.App) *cobra.Command {
 	f.choice.Bind(cmd, "")
 	cmd.Flags().BoolVar(&f.deletes, "delete", false, "delete what TARGET has and SOURCE lacks")
 	cmd.Flags().BoolVar(&f.force, "force", false, "with --delete: delete even if SOURCE has no file to sync")
-	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `rate` per second, as in 10MiB or 100Mbit")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &f.bytesPerSecond)
 	return cmd
 }
 
