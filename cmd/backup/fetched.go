@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
+	"github.com/ashlar/ashlar/cmd/internal/spill"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -22,7 +24,7 @@ import (
 // Fetched is a verified and unpacked backup. Whether the cluster is encrypted is known only after unpacking, so the
 // temporary files are always encrypted, under a key that exists only in memory.
 type Fetched struct {
-	dir     string
+	folder  *spill.Folder
 	key     *atrest.Key
 	checked replica.CheckedBackup
 	db      *table.Pebble
@@ -76,13 +78,16 @@ func (c cancelable) Read(p []byte) (int, error) {
 }
 
 func fetch(ctx context.Context, path string, fill func(io.Writer) error, check func(io.Reader) (replica.CheckedBackup, error)) (*Fetched, error) {
-	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
+	folder, err := spill.MakeFolder(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "cannot create a temporary folder for the backup; choose a folder that you may write: %w", err)
 	}
-	f := &Fetched{dir: dir, key: atrest.NewKey()}
+	f := &Fetched{folder: folder, key: atrest.NewKey()}
 	if err = f.download(fill); err == nil {
 		err = f.unpack(ctx, check)
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		err = spill.Explain(filepath.Dir(path), err)
 	}
 	if err != nil {
 		return nil, errors.Join(cmp.Or(ctx.Err(), err), f.Close())
@@ -90,7 +95,7 @@ func fetch(ctx context.Context, path string, fill func(io.Writer) error, check f
 	return f, nil
 }
 
-func (f *Fetched) streamFile() string { return filepath.Join(f.dir, "stream") }
+func (f *Fetched) streamFile() string { return filepath.Join(f.folder.Path, "stream") }
 
 func (f *Fetched) download(fill func(io.Writer) error) error {
 	file, err := os.OpenFile(f.streamFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -122,7 +127,7 @@ func (f *Fetched) unpack(ctx context.Context, check func(io.Reader) (replica.Che
 		return err
 	}
 	return f.readStream(func(r io.Reader) (err error) {
-		f.db, err = unpackState(io.LimitReader(cancelable{ctx, r}, f.checked.Size), bundle.Folder{Dir: filepath.Join(f.dir, "state"), Key: f.key})
+		f.db, err = unpackState(io.LimitReader(cancelable{ctx, r}, f.checked.Size), bundle.Folder{Dir: filepath.Join(f.folder.Path, "state"), Key: f.key})
 		return err
 	})
 }
@@ -174,7 +179,7 @@ func (f *Fetched) Save(path string, public []byte) error {
 // FindLosses compares the backup with the blocks of the sources, as the function [FindLosses] does for an unencrypted
 // file.
 func (f *Fetched) FindLosses(ctx context.Context, sources []inventory.Source, known []protocol.Manifest, tell Teller) (Loss, error) {
-	return findLosses(ctx, f.dir, f.db, f.checked.Secrets, sources, known, tell)
+	return findLosses(ctx, f.folder.Path, f.db, f.checked.Secrets, sources, known, tell)
 }
 
 // Close deletes the temporary files.
@@ -182,5 +187,5 @@ func (f *Fetched) Close() (err error) {
 	if f.db != nil {
 		err = f.db.Close()
 	}
-	return errors.Join(err, os.RemoveAll(f.dir))
+	return errors.Join(err, f.folder.Remove())
 }

@@ -1,17 +1,16 @@
-// Package spill has an ordered table for the intermediate results of a command. It begins in memory, and moves to a
-// temporary folder when it grows. The files are encrypted under a key that exists only in memory.
+// Package spill is the scratch space of commands. A [Folder] holds temporary files, and is deleted even after a kill. A
+// [Table] begins in memory, and moves to a Folder when it grows. Its files are encrypted under a key that exists only in memory.
 package spill
 
 import (
 	"bytes"
 	"errors"
-	"os"
+	"path/filepath"
 	"sync"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
@@ -21,15 +20,18 @@ const (
 	maxCache = 48 << 20
 	// rowOverhead is about what a row takes in memory beyond its key and value.
 	rowOverhead = 100
+
+	tablePattern = "ashlar-spill-"
 )
 
 // Table is an ordered key-value table that spills from memory to disk. After a failure it may lack any row, so callers
 // check Err before relying on what they read. Reads may run concurrently with each other.
 type Table struct {
-	parent, dir string
-	rows        state.Table
-	disk        *table.Pebble
-	written     int
+	parent  string
+	folder  *Folder
+	rows    state.Table
+	disk    *table.Pebble
+	written int
 
 	mu  sync.Mutex
 	err error
@@ -52,11 +54,11 @@ func (t *Table) Put(key, value []byte) {
 }
 
 func (t *Table) moveToDisk() (err error) {
-	if t.dir, err = os.MkdirTemp(t.parent, "ashlar-spill-"); err != nil {
+	if t.folder, err = MakeFolder(t.parent, tablePattern); err != nil {
 		return err
 	}
 	t.disk, err = table.OpenPebble(table.PebbleConfig{
-		Dir: t.dir, Create: true, Key: atrest.NewKey(), CacheBytes: maxCache, MemTableBytes: maxMemory / 4,
+		Dir: filepath.Join(t.folder.Path, "rows"), Create: true, Key: atrest.NewKey(), CacheBytes: maxCache, MemTableBytes: maxMemory / 4,
 	})
 	if err != nil {
 		return err
@@ -89,9 +91,8 @@ func (t *Table) Scan(prefix []byte, fn func(rest, value []byte) bool) {
 func (t *Table) note(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.err == nil && err != nil {
-		t.err = protocol.Errorf(protocol.Disk, "cannot keep temporary files in %s; that folder must be writable and have free space: %w",
-			protocol.Quote(t.parent), err)
+	if t.err == nil {
+		t.err = Explain(t.parent, err)
 	}
 }
 
@@ -107,5 +108,8 @@ func (t *Table) Close() (err error) {
 	if t.disk != nil {
 		err = t.disk.Close()
 	}
-	return errors.Join(err, os.RemoveAll(t.dir))
+	if t.folder != nil {
+		err = errors.Join(err, t.folder.Remove())
+	}
+	return err
 }

@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,12 +15,8 @@ import (
 // BindRetry adds --retry-for, and makes the context of cmd that of a retry.Run. cmd.RunE must be set.
 func BindRetry(cmd *cobra.Command, a *app.App) {
 	cfg := retry.Config{Notef: func(format string, args ...any) { a.Screen.Notef("ashlar: "+format, args...) }}
-	cmd.Flags().DurationVar(&cfg.Limit, "retry-for", retry.DefaultLimit, "wait this `time` for a store that has stopped responding; 0 makes only a few attempts")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if cfg.Limit < 0 {
-			return protocol.Errorf(protocol.InvalidArgument, "--retry-for must be 0 or more, not %s", cfg.Limit)
-		}
 		defer cmd.SetContext(cmd.Context())
 		err := retry.Run(cmd.Context(), cfg, func(ctx context.Context) error {
 			cmd.SetContext(ctx)
@@ -29,6 +26,19 @@ func BindRetry(cmd *cobra.Command, a *app.App) {
 			return app.WithHint(err, "check that it runs and can be reached at its address, then repeat the command to resume")
 		}
 		return err
+	}
+	BindRetryFlag(cmd, &cfg.Limit)
+}
+
+// BindRetryFlag adds --retry-for to a command that has its own loop. cmd.RunE must be set.
+func BindRetryFlag(cmd *cobra.Command, limit *time.Duration) {
+	cmd.Flags().DurationVar(limit, "retry-for", retry.DefaultLimit, "wait this `time` for a store that has stopped responding; 0 makes only a few attempts")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *limit < 0 {
+			return protocol.Errorf(protocol.InvalidArgument, "--retry-for must be 0 or more, not %s", *limit)
+		}
+		return run(cmd, args)
 	}
 }
 

@@ -2,28 +2,52 @@ package cmdutil
 
 import (
 	"cmp"
+	"errors"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/internal/spill"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// DefaultScratch returns the default directory for temporary files. It avoids /tmp, which is often in memory.
+// DefaultScratch returns TMPDIR, or else the first writable one of the usual folders for temporary files. /tmp is often
+// in memory, so it is not the first. /dev/shm is small, but writable also in a container with a read-only root.
 func DefaultScratch() string {
-	const onDisk = "/var/tmp"
-	if _, err := os.Stat(onDisk); err == nil && os.Getenv("TMPDIR") == "" {
-		return onDisk
+	if os.Getenv("TMPDIR") != "" {
+		return os.TempDir()
+	}
+	cache, _ := os.UserCacheDir() // A service may have none.
+	for _, folder := range []string{"/var/tmp", os.TempDir(), cache, "/dev/shm"} {
+		if folder != "" && spill.CheckParent(folder) == nil {
+			return folder
+		}
 	}
 	return os.TempDir()
 }
 
-// BindScratch adds --temp-dir, and sets folder before the command runs. cmd.RunE must be set.
+// BindScratch adds --temp-dir and its alias --scratch, and sets folder before the command runs. cmd.RunE must be set.
 func BindScratch(cmd *cobra.Command, a *app.App, folder *string) {
-	cmd.Flags().StringVar(folder, "temp-dir", "", "`folder` for temporary files (default $TMPDIR, or /var/tmp)")
+	cmd.Flags().StringVar(folder, "temp-dir", "", "`folder` for temporary files (default: TMPDIR, or /var/tmp, or another writable one)")
+	alias := cmd.Flags().String("scratch", "", "the same as --temp-dir `folder`")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		*folder = cmp.Or(*folder, DefaultScratch())
-		return run(cmd, args)
+		if *folder != "" && *alias != "" && *folder != *alias {
+			return protocol.Errorf(protocol.InvalidArgument, "--temp-dir and --scratch are one setting, but name two folders; leave out one")
+		}
+		*folder = cmp.Or(*folder, *alias)
+		if *folder == "" {
+			*folder = DefaultScratch()
+		}
+		// A small run needs no file, so this is no error yet.
+		if err := spill.CheckParent(*folder); err != nil {
+			a.Screen.Notef("warning: %s; --temp-dir names another folder", protocol.AsError(err).Detail)
+		}
+		err := run(cmd, args)
+		if errors.Is(err, spill.ErrFolder) {
+			return app.WithHint(err, "name another folder with --temp-dir; in a container, one on a volume")
+		}
+		return err
 	}
 }
