@@ -93,6 +93,10 @@ type run struct {
 // unreadable, it returns the result together with the error.
 func Run(ctx context.Context, cfg Config) (_ *Result, err error) {
 	r := &run{Config: cfg, salvageable: spill.New(cfg.Scratch), result: Result{File: cfg.File, Unreadable: []string{}}}
+	r.Sources = nil
+	for _, s := range cfg.Sources {
+		r.Sources = append(r.Sources, retryingSource{s})
+	}
 	// Ask the cluster for its newest backup before searching the blockservers. In this order, that backup must already
 	// be stored when they are searched.
 	if err := r.askForNewest(ctx); err != nil {

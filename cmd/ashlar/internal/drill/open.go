@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/resolve"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -150,11 +151,14 @@ func (r *run) checkKeyName(needed string) error {
 
 // checkAuthority compares the CA in the backup with the one that a blockserver uses now.
 func (r *run) checkAuthority(ctx context.Context, ca *authority.Authority) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
 	address := r.Sources[0].Name()
-	conn, err := r.Trust.Dial(ctx, address, trust.Block, func(ctx context.Context) (net.Conn, error) {
-		return resolve.Dial(ctx, address)
+	conn, err := readFrom(ctx, r.Sources[0], func() (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := r.Trust.Dial(ctx, address, trust.Block, func(ctx context.Context) (net.Conn, error) {
+			return resolve.Dial(ctx, address)
+		})
+		return conn, retry.Mark(err, retry.Transient)
 	})
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "blockserver %s has stopped responding; run the drill again: %w", address, err)

@@ -110,13 +110,13 @@ func (f *exportFile) read(ctx context.Context, s span) []byte {
 		f.stream, err = f.Export.Open(ctx, f.entry)
 	}
 	if err == nil && s.offset > f.position {
-		_, err = io.CopyN(io.Discard, f.stream, s.offset-f.position)
+		_, err = io.CopyN(io.Discard, f.limit.Reader(ctx, f.stream), s.offset-f.position)
 		f.position = s.offset
 	}
 	if err == nil {
 		overlap := f.window[len(f.window)-int(f.position-s.offset):]
 		f.window = make([]byte, max(s.size, len(overlap)))
-		_, err = io.ReadFull(f.stream, f.window[copy(f.window, overlap):])
+		_, err = io.ReadFull(f.limit.Reader(ctx, f.stream), f.window[copy(f.window, overlap):])
 		f.position = s.offset + int64(len(f.window))
 	}
 	if err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/blockzstd"
+	"github.com/ashlar/ashlar/internal/bwlimit"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -55,6 +57,8 @@ type Config struct {
 	Quick bool
 	// Wait is how long Run waits while the cluster makes no progress in restoring the redundancy of blocks.
 	Wait time.Duration
+	// BytesPerSecond limits all transfers of blocks together; 0 means no limit.
+	BytesPerSecond int64
 	// Progress, unless it is nil, is called after each block. The calls do not overlap.
 	Progress func(Progress)
 
@@ -136,6 +140,7 @@ func (r Result) RepairErr() error {
 // healer holds the state of one call of Run.
 type healer struct {
 	Config
+	limit   *bwlimit.Limiter
 	disks   []*disk
 	decoder *zstd.Decoder
 	encoder *blockzstd.Encoder
@@ -153,6 +158,10 @@ type healer struct {
 func Run(ctx context.Context, cfg Config) (Result, error) {
 	cfg.Wait, cfg.roundSize = cmp.Or(cfg.Wait, DefaultWait), cmp.Or(cfg.roundSize, maxRound)
 	h := &healer{Config: cfg, result: Result{DryRun: cfg.DryRun, MendedFrom: map[string]uint64{}, Notes: []string{}}}
+	h.limit = bwlimit.New(cfg.BytesPerSecond)
+	if cfg.Site != nil {
+		retry.NameCluster(ctx, cfg.Site.Cluster(), "the other site")
+	}
 	err := h.openSources()
 	if err != nil {
 		return h.result, err

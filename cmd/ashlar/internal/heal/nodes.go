@@ -26,7 +26,7 @@ func (r *round) searchNodes(ctx context.Context) error {
 
 func (h *healer) nodeReader(hash protocol.Hash, node protocol.NodeID) reader {
 	return func(ctx context.Context) content {
-		frames, err := h.Cluster.ReadFrames(ctx, hash, node)
+		frames, err := h.fetchFrames(ctx, hash, node)
 		if err != nil {
 			return content{}
 		}

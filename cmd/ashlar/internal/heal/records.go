@@ -102,7 +102,7 @@ func (h *healer) reportIfGone(ctx context.Context, c copyAt) (done bool, err err
 	if err != nil || !slices.Contains(trustedFiles(info), c) {
 		return true, err
 	}
-	frames, err := h.Cluster.ReadFrames(ctx, c.hash, c.node)
+	frames, err := h.fetchFrames(ctx, c.hash, c.node)
 	cause := protocol.KindOf(err)
 	switch {
 	case err == nil && h.decode(c.hash, frames).plain == nil:

@@ -121,7 +121,11 @@ func (r *round) offer(ctx context.Context, source string, read reader) error {
 		return nil
 	}
 	if !r.DryRun {
-		err := r.Cluster.MendBlock(ctx, b.hash, r.framesToStore(b, c), b.copies)
+		frames := r.framesToStore(b, c)
+		if err := r.limit.Wait(ctx, len(frames)); err != nil {
+			return err
+		}
+		err := outlast(ctx, r.Cluster, func() error { return r.Cluster.MendBlock(ctx, b.hash, frames, b.copies) })
 		if protocol.KindOf(err) == protocol.NotFound {
 			return nil // its objects were deleted meanwhile
 		}
@@ -169,7 +173,7 @@ func (h *healer) isLost(ctx context.Context, hash protocol.Hash) (bool, error) {
 	if len(info.GetCopies())+len(info.GetStandIns()) == 0 {
 		return true, nil // GetBlock would take a file that is not counted
 	}
-	if _, err = h.Cluster.GetBlock(ctx, hash); isUnreadable(err) {
+	if _, err = h.getBlock(ctx, h.Cluster, hash); isUnreadable(err) {
 		return true, nil
 	}
 	return false, err

@@ -120,7 +120,7 @@ func (h *healer) checkPages(ctx context.Context, pages []*pb.ContentPage) ([]che
 }
 
 func (h *healer) checkBlock(ctx context.Context, ref client.BlockRef) error {
-	err := h.Cluster.ReadBlock(ctx, ref, nil)
+	err := h.readBlock(ctx, h.Cluster, ref, nil)
 	if err != nil && !isUnreadable(err) {
 		return err
 	}

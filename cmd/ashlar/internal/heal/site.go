@@ -89,14 +89,19 @@ func (s *siteSearch) readByName(ctx context.Context, b *block) error {
 // rangeReader reads a byte range, so it works with any block boundaries at the other site.
 func (s *siteSearch) rangeReader(source client.Source, at span) reader {
 	return func(ctx context.Context) content {
-		r, err := s.Site.Get(ctx, source.Bucket, source.Name, client.WithRange(at.offset, int64(at.size)),
-			client.WithVersionID(source.VersionID), client.At(source.At), client.Ciphertext())
-		if !s.succeeded(err) {
-			return content{}
-		}
-		defer r.Close()
-		plain := make([]byte, at.size)
-		if _, err := io.ReadFull(r, plain); err == io.EOF || err == io.ErrUnexpectedEOF || !s.succeeded(err) {
+		var plain []byte
+		err := outlast(ctx, s.Site, func() error {
+			r, err := s.Site.Get(ctx, source.Bucket, source.Name, client.WithRange(at.offset, int64(at.size)),
+				client.WithVersionID(source.VersionID), client.At(source.At), client.Ciphertext())
+			if err != nil {
+				return err
+			}
+			defer r.Close()
+			plain = make([]byte, at.size)
+			_, err = io.ReadFull(s.limit.Reader(ctx, r), plain)
+			return err
+		})
+		if err == io.EOF || err == io.ErrUnexpectedEOF || !s.succeeded(err) {
 			return content{}
 		}
 		return content{plain: plain}
@@ -109,7 +114,7 @@ func (s *siteSearch) hashReader(hash protocol.Hash) reader {
 		if s.refusesHashes.Load() {
 			return content{}
 		}
-		plain, err := s.Site.GetBlock(ctx, hash)
+		plain, err := s.getBlock(ctx, s.Site, hash)
 		if protocol.KindOf(err) == protocol.Unauthorized {
 			s.refusesHashes.Store(true)
 		}
@@ -161,7 +166,7 @@ func (s *siteSearch) searchObject(ctx context.Context, source client.Source, spa
 
 func (s *siteSearch) blockReader(ref client.BlockRef) reader {
 	return func(ctx context.Context) (c content) {
-		s.succeeded(s.Site.ReadBlock(ctx, ref, func(plain []byte) { c.plain = bytes.Clone(plain) }))
+		s.succeeded(s.readBlock(ctx, s.Site, ref, func(plain []byte) { c.plain = bytes.Clone(plain) }))
 		return c
 	}
 }

@@ -106,11 +106,15 @@ func (b *bucket) run(ctx context.Context) {
 		}
 	})
 	b.setPhase(protocol.PhasePlanning, nil)
+	var failingSince time.Time
 	for failures := 0; ctx.Err() == nil; {
 		before := b.countCommits()
 		done, err := b.takeTurn(ctx)
 		if done || b.countCommits() != before {
 			failures = 0
+		}
+		if failures == 0 {
+			failingSince = time.Now()
 		}
 		var pause time.Duration
 		switch {
@@ -126,7 +130,7 @@ func (b *bucket) run(ctx context.Context) {
 			b.disown()
 			b.setPhase(protocol.PhaseWaiting, errors.New("another run is replicating this bucket"))
 			pause, failures = b.pauseAfter(failures), min(failures+1, MaxRetries-1)
-		case isLasting(err) || !b.isService() && failures >= MaxRetries:
+		case isLasting(err) || b.givesUp(err, failures, failingSince):
 			if b.fail(ctx, protocol.PhaseFailed, err); !b.isService() {
 				return
 			}

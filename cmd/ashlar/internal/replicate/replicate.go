@@ -72,6 +72,8 @@ type Config struct {
 	BytesPerSecond int64
 	// Stall is DefaultStall if zero. Pause is the first pause after an error; 0 means a second.
 	Stall, Pause time.Duration
+	// RetryFor is how long a one-off run waits for a cluster that is away. With 0, MaxRetries applies to that too.
+	RetryFor time.Duration
 	// Logger gets errors, and each change that is left out. nil means none.
 	Logger *slog.Logger
 	// Started is called once, when both clusters have listed their buckets. nil means no call.
@@ -169,6 +171,7 @@ func (r *replicator) isService() bool { return r.Every > 0 }
 
 // watchBuckets calls start for each selected bucket: once in a one-off run, periodically in continuous replication.
 func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) error {
+	begun := time.Now()
 	for failures, started := 0, false; ctx.Err() == nil; {
 		names, err := r.survey(ctx)
 		pause := listPauses * r.Pause
@@ -184,7 +187,7 @@ func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) 
 				return nil
 			}
 		case ctx.Err() != nil:
-		case !started && isLasting(err), !r.isService() && failures == MaxRetries:
+		case !started && isLasting(err), r.givesUp(err, failures, begun):
 			return err
 		default:
 			pause, failures = r.pauseAfter(failures), failures+1

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -42,6 +43,18 @@ func isLasting(err error) bool {
 		return true
 	}
 	return false
+}
+
+// givesUp reports whether a run ends after err, which follows that many failures without progress.
+func (r *replicator) givesUp(err error, failures int, since time.Time) bool {
+	class := retry.Classify(err)
+	switch isOutage := class == retry.Outage || class == retry.OutcomeUnknown || errors.Is(err, ErrStalled); {
+	case r.isService():
+		return false
+	case isOutage && r.RetryFor > 0:
+		return time.Since(since) >= r.RetryFor
+	}
+	return failures >= MaxRetries
 }
 
 // pauseAfter returns the backoff after that many consecutive failures. Jitter desynchronizes concurrent runs.

@@ -26,7 +26,7 @@ type replicateFlags struct {
 	replicate.Config
 	from             app.Remote
 	include, exclude []string
-	rejoin, bwlimit  string
+	rejoin           string
 }
 
 // ReplicateCommand returns `ashlar replicate`.
@@ -65,13 +65,14 @@ func ReplicateCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, read all objects here, and copy what is missing or damaged")
 	flags.BoolVar(&f.StartOver, "start-over", false, "continue although the source was restored from a backup, is another one, or the bucket was promoted")
 	flags.StringVar(&f.rejoin, "rejoin", "", "fail back: this cluster's objects up to the `version` from `ashlar replicate promote` do not count as conflicts")
-	flags.StringVar(&f.bwlimit, "bwlimit", "", "limit the throughput from the source to this `rate` per second, as in 10MiB or 100Mbit")
+	cmdutil.BindBandwidth(cmd, a, &f.BytesPerSecond)
+	cmdutil.BindRetryFlag(cmd, &f.RetryFor)
 	flags.DurationVar(&f.Stall, "stall", replicate.DefaultStall, "restart work that has made no progress for this `time`")
 	cmd.AddCommand(replicateStatusCommand(a), replicatePromoteCommand(a), replicateForgetCommand(a))
 	return cmd
 }
 
-func (f *replicateFlags) check(a *app.App) (err error) {
+func (f *replicateFlags) check() (err error) {
 	if f.Filter, err = replicate.ParseFilter(f.include, f.exclude); err != nil {
 		return err
 	}
@@ -86,9 +87,6 @@ func (f *replicateFlags) check(a *app.App) (err error) {
 	if f.DryRun {
 		f.Every = 0 // This lets an operator try a service's configuration unchanged.
 	}
-	if f.BytesPerSecond, err = cmdutil.ParseBandwidth(a, f.bwlimit); err != nil {
-		return err
-	}
 	if f.Hold != "" {
 		return protocol.CheckFeedReader(f.Hold)
 	}
@@ -96,7 +94,7 @@ func (f *replicateFlags) check(a *app.App) (err error) {
 }
 
 func (f *replicateFlags) run(ctx context.Context, a *app.App) error {
-	if err := f.check(a); err != nil {
+	if err := f.check(); err != nil {
 		return err
 	}
 	from, err := a.RemoteConfig(f.from)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
@@ -60,7 +59,8 @@ func clusterDrillCommand(a *app.App) *cobra.Command {
 	f.StringVar(&d.keyFile, "recovery-key-file", "", "`file` with the recovery key; - asks for it, or reads standard input")
 	f.Uint64Var(&d.cfg.Sample, "sample", 100, "`number` of objects to read; about 64 MiB of each larger one")
 	f.BoolVar(&d.cfg.All, "all", false, "read every byte of every object")
-	f.StringVar(&d.cfg.Scratch, "scratch", "", "`folder` in which the backup is unpacked (default: TMPDIR, or /var/tmp)")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindScratch(cmd, a, &d.cfg.Scratch)
 	f.StringSliceVar(&d.named.servers, "blockservers", nil, "`addresses` of blockservers, or hosts of machines; then no metaserver is asked")
 	f.IntVar(&d.named.basePort, "base-port", machine.DefaultBasePort, "first `port` of those machines, as for ashlar server")
 	cmd.MarkFlagsMutuallyExclusive("sample", "all")
@@ -101,7 +101,7 @@ func (d *drillFlags) run(ctx context.Context, a *app.App) (err error) {
 		return err
 	}
 	steps := &drillProgress{screen: a.Screen, count: a.Screen.ShowCount("")}
-	cfg.Scratch, cfg.Progress, cfg.Notef = cmp.Or(cfg.Scratch, cmdutil.DefaultScratch()), steps.show, steps.notef
+	cfg.Progress, cfg.Notef = steps.show, steps.notef
 	result, err := drill.Run(ctx, cfg)
 	steps.count.Done()
 	if result == nil {
@@ -116,14 +116,31 @@ func openRespondingNodes(ctx context.Context, a *app.App, c *client.Client) ([]i
 		return nil, err
 	}
 	last := error(protocol.Errorf(protocol.Unavailable, "the cluster has none"))
-	nodes, err := openNodes(ctx, a, status, func(node uint32, err error) {
-		a.Screen.Notef("node %d is left out, so its files count as lost: %v", node, err)
-		last = err
-	})
-	if err == nil && len(nodes) == 0 {
+	certificate, err := a.Trust()
+	if err != nil {
+		return nil, err
+	}
+	var nodes []inventory.Source
+	for _, n := range status.GetNodes() {
+		err := retry.ForCluster(c).Do(ctx, func() error {
+			s, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
+			switch {
+			case err == nil:
+				nodes = append(nodes, s)
+			case n.GetReachable() && retry.IsTemporary(err):
+				return retry.Mark(err, retry.Transient)
+			}
+			return retry.Mark(err, retry.Permanent)
+		})
+		if err != nil && ctx.Err() == nil {
+			a.Screen.Notef("node %d is left out, so its files count as lost: %v", n.GetNode(), err)
+		}
+		last = cmp.Or(err, last)
+	}
+	if len(nodes) == 0 {
 		err = protocol.Errorf(protocol.KindOf(last), "no blockserver can be read; a drill needs running blockservers and an operator's login: %w", last)
 	}
-	return slices.Collect(maps.Values(nodes)), err
+	return nodes, err
 }
 
 // drillRedraw is the minimum interval between redraws of the progress counter.

@@ -63,6 +63,8 @@ func HealCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.DryRun, "dry-run", false, "find and verify the blocks, but store nothing")
 	flags.BoolVar(&f.Quick, "quick", false, "read only the blocks that the metadata suspects; misses lost files and bit rot that nobody has noticed yet")
 	flags.DurationVar(&f.Wait, "wait", heal.DefaultWait, "stop waiting for copies of recovered blocks after this `time` without progress")
+	cmdutil.BindRetry(cmd, a)
+	cmdutil.BindBandwidth(cmd, a, &f.BytesPerSecond)
 	return cmd
 }
 
