@@ -147,6 +147,10 @@ func (w *writer) skipBucket(name string) {
 
 func (w *writer) updateBucket(ctx context.Context, name string) error {
 	w.count(func(p *Progress) { *p = Progress{Bucket: name} })
+	if err := w.verifyShare(ctx, name); err != nil {
+		return err
+	}
+	afterVerifying := w.progress
 	// A bucket that the listing lacks may only be hidden from this key.
 	switch b, err := w.Client.Bucket(ctx, name); {
 	case err != nil:
@@ -168,7 +172,7 @@ func (w *writer) updateBucket(ctx context.Context, name string) error {
 		if err := w.copyBucket(ctx, name, attempt < maxSnapshotAttempts); !errors.Is(err, errSourceChanged) {
 			return err
 		}
-		w.count(func(p *Progress) { *p = Progress{Bucket: name} })
+		w.count(func(p *Progress) { *p = afterVerifying })
 	}
 }
 

@@ -6,32 +6,51 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 )
 
-// A catalog is split into pages, so that a reader can verify each one in memory before it uses a line. The entries
-// decide where pages end, as in content-defined chunking, so a change rewrites only its own page.
-const (
-	averagePageNames = 2048
-	// A page also ends with the line that brings it to maxPageBytes.
-	maxPageBytes = 4 << 20
-)
+// A catalog is a B-tree of immutable pages, each of which is stored twice. A reader verifies a page in memory before it
+// uses a line, and a change rewrites only the pages from its entry up to the root.
 
-// catalog lists the files with the entries of one bucket, in the order of Entry.key and Entry.From.
+// maxHeight is far above the height of a catalog of a billion versions, which is 5.
+const maxHeight = 30
+
+// catalog has the entries of one bucket, in the order of Entry.key and Entry.From.
 type catalog struct {
 	// Run has written the catalog, at Time.
-	Run   int64     `json:"run"`
-	Time  time.Time `json:"time"`
-	Pages []page    `json:"pages,omitempty"`
-	Gaps  []gap     `json:"gaps,omitempty"`
+	Run  int64     `json:"run"`
+	Time time.Time `json:"time"`
+	// Pages has the root. In a catalog of format 1, it has all pages, without summaries.
+	Pages []page `json:"pages,omitempty"`
+	Gaps  []gap  `json:"gaps,omitempty"`
+	// Verified is the name after which the next run continues to verify files.
+	Verified string `json:"verified,omitempty"`
+	// Incremental counts the runs since the last full comparison.
+	Incremental int `json:"incremental,omitempty"`
 }
+
+func (c catalog) isTree() bool { return len(c.Pages) == 1 && c.Pages[0].hasSummary() }
+
+// total needs a catalog for which isTree holds.
+func (c catalog) total() summary { return c.Pages[0].Summary }
 
 type page struct {
 	Ref
-	// Last is the name in the last line.
+	// Last is the name of the last entry.
 	Last string `json:"last"`
+	// Height is 0 if the lines are entries. Otherwise the page is an index, whose lines are pages of the next lower height.
+	Height  int     `json:"height,omitempty"`
+	Summary summary `json:"summary,omitzero"`
+}
+
+func (p page) hasSummary() bool { return p.Summary.First != "" }
+
+func (p page) check() error {
+	if p.Height < 0 || p.Height > maxHeight {
+		return fmt.Errorf("the height of a page must be from 0 to %d, not %d", maxHeight, p.Height)
+	}
+	return checkPath(p.File, metadataFolder)
 }
 
 // parseLines decodes JSON Lines. An error ends the iteration.
@@ -78,58 +97,74 @@ func catalogChecker(bucket string) func(Entry) error {
 	}
 }
 
-// entries iterates over a catalog from a name on. It includes entries whose runs have expired since it was written.
-func (r *Reader) entries(ctx context.Context, bucket, from string) iter.Seq2[Entry, error] {
+func (r *Reader) readPage(ctx context.Context, p page) ([]byte, error) {
+	return r.readEitherCopy(ctx, p.Ref)
+}
+
+// entries iterates over a catalog from a name on, and may end after the names with a prefix. It includes entries whose
+// runs have expired since it was written.
+func (r *Reader) entries(ctx context.Context, bucket, from, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		check := catalogChecker(bucket)
-		for _, p := range r.manifest.Catalogs[bucket].Pages {
-			if p.Last < from {
-				continue
+		emit := func(e Entry, err error) error {
+			if (err != nil || e.Name >= from) && !yield(e, err) {
+				return errStopWalk
 			}
-			data, err := r.readRef(ctx, p.Ref)
-			if err != nil && (!yield(Entry{}, err) || !isDamage(err)) {
-				return
-			}
-			for e, err := range parseLines(data, check) {
-				if err != nil {
-					e, err = Entry{}, r.damaged(p.File, err)
-				}
-				if (err != nil || e.Name >= from) && !yield(e, err) {
-					return
-				}
-			}
+			return nil
+		}
+		err := r.walk(ctx, bucket, walker{
+			read: r.readPage,
+			enters: func(p page) bool {
+				return p.Last >= from && (p.Summary.First < prefix || strings.HasPrefix(p.Summary.First, prefix))
+			},
+			entry:   func(e Entry) error { return emit(e, nil) },
+			damaged: func(err error) error { return emit(Entry{}, err) },
+		})
+		if err != nil {
+			yield(Entry{}, err)
 		}
 	}
 }
 
-// catalogWriter stores sorted entries as pages.
-type catalogWriter struct {
-	store func(data []byte) (Ref, error)
-	check func(Entry) error
-	pages []page
-	lines bytes.Buffer
-	last  Entry
-}
-
-func (w *catalogWriter) add(e Entry) error {
-	if err := w.check(e); err != nil { // A catalog that no reader accepts must never be committed.
-		return fmt.Errorf("cannot add %s to the catalog: %w", e.describe(), err)
+// entriesOfIncompleteNames is like entries, but may leave out the names none of whose entries lacks its content.
+func (r *Reader) entriesOfIncompleteNames(ctx context.Context, bucket string) iter.Seq2[Entry, error] {
+	if !r.manifest.Catalogs[bucket].isTree() {
+		return r.entries(ctx, bucket, "", "")
 	}
-	if w.lines.Len() >= maxPageBytes || e.Name != w.last.Name && xxhash.Sum64String(e.Name)%averagePageNames == 0 {
-		if err := w.flush(); err != nil {
-			return err
+	return func(yield func(Entry, error) bool) {
+		var done string
+		// The first and the last name of a page may continue in its neighbors.
+		emitNames := func(p page) error {
+			if p.Height > 0 {
+				return nil
+			}
+			for e, err := range r.entries(ctx, bucket, max(p.Summary.First, done+"\x00"), "") {
+				if e.Name > p.Last {
+					break
+				}
+				if !yield(e, err) {
+					return errStopWalk
+				}
+			}
+			done = p.Last
+			return nil
+		}
+		if err := r.walk(ctx, bucket, walker{read: r.readPage, enters: func(p page) bool { return p.Summary.Incomplete }, visited: emitNames}); err != nil {
+			yield(Entry{}, err)
 		}
 	}
-	w.last = e
-	return appendLine(&w.lines, e)
 }
 
-func (w *catalogWriter) flush() error {
-	if w.lines.Len() == 0 {
-		return nil
+// distinctFiles recognizes the entries of a catalog that share a file with an earlier one. They have the same name.
+type distinctFiles struct {
+	name string
+	seen map[string]bool
+}
+
+func (d *distinctFiles) add(e Entry) (isNew bool) {
+	if e.Name != d.name {
+		d.name, d.seen = e.Name, map[string]bool{}
 	}
-	ref, err := w.store(w.lines.Bytes())
-	w.pages = append(w.pages, page{ref, w.last.Name})
-	w.lines = bytes.Buffer{}
-	return err
+	isNew = !d.seen[e.File]
+	d.seen[e.File] = true
+	return isNew
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // examples returns a manifest, and a line each of a catalog, a run and a journal, with all fields set.
-func examples() [][]byte {
+func examples(format int) [][]byte {
 	date, version := time.UnixMilli(1700000000123).UTC(), protocol.Version{Generation: 1, Counter: 42}
 	r := &Reader{manifest: manifest{ID: "00112233", Cluster: "aabb", PortableNames: true, Recipients: []string{"age1"}}}
 	e := Entry{
@@ -33,10 +33,22 @@ func examples() [][]byte {
 		Number: 1, Time: date, Finished: date, ElapsedMs: 5, LogVersion: version, EncryptionRequired: true, Problems: 1, Buckets: ref, Identities: &ref,
 		Chosen: []string{"photos"},
 	}}
-	r.manifest.Catalogs = map[string]catalog{"photos": {Run: 1, Time: date, Pages: []page{{r.refTo(catalogFolder+"/photos", nil), e.Name}}}}
+	r.manifest.Catalogs = map[string]catalog{"photos": {Run: 1, Time: date, Pages: []page{{Ref: r.refTo(catalogFolder+"/photos", nil), Last: e.Name}}}}
 	marker := Entry{Bucket: "photos", Name: "b", From: 1, VersionID: "null", LogVersion: version, DeleteMarker: true, Modified: date}
 	bucket := Bucket{Name: "photos", Run: 1, At: version, Time: date, Versions: 2, Bytes: 1, Incomplete: 1, Inexact: true, Settings: []byte(`{}`)}
-	lines := bytes.NewBuffer(wrapManifest(must(json.Marshal(r.manifest))))
+	if format == treeFormat {
+		current := e
+		current.From, current.Until = 3, 0
+		root := page{Ref: r.refTo(indexFolder+"/photos", nil), Last: marker.Name, Height: 1}
+		for _, e := range []Entry{e, current, marker} {
+			root.Summary.add(r.summarize(e))
+		}
+		r.manifest.Catalogs["photos"] = catalog{Run: 3, Time: date, Pages: []page{root}, Verified: "a", Incremental: 2}
+		r.manifest.KeepMs, r.manifest.ContinuedAt, bucket.Objects = new(int64(1000)), 2, 1
+		run := &r.manifest.Runs[0]
+		run.Unreached, run.Expired, run.Retains = "videos", true, []string{"photos"}
+	}
+	lines := bytes.NewBuffer(wrapManifest(format, must(json.Marshal(r.manifest))))
 	r.encrypted = true
 	for _, v := range []any{e, marker, bucket, recordOf(e), r.fileOf(e)} {
 		check(appendLine(lines, v))
@@ -45,13 +57,15 @@ func examples() [][]byte {
 }
 
 func TestGoldenBytes(t *testing.T) {
-	if got := slices.Concat(examples()...); !bytes.Equal(got, must(os.ReadFile("testdata/format1.jsonl"))) {
-		t.Errorf("the format has changed, and needs a new number:\n%s", got)
+	for _, format := range []int{flatFormat, treeFormat} {
+		if got := slices.Concat(examples(format)...); !bytes.Equal(got, must(os.ReadFile(fmt.Sprintf("testdata/format%d.jsonl", format)))) {
+			t.Errorf("format %d has changed, and needs a new number:\n%s", format, got)
+		}
 	}
 }
 
 func TestEveryBitOfTheManifestIsChecked(t *testing.T) {
-	data := examples()[0]
+	data := examples(treeFormat)[0]
 	must(parseManifest(data))
 	for bit := range 8 * len(data) {
 		data[bit/8] ^= 1 << (bit % 8)
@@ -60,7 +74,7 @@ func TestEveryBitOfTheManifestIsChecked(t *testing.T) {
 		}
 		data[bit/8] ^= 1 << (bit % 8)
 	}
-	if _, err := parseManifest([]byte(`{"format":2,"sha256":[]}`)); !errors.Is(err, errNewerFormat) {
+	if _, err := parseManifest([]byte(`{"format":3,"sha256":[]}`)); !errors.Is(err, errNewerFormat) {
 		t.Errorf("a newer format: %v", err)
 	}
 }
@@ -69,24 +83,22 @@ func TestPages(t *testing.T) {
 	folder := must(target.OpenFolder(t.TempDir()))
 	defer folder.Close()
 	w := &writer{Reader: newReader(folder, nil)}
-	write := func(first int) []page {
-		out := catalogWriter{check: catalogChecker("photos"), store: func(data []byte) (Ref, error) {
-			ref := w.refTo(catalogFolder, data)
-			return ref, w.putMetadata(t.Context(), ref.File, data, false)
-		}}
-		for i := first; i < 10_000; i++ {
-			check(out.add(Entry{Bucket: "photos", Name: fmt.Sprintf("%04d", i), From: 1, DeleteMarker: true}))
-		}
-		check(out.flush())
-		return out.pages
+	var pages []Ref
+	out := catalogWriter{size: treePages, summarize: w.summarize, check: catalogChecker("photos"), store: func(_ int, data []byte) (Ref, error) {
+		ref := w.refTo(catalogFolder, data)
+		pages = append(pages, ref)
+		return ref, w.putMetadata(t.Context(), ref.File, data, false)
+	}}
+	for i := range 5000 {
+		check(out.add(Entry{Bucket: "photos", Name: fmt.Sprintf("%04d", i), From: 1, DeleteMarker: true}))
 	}
-	pages := write(0)
-	if len(pages) < 3 || !slices.Equal(pages[1:], write(1)[1:]) {
-		t.Fatalf("a change in the first of %d pages must leave the others alone", len(pages))
+	c := catalog{Pages: must(out.finish())}
+	if !c.isTree() || c.Pages[0].Height != 2 || c.total().Versions != 5000 {
+		t.Fatalf("the root is %+v", c.Pages)
 	}
-	w.manifest.Catalogs = map[string]catalog{"photos": {Pages: pages}}
-	check(folder.Remove(t.Context(), pages[0].File))
-	for prefix, want := range map[string]string{"": "1 9999", pages[1].Last: "0 " + pages[1].Last} {
+	w.manifest.Catalogs = map[string]catalog{"photos": c}
+	check(folder.Remove(t.Context(), pages[1].File))
+	for prefix, want := range map[string]string{"": "1 4999", "0063": "0 0063", "0064": "1 ", "3": "0 3999"} {
 		failures, last := 0, ""
 		for e, err := range w.Versions(t.Context(), Run{Number: 1}, "photos", prefix) {
 			if last = e.Name; err != nil {
@@ -100,7 +112,7 @@ func TestPages(t *testing.T) {
 }
 
 func FuzzCatalog(f *testing.F) {
-	lines := examples()
+	lines := examples(treeFormat)
 	var file manifestFile
 	check(json.Unmarshal(lines[0], &file))
 	for _, seed := range append(lines, file.Export, slices.Concat(lines[1:3]...), bytes.ReplaceAll(lines[1], []byte("a&b"), []byte("../.."))) {
@@ -122,12 +134,17 @@ func FuzzCatalog(f *testing.F) {
 				}
 			}
 		}
+		for p, err := range parseLines(data, page.check) {
+			if err == nil {
+				paths = append(paths, p.File)
+			}
+		}
 		for r, err := range parseLines(data, record.check) {
 			if err == nil {
 				paths = append(paths, r.Path)
 			}
 		}
-		for _, text := range [][]byte{data, wrapManifest(data)} {
+		for _, text := range [][]byte{data, wrapManifest(treeFormat, data)} {
 			if m, err := parseManifest(text); err == nil {
 				for file := range m.files() {
 					paths = append(paths, file)

@@ -74,7 +74,7 @@ func (w *writer) hasImportedObjects(ctx context.Context) (bool, error) {
 			dates[o.Name] = o.Modified
 			first, last = cmp.Or(first, o.Name), o.Name
 		}
-		for e, err := range w.entries(ctx, bucket, first) {
+		for e, err := range w.entries(ctx, bucket, first, "") {
 			if err != nil && !isDamage(err) {
 				return false, err
 			}

@@ -7,13 +7,15 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"sync"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// The manifest and the files of runs are stored twice, because all buckets depend on them. The manifest's copy is written
-// second, so a killed run can leave it one commit behind. It is still valid then, because pruning waits for both.
+// The manifest, the catalogs and the files of runs are stored twice, because many objects depend on each. The manifest's
+// copy is written second, so a killed run can leave it one commit behind. It is still valid then, because pruning waits for
+// both.
 
 func copyOf(file string) string {
 	folder, name := path.Split(file)
@@ -27,7 +29,7 @@ func (w *writer) putWithCopy(ctx context.Context, file string, data []byte) erro
 	return w.putMetadata(ctx, copyOf(file), data, true)
 }
 
-// readManifest returns an error for which isDamage holds if the other copy should be tried.
+// readManifest returns an error for which isUnreadable holds if the other copy should be tried.
 func (r *Reader) readManifest(ctx context.Context, file string) (m manifest, data []byte, err error) {
 	if data, err = r.readFile(ctx, file); err != nil {
 		return m, nil, r.fileError(file, err)
@@ -41,7 +43,7 @@ func (r *Reader) readManifest(ctx context.Context, file string) (m manifest, dat
 func (r *Reader) loadManifest(ctx context.Context) error {
 	file := r.withSuffix(manifestPath)
 	m, data, err := r.readManifest(ctx, file)
-	if !isDamage(err) {
+	if !isUnreadable(err) {
 		r.manifest = m
 		return err
 	}
@@ -50,11 +52,13 @@ func (r *Reader) loadManifest(ctx context.Context) error {
 	switch {
 	case copyErr != nil && !isDamage(copyErr):
 		return copyErr
+	case copyErr != nil && !isDamage(err):
+		return err
 	case errors.Is(err, errNewerFormat) && (copyErr != nil || !bytes.HasSuffix(data, afterFormat)): // Otherwise the number is damaged.
 		_, cause := parseManifest(data)
 		return protocol.Errorf(protocol.Unsupported, "cannot read %s in %s: %w", file, r.files.Name(), cause)
 	case copyErr == nil:
-		r.manifest, r.manifestDamage = m, repairable(err)
+		r.manifest, r.manifestDamage = m, repairable(err, "the next `ashlar export`")
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && errors.Is(copyErr, fs.ErrNotExist):
 		return r.explainNoManifest(ctx)
@@ -65,8 +69,11 @@ func (r *Reader) loadManifest(ctx context.Context) error {
 	return protocol.Errorf(protocol.Corrupt, "%v, and %v; put an intact copy back, or use another target", err, copyErr)
 }
 
-func repairable(damage error) error {
-	return fmt.Errorf("%w; its other copy is intact, and the next `ashlar export` repairs it", damage)
+func repairable(damage error, command string) error {
+	if !isDamage(damage) {
+		damage = protocol.Errorf(protocol.Corrupt, "%v", damage)
+	}
+	return fmt.Errorf("%w; its other copy is intact, and %s repairs it", damage, command)
 }
 
 // ManifestDamage says why Open has used the second copy of the manifest, or is nil.
@@ -74,7 +81,7 @@ func (r *Reader) ManifestDamage() error { return r.manifestDamage }
 
 func (r *Reader) readEitherCopy(ctx context.Context, ref Ref) ([]byte, error) {
 	data, err := r.readRef(ctx, ref)
-	if isDamage(err) {
+	if isUnreadable(err) {
 		if data, err := r.readRef(ctx, Ref{copyOf(ref.File), ref.SHA256}); !isDamage(err) {
 			return data, err
 		}
@@ -86,47 +93,104 @@ func (r *Reader) readEitherCopy(ctx context.Context, ref Ref) ([]byte, error) {
 type badCopy struct {
 	file   string
 	intact []byte
-	// damage is nil for a manifest that is valid, but from another commit.
+	// damage is nil for a manifest that is valid, but from another commit, and for a copy that never existed.
 	damage error
 }
 
-// findBadCopies skips files whose copies are both damaged, because reading them fails.
-func (r *Reader) findBadCopies(ctx context.Context, found func(badCopy) error) error {
-	compare := func(file string, read func(file string) ([]byte, error)) error {
-		data, err := read(file)
-		if err != nil && !isDamage(err) {
-			return err
-		}
-		switch copied, copyErr := read(copyOf(file)); {
-		case copyErr != nil && !isDamage(copyErr):
-			return copyErr
-		case err != nil && copyErr == nil:
-			return found(badCopy{file, copied, err})
-		case err == nil && (copyErr != nil || !bytes.Equal(data, copied)):
-			return found(badCopy{copyOf(file), data, copyErr})
-		}
-		return nil
+// compareCopies returns the content of an intact copy, after it has passed the other one to found if that differs.
+func compareCopies(file string, read func(file string) ([]byte, error), found func(badCopy) error) ([]byte, error) {
+	data, err := read(file)
+	if err != nil && !isUnreadable(err) {
+		return nil, err
 	}
-	err := compare(r.withSuffix(manifestPath), func(file string) ([]byte, error) {
+	switch copied, copyErr := read(copyOf(file)); {
+	case copyErr != nil && (!isUnreadable(copyErr) || err != nil && !isDamage(copyErr)):
+		return nil, copyErr
+	case err != nil && copyErr == nil:
+		return copied, found(badCopy{file, copied, err})
+	case err == nil && (copyErr != nil || !bytes.Equal(data, copied)):
+		return data, found(badCopy{copyOf(file), data, copyErr})
+	}
+	return data, err
+}
+
+func (r *Reader) compareRefCopies(ctx context.Context, ref Ref, found func(badCopy) error) ([]byte, error) {
+	return compareCopies(ref.File, func(file string) ([]byte, error) { return r.readRef(ctx, Ref{file, ref.SHA256}) }, found)
+}
+
+func (r *Reader) comparePageCopies(ctx context.Context, p page, found func(badCopy) error) ([]byte, error) {
+	return r.compareRefCopies(ctx, p.Ref, func(bad badCopy) error {
+		if !p.hasSummary() && bad.file != p.File && errors.Is(bad.damage, fs.ErrNotExist) { // Release 0.5 stores a page once.
+			bad.damage = nil
+		}
+		return found(bad)
+	})
+}
+
+// findBadCopies covers the manifest and the files of runs. It skips those without an intact copy, because reading them fails.
+func (r *Reader) findBadCopies(ctx context.Context, found func(badCopy) error) error {
+	_, err := compareCopies(r.withSuffix(manifestPath), func(file string) ([]byte, error) {
 		_, data, err := r.readManifest(ctx, file)
 		return data, err
-	})
+	}, found)
+	if err != nil {
+		return err
+	}
 	for _, ref := range r.manifest.Runs.refs() {
+		if data, err := r.compareRefCopies(ctx, ref, found); err != nil && (data != nil || !isDamage(err)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckCopies reports each damaged or missing file whose other copy is intact. No other method fails for those. The calls
+// of report do not overlap.
+func (r *Reader) CheckCopies(ctx context.Context, report func(damage error) error) error {
+	err := r.findBadCopies(ctx, func(bad badCopy) error {
+		if bad.damage == nil || hasHashName(bad.file) && !r.refresh(ctx).manifest.files()[bad.file] { // A concurrent run prunes it.
+			return nil
+		}
+		return report(repairable(bad.damage, "the next `ashlar export`"))
+	})
+	for _, bucket := range r.Catalogs() {
 		if err == nil {
-			err = compare(ref.File, func(file string) ([]byte, error) { return r.readRef(ctx, Ref{file, ref.SHA256}) })
+			err = r.checkPageCopies(ctx, bucket, report)
 		}
 	}
 	return err
 }
 
-// CheckCopies reports each damaged or missing file whose other copy is intact. No other method fails for those.
-func (r *Reader) CheckCopies(ctx context.Context, report func(damage error) error) error {
-	return r.findBadCopies(ctx, func(bad badCopy) error {
-		if bad.damage == nil || hasHashName(bad.file) && !r.refresh(ctx).manifest.files()[bad.file] { // A concurrent run prunes it.
+func (r *Reader) checkPageCopies(ctx context.Context, bucket string, report func(damage error) error) error {
+	var reporting sync.Mutex
+	found := func(bad badCopy) error {
+		reporting.Lock()
+		defer reporting.Unlock()
+		if bad.damage == nil || errors.Is(bad.damage, fs.ErrNotExist) && r.refresh(ctx) != r { // A concurrent run may prune it.
 			return nil
 		}
-		return report(repairable(bad.damage))
+		return report(repairable(bad.damage, "`ashlar export --verify 100`"))
+	}
+	return r.walk(ctx, bucket, walker{
+		read:    func(ctx context.Context, p page) ([]byte, error) { return r.comparePageCopies(ctx, p, found) },
+		entry:   func(Entry) error { return nil },
+		damaged: func(error) error { return nil },
 	})
+}
+
+// repairPage reads both copies of a page, and replaces a bad one.
+func (w *writer) repairPage(ctx context.Context, p page) ([]byte, error) {
+	return w.comparePageCopies(ctx, p, func(bad badCopy) error {
+		if bad.damage != nil {
+			w.warnOfRepair(bad.damage)
+		}
+		return w.putMetadata(ctx, bad.file, bad.intact, true)
+	})
+}
+
+func (w *writer) warnOfRepair(damage error) {
+	w.countDamage()
+	w.warnf("", "%v; it is restored from its other copy. Check the target with `ashlar export verify`", damage)
 }
 
 func (w *writer) repairCopies(ctx context.Context) error {
@@ -136,7 +200,7 @@ func (w *writer) repairCopies(ctx context.Context) error {
 				return err
 			}
 		} else if len(w.manifest.Runs) > 0 { // A killed first run may not have written the copy.
-			w.warnf("", "%v; it is restored from its other copy. Check the target with `ashlar export verify`", bad.damage)
+			w.warnOfRepair(bad.damage)
 		}
 		return w.putMetadata(ctx, bad.file, bad.intact, true)
 	})

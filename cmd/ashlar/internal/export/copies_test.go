@@ -57,7 +57,7 @@ func TestOutdatedCopyOfTheManifest(t *testing.T) {
 	w.export()
 	w.checkNoLeaks()
 
-	check(os.WriteFile(w.path(manifestPath), []byte(`{"format":2}`), 0o600))
+	check(os.WriteFile(w.path(manifestPath), []byte(`{"format":3}`), 0o600))
 	w.expectRefusal("upgrade this program")
 }
 

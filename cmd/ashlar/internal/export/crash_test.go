@@ -26,8 +26,18 @@ func inBothModes(t *testing.T, test func(*world)) {
 	})
 }
 
+func inBothScopes(t *testing.T, test func(*world)) {
+	t.Run("full", func(t *testing.T) { inBothModes(t, test) })
+	t.Run("incremental", func(t *testing.T) {
+		inBothModes(t, func(w *world) {
+			w.beIncremental()
+			test(w)
+		})
+	})
+}
+
 func TestFailureAtEveryOperation(t *testing.T) {
-	inBothModes(t, func(w *world) {
+	inBothScopes(t, func(w *world) {
 		for _, name := range []string{"plain/same", "plain/changed", "plain/file", "plain/dir/gone", "versioned/a", "versioned/b"} {
 			w.put(name, "old "+name)
 		}
@@ -38,6 +48,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		w.delete("plain/file")
 		w.delete("plain/dir/gone")
 		w.purgeNewest("b")
+		w.put("plain/moved", "old plain/dir/gone")
 		for _, name := range []string{"plain/changed", "plain/file/below", "plain/dir", "versioned/a", "versioned/a"} {
 			w.put(name, "new "+name)
 		}
@@ -45,7 +56,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		w.cfg.Keep = 0
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
-		stride := tier.Pick(13, 1, 1)
+		stride := tier.Pick(37, 3, 1)
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))
@@ -79,12 +90,12 @@ func TestFailureAtEveryOperation(t *testing.T) {
 
 // All contents have one size, so that only their checksums tell them apart.
 func TestRandomChangesAndInterruptions(t *testing.T) {
-	inBothModes(t, func(w *world) {
+	inBothScopes(t, func(w *world) {
 		random := chance.New(w)
 		w.cfg.PortableNames = random.IntN(2) == 0
 		w.export()
 		names, buckets := []string{"a", "A", "a/b", "A/c", "../d"}, []string{"plain", "versioned"}
-		for round := range tier.Pick(20, 200, 2000) {
+		for round := range tier.Pick(20, 120, 2000) {
 			for i := range random.IntN(4) {
 				switch bucket, name := buckets[random.IntN(2)], names[random.IntN(len(names))]; random.IntN(6) {
 				case 0:
@@ -97,7 +108,7 @@ func TestRandomChangesAndInterruptions(t *testing.T) {
 						check(err)
 					}
 				default:
-					w.put(bucket+"/"+name, fmt.Sprintf("%06d %d", round, i))
+					w.put(bucket+"/"+name, fmt.Sprintf("%06d %d", round*random.IntN(2), i)) // Some content recurs.
 				}
 			}
 			last, next, run := w.open().manifest.Runs.last().Number, w.live(), Write
@@ -115,7 +126,7 @@ func TestRandomChangesAndInterruptions(t *testing.T) {
 				}
 			}
 			w.states[last+1] = next
-			f := &faulty{failAt: 10 + random.IntN(70), takesEffect: random.IntN(2) == 0}
+			f := &faulty{failAt: 10 + random.IntN(200), takesEffect: random.IntN(2) == 0}
 			if _, err := w.call(run, f); !errors.Is(err, errInjected) {
 				check(err)
 			}

@@ -41,16 +41,18 @@ type Entry struct {
 	Stored
 }
 
-// Stored says how the target holds the content of a version. All entries of the version agree in it.
+// Stored says how the target holds the content of a version. All entries with the same File agree in it.
 type Stored struct {
 	// Path is the plain file of a current object.
 	Path   string `json:"path,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
 	// Unreadable says why no run could copy the content.
 	Unreadable string `json:"unreadable,omitempty"`
-	// Lost means that a run has found and reported that the file is missing.
+	// Lost means that a run has found and reported that the file is missing or damaged.
 	Lost bool `json:"lost,omitempty"`
 }
+
+func (s Stored) lacksContent() bool { return s.Unreadable != "" || s.Lost }
 
 // Object returns the version as Stat described it in the source cluster.
 func (e Entry) Object() client.Object {
@@ -69,6 +71,12 @@ func (e Entry) isValidIn(run int64) bool { return e.From <= run && (e.Until == 0
 func (e Entry) key() string {
 	return e.Name + "\x00" + string(e.LogVersion.AppendBinary(nil)) + e.File + "\x00"
 }
+
+// contentKey is equal for the entries that share a file. A version gets another log version when it is imported.
+func (e Entry) contentKey() string { return e.Name + "\x00" + e.File }
+
+// isCurrent reports whether e is a current object of the latest run.
+func (e Entry) isCurrent() bool { return e.Until == 0 && e.Latest && !e.DeleteMarker }
 
 // describe names the version in a message.
 func (e Entry) describe() string {

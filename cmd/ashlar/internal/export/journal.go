@@ -21,6 +21,8 @@ const (
 
 // record says that a file of the target belongs to the export. With a checksum, it also says which content the file
 // durably has. Without one, the file is about to be written, and may have any content.
+//
+// A record without a path says that the run may change the files of its name. Without a name, that is any name.
 type record struct {
 	Bucket     string           `json:"bucket"`
 	Path       string           `json:"path"`
@@ -35,12 +37,10 @@ func recordOf(e Entry) record {
 	return record{Bucket: e.Bucket, Path: e.Location(), Name: e.Name, LogVersion: e.LogVersion, File: e.File, Size: e.Size, SHA256: e.SHA256}
 }
 
-func (r record) key() string {
-	return Entry{Name: r.Name, LogVersion: r.LogVersion, File: r.File}.key()
-}
+func (r record) contentKey() string { return Entry{Name: r.Name, File: r.File}.contentKey() }
 
 func (r record) check() error {
-	if checkPath(r.Path, versionsFolder) == nil {
+	if r.Path == "" || checkPath(r.Path, versionsFolder) == nil {
 		return protocol.CheckBucket(r.Bucket)
 	}
 	return cmp.Or(protocol.CheckBucket(r.Bucket), checkPlainPath(r.Path, r.Bucket))
@@ -75,7 +75,7 @@ func (w *writer) listJournals(ctx context.Context) (map[string][]segment, error)
 // readSegment returns no records for a damaged segment.
 func (w *writer) readSegment(ctx context.Context, s segment) (records []record, err error) {
 	data, err := w.readFile(ctx, s.file)
-	if err != nil && !isUndecryptable(err) {
+	if err != nil && !isDamagedRead(err) {
 		return nil, w.fileError(s.file, err)
 	}
 	if w.refTo(parentOf(s.file), data).File != s.file {
@@ -95,6 +95,9 @@ type journal struct {
 	writer *writer
 	folder string
 	base   int64
+	// obsolete has the segments of earlier catalogs.
+	obsolete []string
+	hasBegun bool
 
 	mu      sync.Mutex
 	last    int64
@@ -116,7 +119,9 @@ func (j *journal) add(ctx context.Context, r record) error {
 // flush makes all earlier changes of the target durable, and then the records about them.
 func (j *journal) flush(ctx context.Context) error {
 	j.mu.Lock()
-	j.last++
+	if j.lines.Len() > 0 {
+		j.last++
+	}
 	data, folder := j.lines.Bytes(), fmt.Sprintf("%s/%s/%d-%d", journalFolder, j.folder, j.base, j.last)
 	j.lines, j.flushed = bytes.Buffer{}, time.Now()
 	j.mu.Unlock()
@@ -127,4 +132,62 @@ func (j *journal) flush(ctx context.Context) error {
 		return err
 	}
 	return j.writer.putMetadata(ctx, j.writer.refTo(folder, data).File, data, true)
+}
+
+func (b *bucketRun) loadJournal(ctx context.Context) error {
+	for _, s := range b.journals[b.journal.folder] {
+		records, err := b.readSegment(ctx, s)
+		if err != nil {
+			return err
+		}
+		// The run of an obsolete segment has committed, but has not pruned the files of its names.
+		isCurrent := s.base == b.journal.base
+		if isCurrent {
+			b.full = b.full || s.number != b.journal.last+1
+			b.journal.last = s.number
+		} else {
+			b.journal.obsolete = append(b.journal.obsolete, s.file)
+		}
+		if len(records) == 0 {
+			b.full, b.journalDamaged = true, b.journalDamaged || isCurrent
+			b.countDamage()
+			b.warnf(b.name, "the journal file %s is damaged, so files of the interrupted run may be left over", s.file)
+		}
+		for _, r := range records {
+			switch {
+			case r.Path == "" && r.Name == "":
+				b.full = true
+			case r.Path == "":
+				b.changed.put(r.Name, difference{Name: r.Name})
+			case isCurrent:
+				b.owned.put(b.namer.fold(r.Path), ownedFile{Record: r, Journaled: true})
+			}
+		}
+	}
+	return nil
+}
+
+// beginJournal must precede each change of the bucket's files. If the run is interrupted, the next one must visit the same
+// names, even if their objects are again as the catalog has them.
+func (b *bucketRun) beginJournal(ctx context.Context) (err error) {
+	if b.journal.hasBegun {
+		return nil
+	}
+	b.journal.hasBegun = true
+	switch {
+	case b.format() == flatFormat:
+	case b.full:
+		err = b.journal.add(ctx, record{Bucket: b.name})
+	default:
+		err = b.changed.scan(func(d difference) error { return b.journal.add(ctx, record{Bucket: b.name, Name: d.Name}) })
+	}
+	if err == nil {
+		err = b.journal.flush(ctx)
+	}
+	for _, file := range b.journal.obsolete {
+		if err == nil {
+			err = b.files.Remove(ctx, file)
+		}
+	}
+	return err
 }

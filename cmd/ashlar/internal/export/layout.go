@@ -18,6 +18,7 @@ const (
 	manifestPath    = metadataFolder + "/manifest.json"
 	runsFolder      = metadataFolder + "/runs"
 	catalogFolder   = metadataFolder + "/catalog"
+	indexFolder     = metadataFolder + "/index"
 	versionsFolder  = metadataFolder + "/versions"
 	journalFolder   = metadataFolder + "/journal"
 	displacedFolder = metadataFolder + "/displaced"

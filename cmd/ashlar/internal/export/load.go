@@ -5,12 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -32,6 +29,10 @@ type bucketRun struct {
 	scratch *scratch
 	namer   *namer
 	journal *journal
+	// previous is the committed catalog, and runs are those that keep the bucket.
+	previous catalog
+	runs     runList
+	pages    *pageCache
 	// journalDamaged means that the journal's checksums may describe files that were replaced since.
 	journalDamaged bool
 	hasUserFiles   bool
@@ -39,10 +40,23 @@ type bucketRun struct {
 	purged         atomic.Int64
 	newGaps        []gap
 
+	// Unless full is set, the run covers only the names in changed, and the pages in touched. unchanged counts the other versions.
+	full      bool
+	changed   table[difference]
+	touched   table[bool]
+	unchanged int64
+	// claimed has the other pages whose paths the namer knows, and probed says whether the user has a file at a path.
+	claimed, probed table[bool]
+	// loadedPages has the intact pages that the run covers, by checksum.
+	loadedPages  table[Ref]
+	expiredFiles table[string]
+	// identities is keyed by identityOf.
+	identities table[knownVersion]
+
 	// lines has the entries of the catalog that a kept run needs, and after those of each version the source's entry.
 	lines table[Entry]
-	// These are keyed by Entry.key. checksums has the versions of the catalog, and objects those of the source.
-	checksums      table[string]
+	// These are keyed by Entry.contentKey. contents has the versions of the catalog, and objects those of the source.
+	contents       table[content]
 	objects        table[Entry]
 	outcomes       table[outcome]
 	lostPartTables table[string]
@@ -59,10 +73,19 @@ type bucketRun struct {
 	catalog catalog
 }
 
+type content struct {
+	Record   record
+	Modified time.Time
+	// Hint is hintOf a current object.
+	Hint string `json:",omitempty"`
+	// Suspect means that the file must be read before it is trusted.
+	Suspect bool `json:",omitempty"`
+}
+
 type ownedFile struct {
 	Record    record
 	Journaled bool `json:",omitempty"`
-	// Size and Modified come from the listing.
+	// Size and Modified come from the target.
 	Size     int64     `json:",omitempty"`
 	Modified time.Time `json:",omitzero"`
 }
@@ -79,22 +102,26 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 	defer s.close()
 	b := &bucketRun{
 		writer: w, name: name, source: from, scratch: s,
+		previous: w.manifest.Catalogs[name], runs: w.manifest.runsOf(name), pages: newPageCache(w),
 		namer: &namer{
 			root: folder, portable: w.manifest.PortableNames, limits: w.files.Limits(), claims: table[claim]{s, "c"}, parents: table[bool]{s, "d"},
 		},
 		journal: &journal{writer: w, folder: folder, base: w.manifest.Catalogs[name].Run, flushed: time.Now()},
-		lines:   table[Entry]{s, "l"}, checksums: table[string]{s, "h"}, objects: table[Entry]{s, "o"}, outcomes: table[outcome]{s, "r"},
+		lines:   table[Entry]{s, "l"}, contents: table[content]{s, "h"}, objects: table[Entry]{s, "o"}, outcomes: table[outcome]{s, "r"},
 		owned: table[ownedFile]{s, "k"}, plainFiles: table[ownedFile]{s, "p"}, unverified: table[ownedFile]{s, "u"},
 		transfers: table[transfer]{s, "t"}, versionFiles: table[int64]{s, "v"}, lostPartTables: table[string]{s, "x"},
+		changed: table[difference]{s, "a"}, touched: table[bool]{s, "b"}, claimed: table[bool]{s, "e"}, probed: table[bool]{s, "f"},
+		loadedPages: table[Ref]{s, "g"}, expiredFiles: table[string]{s, "j"}, identities: table[knownVersion]{s, "i"},
 	}
-	// The source comes first, so that little can change between the snapshot and the reading of tags and locks.
+	// The source comes as early as it can, so that little changes between the snapshot and the reading of tags and locks.
 	for _, step := range []func(context.Context) error{
-		b.loadSource, b.checkConsistency, b.loadCatalog, b.loadJournal, b.displaceUnlisted, b.loadListings,
-		b.retirePlainFiles, b.planTransfers, b.prepareTransfers, b.runTransfers, b.writeCatalog,
+		b.loadJournal, b.chooseNames, b.loadCatalog, b.loadSource, b.checkConsistency, b.displaceUnlisted,
+		b.loadListings, b.findOwnedFiles, b.findContents, b.findExpiredFiles, b.probeNewPaths,
+		b.retirePlainFiles, b.planTransfers, b.searchLaterBuckets, b.prepareTransfers, b.runTransfers, b.writeCatalog,
 	} {
 		err := step(ctx)
 		if err == nil {
-			err = errors.Join(s.err(), ctx.Err())
+			err = errors.Join(s.err(), w.work.err(), ctx.Err())
 		}
 		if err != nil {
 			return Bucket{}, catalog{}, err
@@ -111,16 +138,17 @@ func (b *bucketRun) putLine(e Entry) {
 }
 
 // wantsPlainFile is false for a folder marker, which no file could stand for.
-func (b *bucketRun) wantsPlainFile(e Entry) bool {
-	return e.Latest && !b.encrypted && (e.Size > 0 || e.Name[len(e.Name)-1] != '/')
+func (r *Reader) wantsPlainFile(e Entry) bool {
+	return e.Latest && !r.encrypted && (e.Size > 0 || e.Name[len(e.Name)-1] != '/')
 }
 
 func (b *bucketRun) loadSource(ctx context.Context) error {
 	if b.source == nil {
 		return nil
 	}
+	b.source.listedBefore = b.unchanged
 	err := inParallel(ctx, parallelLookups, func(submit func(Entry) error) error {
-		return b.source.list(ctx, func(e Entry) error {
+		return b.listSource(ctx, func(e Entry) error {
 			if e.Latest && !e.DeleteMarker {
 				b.namer.announce(e.Name)
 			}
@@ -145,135 +173,86 @@ func (b *bucketRun) loadVersion(ctx context.Context, e Entry) error {
 			b.purged.Add(1)
 			return nil
 		}
-		e.File = b.fileOf(e)
+		e.File = b.chooseFile(e)
 		if e.PartTable, err = b.source.readPartTable(ctx, e); protocol.KindOf(err) == protocol.DataLost {
 			e.PartTable = nil
-			b.lostPartTables.put(e.key(), err.Error())
+			b.lostPartTables.put(e.contentKey(), err.Error())
 		} else if err != nil {
 			return fmt.Errorf("the table of parts of %s: %w", e.describe(), err)
 		}
-		b.objects.put(e.key(), Entry{
+		object := Entry{
 			Bucket: e.Bucket, Name: e.Name, VersionID: e.VersionID, LogVersion: e.LogVersion, Latest: e.Latest,
-			Modified: e.Modified, Size: e.Size, File: e.File,
-		})
+			Modified: e.Modified, Size: e.Size, File: e.File, Digest: e.Digest,
+		}
+		if e.Digest.IsZero() {
+			object.Metadata = map[string]string{protocol.ETagKey: e.Metadata[protocol.ETagKey]} // for hintOf
+		}
+		b.objects.put(e.contentKey(), object)
 	}
 	b.putLine(e)
 	b.count(func(p *Progress) { p.Versions++; p.Bytes += e.Size })
 	return nil
 }
 
-// isDamage reports whether a metadata file of the export is damaged or missing.
-func isDamage(err error) bool {
-	return protocol.KindOf(err) == protocol.Corrupt || protocol.KindOf(err) == protocol.NotFound || errors.Is(err, syscall.EIO)
-}
-
 func (b *bucketRun) loadCatalog(ctx context.Context) error {
 	var lastName string
-	for e, err := range b.entries(ctx, b.name, "") {
-		if isDamage(err) {
-			if err = b.dropDamagedPage(err, lastName); err == nil {
-				continue
+	read := b.pages.read
+	if b.full {
+		read = b.repairPage
+	}
+	err := b.walk(ctx, b.name, walker{
+		read: read, enters: b.coversPage,
+		skipped: func(p page) error {
+			b.unchanged += p.Summary.Versions
+			return nil
+		},
+		visited: func(p page) error {
+			b.loadedPages.put(p.SHA256, p.Ref)
+			return nil
+		},
+		entry: func(e Entry) error {
+			if n := len(b.newGaps); n > 0 && b.newGaps[n-1].Last == "" {
+				b.newGaps[n-1].Last = e.Name
 			}
-		}
-		if err != nil {
-			return err
-		}
-		if n := len(b.newGaps); n > 0 && b.newGaps[n-1].Last == "" {
-			b.newGaps[n-1].Last = e.Name
-		}
-		if lastName = e.Name; !b.manifest.Runs.need(e) {
-			continue
-		}
-		if b.putLine(e); e.SHA256 != "" {
-			b.checksums.put(e.key(), e.SHA256)
-		}
+			lastName = e.Name
+			b.loadEntry(e)
+			return nil
+		},
+		damaged: func(err error) error { return b.dropDamagedPage(err, lastName) },
+	})
+	b.count(func(p *Progress) { p.Versions, p.Incremental = b.unchanged, !b.full })
+	return err
+}
+
+func (b *bucketRun) loadEntry(e Entry) {
+	if !b.coversName(e.Name) {
 		if e.Path != "" {
-			b.owned.put(b.namer.fold(e.Path), ownedFile{Record: recordOf(e)})
+			b.namer.reserve(e.Path)
 		}
-	}
-	return nil
-}
-
-func (b *bucketRun) loadJournal(ctx context.Context) error {
-	for _, s := range b.journals[b.journal.folder] {
-		if s.base != b.journal.base {
-			if err := b.files.Remove(ctx, s.file); err != nil {
-				return err
-			}
-			continue
+		if e.Until == 0 {
+			b.unchanged++
 		}
-		records, err := b.readSegment(ctx, s)
-		if err != nil {
-			return err
+		return
+	}
+	if !b.runs.need(e) {
+		if !b.full && e.File != "" {
+			b.expiredFiles.put(e.File, e.File)
 		}
-		if b.journal.last = s.number; len(records) == 0 {
-			b.journalDamaged = true
-			b.warnf(b.name, "the journal file %s is damaged, so files of the interrupted run may be left over", s.file)
-		}
-		for _, r := range records {
-			b.owned.put(b.namer.fold(r.Path), ownedFile{Record: r, Journaled: true})
-		}
+		return
 	}
-	return nil
-}
-
-func (b *bucketRun) findOwned(file string) (f ownedFile, found bool) {
-	if f, found = b.owned.get(b.namer.fold(file)); f.Journaled && b.journalDamaged {
-		f.Record.SHA256 = ""
+	b.putLine(e)
+	if e.SHA256 == "" {
+		return
 	}
-	return f, found
-}
-
-func (b *bucketRun) loadListings(ctx context.Context) error {
-	for f, err := range b.files.List(ctx, versionsFolder+"/"+b.namer.root) {
-		if err != nil {
-			return err
-		}
-		b.versionFiles.put(f.Name, f.Size)
+	c := content{Record: recordOf(e), Modified: e.Modified, Suspect: e.Lost || b.verified.suspects > 0 && b.suspectsOf(b.name).has(e.contentKey())}
+	if e.isCurrent() {
+		c.Hint = hintOf(e)
+	} else if b.contents.has(e.contentKey()) {
+		return
 	}
-	if b.encrypted {
-		return nil
+	b.contents.put(e.contentKey(), c)
+	b.identities.put(identityOf(e), knownVersion{File: e.File, Digest: e.Digest})
+	if key := b.namer.fold(e.Path); e.Path != "" && (b.journal.last == 0 || !b.owned.has(key)) { // The journal is newer.
+		b.owned.put(key, ownedFile{Record: c.Record})
 	}
-	for f, err := range b.files.List(ctx, b.namer.root) {
-		if err == nil {
-			err = b.loadPlainFile(ctx, f)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (b *bucketRun) loadPlainFile(ctx context.Context, listed target.File) (err error) {
-	name, key := listed.Name, b.namer.fold(listed.Name)
-	f, isOwned := b.findOwned(name)
-	if isOwned && b.namer.portable {
-		_, repeated := b.plainFiles.get(key)
-		isOwned = !repeated
-	}
-	// Another spelling may be the target's name for the same file, or a second file. Another size may be that of a link.
-	if isOwned && (name != f.Record.Path || listed.Size != f.Record.Size) {
-		if listed, err = b.files.Stat(ctx, f.Record.Path); errors.Is(err, fs.ErrNotExist) {
-			isOwned = false
-		} else if err != nil {
-			return err
-		}
-	}
-	if isOwned {
-		f.Size, f.Modified = listed.Size, listed.Modified
-		b.plainFiles.put(key, f)
-		return nil
-	}
-	if b.namer.reserve(name); !b.hasUserFiles {
-		b.hasUserFiles = true
-		b.warnf(b.name, "the target has files that are not part of the export, such as %q; they stay as they are", name)
-	}
-	return nil
-}
-
-// hasVersionFile reports whether Entry.File exists, with a plausible size. Encryption adds to the size.
-func (b *bucketRun) hasVersionFile(file string, size int64) bool {
-	stored, found := b.versionFiles.get(file)
-	return found && (b.encrypted && stored > size || !b.encrypted && stored == size)
 }

@@ -17,11 +17,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// format is the number of the layout and of all JSON documents in it.
-const format = 1
+// The formats number the layout and all JSON documents in it. Release 0.5 knows only flatFormat, so treeFormat waits until
+// the cluster is at treeLevel, and cannot go back.
+const (
+	flatFormat, treeFormat = 1, 2
+	treeLevel              = 6
+)
 
 // manifest is the root of an export.
 type manifest struct {
+	// format is stored in manifestFile.
+	format int
 	// ID is random. It keys the hashes in file names, so that those of an encrypted export reveal nothing.
 	ID            string             `json:"id"`
 	Cluster       string             `json:"cluster"`
@@ -135,7 +141,7 @@ func checksum(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func wrapManifest(body []byte) []byte {
+func wrapManifest(format int, body []byte) []byte {
 	return fmt.Appendf(nil, `{"format":%d,"sha256":%q,"export":%s}`+"\n", format, checksum(body), body)
 }
 
@@ -144,16 +150,17 @@ var errNewerFormat = errors.New("upgrade this program")
 func parseManifest(data []byte) (m manifest, err error) {
 	var file manifestFile
 	switch err := json.Unmarshal(data, &file); {
-	case file.Format > format:
-		return m, fmt.Errorf("it has format %d, and this release reads format %d; %w", file.Format, format, errNewerFormat)
+	case file.Format > treeFormat:
+		return m, fmt.Errorf("it has format %d, and this release reads format %d; %w", file.Format, treeFormat, errNewerFormat)
 	case err != nil:
 		return m, err
-	case !bytes.Equal(data, wrapManifest(file.Export)):
+	case file.Format < flatFormat || !bytes.Equal(data, wrapManifest(file.Format, file.Export)):
 		return m, errChecksum
 	}
 	if err := json.Unmarshal(file.Export, &m); err != nil {
 		return m, err
 	}
+	m.format = file.Format
 	return m, m.check()
 }
 
@@ -168,7 +175,12 @@ func (m *manifest) check() error {
 		}
 		previous = run.Number
 	}
-	for bucket := range m.Catalogs {
+	for bucket, c := range m.Catalogs {
+		for _, p := range c.Pages {
+			if err := p.check(); err != nil {
+				return err
+			}
+		}
 		if err := protocol.CheckBucket(bucket); err != nil {
 			return err
 		}
@@ -181,7 +193,7 @@ func (m *manifest) check() error {
 	return nil
 }
 
-// files returns the metadata files that m refers to.
+// files returns the metadata files that m refers to directly.
 func (m *manifest) files() map[string]bool {
 	files := map[string]bool{}
 	for _, ref := range m.Runs.refs() {
@@ -189,7 +201,7 @@ func (m *manifest) files() map[string]bool {
 	}
 	for _, c := range m.Catalogs {
 		for _, p := range c.Pages {
-			files[p.File] = true
+			files[p.File], files[copyOf(p.File)] = true, true
 		}
 	}
 	return files

@@ -34,6 +34,8 @@ type namer struct {
 	// claims is keyed by fold. parents has the names that are also folders of other objects.
 	claims  table[claim]
 	parents table[bool]
+	// loadClaim, if set, reserves what occupies a path that claims lacks.
+	loadClaim func(file string)
 	// These skip repeated work for consecutive names in one folder.
 	lastParent, lastClaimed string
 }
@@ -105,6 +107,9 @@ func (n *namer) findPath(segments []string, mapsLast bool) string {
 func (n *namer) isFree(file string, isFolder bool) bool {
 	if isFolder && strings.HasPrefix(n.lastClaimed+"/", file+"/") {
 		return true
+	}
+	if n.loadClaim != nil && !n.claims.has(n.fold(file)) {
+		n.loadClaim(file)
 	}
 	c, taken := n.claims.get(n.fold(file))
 	return !taken || isFolder && c == claim{Path: file, Folder: true}

@@ -2,10 +2,8 @@ package export
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"io"
 	"path"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/draw"
 )
@@ -17,11 +15,18 @@ type transfer struct {
 	Exists bool `json:",omitempty"`
 }
 
-type move struct{ from, to string }
+// dateResolution is that of FAT.
+const dateResolution = 2 * time.Second
+
+type move struct {
+	from ownedFile
+	to   string
+}
 
 // retirePlainFiles moves the plain files of objects that are no longer current to their Entry.File.
 func (b *bucketRun) retirePlainFiles(ctx context.Context) error {
-	return inParallel(ctx, b.Parallel, func(submit func(move) error) error {
+	immovable := table[ownedFile]{b.scratch, "m"}
+	err := inParallel(ctx, b.Parallel, func(submit func(move) error) error {
 		return b.plainFiles.scan(func(f ownedFile) error {
 			to, err := b.placePlainFile(ctx, f)
 			if err == nil {
@@ -30,26 +35,59 @@ func (b *bucketRun) retirePlainFiles(ctx context.Context) error {
 			if to == "" || err != nil {
 				return err
 			}
-			return submit(move{f.Record.Path, to})
+			if err := b.beginJournal(ctx); err != nil {
+				return err
+			}
+			return submit(move{f, to})
 		})
-	}, func(ctx context.Context, m move) error { return b.files.Move(ctx, m.from, m.to) })
+	}, func(ctx context.Context, m move) error {
+		from := m.from.Record.Path
+		err := b.files.Move(ctx, from, m.to)
+		if isDamagedRead(err) { // An S3 store must read a file to move it.
+			if sum, err := b.hashFile(ctx, from); sum == "" && err == nil {
+				immovable.put(from, m.from)
+				return nil
+			}
+		}
+		if err == nil && m.to != m.from.Record.File {
+			b.warnf(b.name, "the file %q is damaged or was changed in the target, so it moves to %q; delete it there unless you need it", from, m.to)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return immovable.scan(b.giveUpPlainFile)
+}
+
+// giveUpPlainFile lets only the same content replace an unreadable file, because the target may yet recover it.
+func (b *bucketRun) giveUpPlainFile(f ownedFile) error {
+	r := f.Record
+	b.outcomes.put(r.contentKey(), outcome{})
+	if e, _ := b.objects.get(r.contentKey()); b.wantsPlainFile(e) {
+		b.unverified.put(b.namer.fold(r.Path), f)
+		b.countDamage()
+		b.warnf(b.name, "the target cannot read the file %q, so it is sent again", r.Path)
+		return nil
+	}
+	b.namer.reserve(r.Path)
+	b.warnf(b.name, "the target cannot read the file %q, which is no longer part of the export; if it recovers, move it to %q", r.Path, r.File)
+	return nil
 }
 
 // placePlainFile decides about one plain file, and returns the path to which it must move, if any.
 func (b *bucketRun) placePlainFile(ctx context.Context, f ownedFile) (to string, err error) {
 	r := f.Record
-	e, inSource := b.objects.get(r.key())
-	isNeeded := inSource
-	if !isNeeded {
-		_, isNeeded = b.checksums.get(r.key())
-	}
+	e, inSource := b.objects.get(r.contentKey())
+	c, inCatalog := b.contents.get(r.contentKey())
+	isNeeded := inSource || inCatalog
 	// Once the content has moved away, an interrupted run may have put anything in its place.
 	if r.SHA256 == "" || !isNeeded || b.hasVersionFile(r.File, r.Size) {
 		b.unverified.put(b.namer.fold(r.Path), f)
 		return "", nil
 	}
 	intact := f.Size == r.Size
-	if intact && !f.Journaled && f.Modified.After(b.manifest.Catalogs[b.name].Time) {
+	if intact && (c.Suspect || b.mayBeEdited(f, c)) {
 		sum, err := b.hashFile(ctx, r.Path)
 		if err != nil {
 			return "", err
@@ -58,30 +96,22 @@ func (b *bucketRun) placePlainFile(ctx context.Context, f ownedFile) (to string,
 	}
 	switch {
 	case !intact:
-		to = displacedFolder + "/" + mapSegment(path.Base(r.Path), string(draw.IDBytes()))
-		b.warnf(b.name, "the file %q was changed in the target, so it moves to %q; delete it there unless you need it", r.Path, to)
-		return to, nil
+		return displacedFolder + "/" + mapSegment(path.Base(r.Path), string(draw.IDBytes())), nil
 	case inSource && b.wantsPlainFile(e):
 		b.namer.reserve(r.Path)
-		b.outcomes.put(r.key(), outcome{Stored: Stored{Path: r.Path, SHA256: r.SHA256}})
+		b.outcomes.put(r.contentKey(), outcome{Stored: Stored{Path: r.Path, SHA256: r.SHA256}})
 		return "", nil
 	}
-	b.outcomes.put(r.key(), outcome{Stored: Stored{SHA256: r.SHA256}})
+	b.outcomes.put(r.contentKey(), outcome{Stored: Stored{SHA256: r.SHA256}})
 	return r.File, nil
 }
 
-// hashFile returns "" for a file that cannot be decrypted.
-func (b *bucketRun) hashFile(ctx context.Context, file string) (string, error) {
-	hash := sha256.New()
-	f, err := b.files.Open(ctx, file)
-	if err == nil {
-		defer f.Close()
-		_, err = io.Copy(hash, f)
+// mayBeEdited goes by dates. Only Stat returns the object's date in every target.
+func (b *bucketRun) mayBeEdited(f ownedFile, c content) bool {
+	if b.full {
+		return !f.Journaled && f.Modified.After(b.previous.Time)
 	}
-	if isUndecryptable(err) {
-		return "", nil
-	}
-	return hex.EncodeToString(hash.Sum(nil)), err
+	return !f.Journaled && f.Modified.Sub(c.Modified) > dateResolution
 }
 
 // checksumAtFile returns the checksum of e if e.File is known to hold its content, and otherwise "".
@@ -92,13 +122,21 @@ func (b *bucketRun) checksumAtFile(e Entry) string {
 	if f, journaled := b.findOwned(e.File); journaled {
 		return f.Record.SHA256
 	}
-	sum, _ := b.checksums.get(e.key())
-	return sum
+	c, _ := b.contents.get(e.contentKey())
+	return c.Record.SHA256
 }
 
 func (b *bucketRun) planTransfers(ctx context.Context) error {
+	var failed error
+	if !b.full {
+		b.namer.loadClaim = func(file string) {
+			if failed == nil {
+				failed = b.loadClaim(ctx, file)
+			}
+		}
+	}
 	return b.objects.scan(func(e Entry) error {
-		if _, done := b.outcomes.get(e.key()); done {
+		if done, _ := b.outcomes.get(e.contentKey()); done.SHA256 != "" {
 			return ctx.Err()
 		}
 		if b.wantsPlainFile(e) {
@@ -106,17 +144,23 @@ func (b *bucketRun) planTransfers(ctx context.Context) error {
 				b.count(func(p *Progress) { p.Mapped++ })
 			}
 		}
+		if isDamage(failed) {
+			return damagedCatalogError(failed)
+		} else if failed != nil {
+			return failed
+		}
 		t, key := transfer{Entry: e}, b.namer.fold(e.Location())
 		if e.Path != "" {
 			f, _ := b.unverified.get(key)
 			t.Exists = f.Record.Path == e.Path && f.Size == e.Size
 		} else if sum := b.checksumAtFile(e); sum != "" {
-			b.outcomes.put(e.key(), outcome{Stored: Stored{SHA256: sum}})
+			b.outcomes.put(e.contentKey(), outcome{Stored: Stored{SHA256: sum}})
 			return ctx.Err()
 		} else {
 			t.Exists = b.hasVersionFile(e.File, e.Size)
 		}
-		if _, exported := b.checksums.get(e.key()); exported && !t.Exists && !b.hasVersionFile(e.File, e.Size) {
+		if b.contents.has(e.contentKey()) && !t.Exists && !b.hasVersionFile(e.File, e.Size) {
+			b.countDamage()
 			b.warnf(b.name, "the file of %s is missing or damaged in the target, so it is sent again", e.describe())
 		}
 		b.transfers.put(key, t)
@@ -134,6 +178,9 @@ func (b *bucketRun) prepareTransfers(ctx context.Context) error {
 				return nil
 			}
 			if !synced { // The move that has made this file redundant may not be durable yet.
+				if err := b.beginJournal(ctx); err != nil {
+					return err
+				}
 				if err := b.files.Sync(ctx); err != nil {
 					return err
 				}
@@ -146,6 +193,9 @@ func (b *bucketRun) prepareTransfers(ctx context.Context) error {
 		return err
 	}
 	err = b.transfers.scan(func(t transfer) error {
+		if err := b.beginJournal(ctx); err != nil {
+			return err
+		}
 		intent := record{Bucket: b.name, Path: t.Entry.Location()}
 		if f, _ := b.owned.get(b.namer.fold(intent.Path)); f.Record == intent {
 			return nil

@@ -18,6 +18,13 @@ type Progress struct {
 	Bytes     int64 `json:"bytes"`
 	Sent      int64 `json:"sent"`
 	SentBytes int64 `json:"sent_bytes"`
+	// Reused counts the files that the target has copied or linked from content that it had.
+	Reused int64 `json:"reused,omitempty"`
+	// Verified and VerifiedBytes count the files of earlier runs that this run has read.
+	Verified      int64 `json:"verified,omitempty"`
+	VerifiedBytes int64 `json:"verified_bytes,omitempty"`
+	// Incremental means that the run has looked only at the names that have changed.
+	Incremental bool `json:"incremental,omitempty"`
 	// Mapped counts the new plain files whose path is not their object's name.
 	Mapped int64 `json:"mapped"`
 	// AttributesUnchecked means that no change feed shows whether tags, ACLs or locks are newer than the snapshot.

@@ -140,12 +140,14 @@ func (r *Reader) Versions(ctx context.Context, run Run, bucket, prefix string) i
 // Contents iterates over the object versions of all kept runs, with one entry for each. Errors are as in Versions.
 func (r *Reader) Contents(ctx context.Context, bucket string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		var last string
+		var files distinctFiles
+		runs := r.manifest.runsOf(bucket)
 		for e, err := range r.followEntries(ctx, r.manifest.Runs, bucket, "") {
-			if err == nil && (e.DeleteMarker || e.File == last || !r.manifest.Runs.need(e) || !r.newest().manifest.Runs.need(e)) {
+			hasExpired := !runs.need(e) || r.newest() != r && !r.newest().manifest.runsOf(bucket).need(e)
+			if err == nil && (e.DeleteMarker || hasExpired || !files.add(e)) {
 				continue
 			}
-			if last = e.File; !yield(e, err) {
+			if !yield(e, err) {
 				return
 			}
 		}

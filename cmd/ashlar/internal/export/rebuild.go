@@ -40,11 +40,16 @@ func (runs runList) gaps(c catalog) []gap {
 	return slices.DeleteFunc(slices.Clone(c.Gaps), func(g gap) bool { return len(runs) == 0 || g.Until <= runs[0].Number })
 }
 
+func damagedCatalogError(damage error) error {
+	return bucketError{fmt.Errorf("%w, and it has no intact second copy; put an intact copy back, or export once with --rebuild-catalog, "+
+		"after which earlier runs cannot restore the versions that this file lists", damage)}
+}
+
 // dropDamagedPage needs the operator's consent, because an intact copy of the file is of no use afterwards.
 func (b *bucketRun) dropDamagedPage(damage error, after string) error {
+	b.countDamage()
 	if !b.RebuildCatalog {
-		return bucketError{fmt.Errorf("%w; put an intact copy back, or export once with --rebuild-catalog, "+
-			"after which earlier runs cannot restore the versions that this file lists", damage)}
+		return damagedCatalogError(damage)
 	}
 	b.warnf(b.name, "%v; it is rebuilt from the cluster, and earlier runs cannot restore the versions that it listed", damage)
 	if n := len(b.newGaps); n == 0 || b.newGaps[n-1].Last != "" {

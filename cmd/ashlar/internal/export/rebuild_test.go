@@ -3,26 +3,20 @@ package export
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// pageStart returns a name that begins a catalog file.
-func pageStart(prefix string) string {
-	for i := 0; ; i++ {
-		if name := prefix + strconv.Itoa(i); xxhash.Sum64String(name)%averagePageNames == 0 {
-			return name
-		}
-	}
+func (w *world) destroyPage(p page) {
+	check(os.WriteFile(w.path(p.File), nil, 0o600))
+	check(os.Remove(w.path(copyOf(p.File))))
 }
 
 func TestRebuildCatalog(t *testing.T) {
 	w := newWorld(t)
-	for _, name := range []string{"a", "deleted", pageStart("m"), "z"} {
+	w.cfg.tuning.pageSize = tinyPages
+	for _, name := range []string{"a", "deleted", "m", "z"} {
 		w.put("plain/"+name, "1")
 	}
 	w.export()
@@ -30,7 +24,7 @@ func TestRebuildCatalog(t *testing.T) {
 	w.put("plain/a", "2")
 	w.export()
 	w.delete("plain/deleted")
-	check(os.WriteFile(w.path(w.open().manifest.Catalogs["plain"].Pages[0].File), nil, 0o600))
+	w.destroyPage(w.pages("plain")[0])
 	w.expectProblems(&faulty{}, 2)
 	w.expectNotice("--rebuild-catalog")
 

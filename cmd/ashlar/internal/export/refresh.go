@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"reflect"
 	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -24,8 +25,7 @@ func (r *Reader) refresh(ctx context.Context) *Reader {
 	r.refreshing.Lock()
 	defer r.refreshing.Unlock()
 	now, known := &Reader{files: r.files, encrypted: r.encrypted}, r.newest().manifest
-	if now.loadManifest(ctx) == nil && now.manifest.ID == known.ID &&
-		(now.manifest.Runs.last().Number != known.Runs.last().Number || len(now.manifest.Runs) != len(known.Runs)) {
+	if now.loadManifest(ctx) == nil && now.manifest.ID == known.ID && !reflect.DeepEqual(now.manifest, known) {
 		r.refreshed.Store(now)
 	}
 	return r.newest()
@@ -63,12 +63,12 @@ func (r *Reader) followEntries(ctx context.Context, runs runList, bucket, prefix
 				yield(Entry{}, r.expiredError())
 				return
 			}
-			for _, g := range runs.gaps(view.manifest.Catalogs[bucket]) {
+			for _, g := range (&manifest{Runs: runs}).runsOf(bucket).gaps(view.manifest.Catalogs[bucket]) {
 				if g.overlaps(prefix) && !yield(Entry{}, g.asError(bucket)) {
 					return
 				}
 			}
-			for e, err := range view.entries(ctx, bucket, max(prefix, resume.Name)) {
+			for e, err := range view.entries(ctx, bucket, max(prefix, resume.Name), prefix) {
 				if replaced = isDamage(err) && r.refresh(ctx) != view; replaced {
 					break
 				}
@@ -92,8 +92,8 @@ func (r *Reader) refreshEntry(ctx context.Context, e Entry) (Entry, error) {
 	if view == r {
 		return e, nil
 	}
-	for now, err := range view.entries(ctx, e.Bucket, e.Name) {
-		if err != nil || now.key() == e.key() && view.manifest.Runs.need(now) {
+	for now, err := range view.entries(ctx, e.Bucket, e.Name, e.Name) {
+		if err != nil || now.key() == e.key() && view.manifest.runsOf(e.Bucket).need(now) {
 			return now, err
 		}
 		if now.Name != e.Name {

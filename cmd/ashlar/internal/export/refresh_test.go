@@ -10,7 +10,8 @@ import (
 
 func TestCommitDuringARead(t *testing.T) {
 	w := newWorld(t)
-	second := pageStart("m")
+	w.cfg.tuning.pageSize = pageSize{entries: 1, index: 2, maxBytes: 1}
+	const second = "m"
 	for _, name := range []string{"a", "a", second} {
 		w.put("versioned/"+name, name)
 	}

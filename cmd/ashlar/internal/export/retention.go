@@ -107,7 +107,7 @@ func (r *Reader) findLastReadable(ctx context.Context, bucket string, earlier ru
 		}
 		readable, isUnreadable = readable[:0], false
 	}
-	for e, err := range r.entries(ctx, bucket, "") {
+	for e, err := range r.entriesOfIncompleteNames(ctx, bucket) {
 		if err != nil {
 			return nil, err
 		}

@@ -50,6 +50,13 @@ func (t table[V]) get(key string) (v V, found bool) {
 	return v, found
 }
 
+func (t table[V]) has(key string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, found := t.rows.Get([]byte(t.prefix + key))
+	return found
+}
+
 func (t table[V]) scan(fn func(V) error) (err error) {
 	t.rows.Scan([]byte(t.prefix), func(_, value []byte) bool {
 		var v V

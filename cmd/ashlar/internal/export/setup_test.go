@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ func check(err error) {
 	}
 }
 
+var errRotten = protocol.Errorf(protocol.Unavailable, "the target has failed 6 times")
+
 var errInjected = errors.New("injected failure")
 
 // faulty is a real folder whose operations fail from the operation failAt on. It tracks durability instead of syncing.
@@ -45,12 +48,16 @@ type faulty struct {
 	// takesEffect lets the failing operation happen, a move only halfway, as in S3. once lets later operations work.
 	takesEffect, once bool
 	refuse            func(name string) error
-	afterSnapshot     func()
+	// unlisted is the prefix of the files that listings omit, and rotten a file that fails as in MinIO.
+	unlisted, rotten string
+	afterSnapshot    func()
 
 	mu       sync.Mutex
 	count    int
 	sent     []string
 	unsynced []string
+	written  int64
+	listed   atomic.Int64
 }
 
 func (f *faulty) do(op func(failing bool) error) error {
@@ -84,6 +91,7 @@ func (f *faulty) Put(ctx context.Context, file target.File, r io.Reader) error {
 		if err == nil {
 			err = f.Target.Put(ctx, file, r)
 		}
+		f.written += file.Size
 		if err == nil && !durable {
 			f.unsynced = append(f.unsynced, file.Name)
 		}
@@ -96,6 +104,9 @@ func (f *faulty) Put(ctx context.Context, file target.File, r io.Reader) error {
 
 func (f *faulty) Move(ctx context.Context, from, to string) error {
 	return f.do(func(failing bool) error {
+		if from == f.rotten {
+			return errRotten
+		}
 		if !failing {
 			return f.Target.Move(ctx, from, to)
 		}
@@ -105,6 +116,17 @@ func (f *faulty) Move(ctx context.Context, from, to string) error {
 		}
 		defer r.Close()
 		return f.Target.Put(ctx, target.File{Name: to, Size: target.UnknownSize}, r)
+	})
+}
+
+func (f *faulty) Copy(ctx context.Context, from string, to target.File) error {
+	return f.do(func(bool) error {
+		if f.refuse != nil {
+			if err := f.refuse(to.Name); err != nil {
+				return err
+			}
+		}
+		return f.Target.Copy(ctx, from, to)
 	})
 }
 
@@ -120,6 +142,9 @@ func (f *faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := f.step(); err != nil {
 		return nil, err
 	}
+	if name == f.rotten {
+		return nil, errRotten
+	}
 	return f.Target.Open(ctx, name)
 }
 
@@ -134,7 +159,14 @@ func (f *faulty) List(ctx context.Context, folder string) iter.Seq2[target.File,
 	if err := f.step(); err != nil {
 		return func(yield func(target.File, error) bool) { yield(target.File{}, err) }
 	}
-	return f.Target.List(ctx, folder)
+	return func(yield func(target.File, error) bool) {
+		for file, err := range f.Target.List(ctx, folder) {
+			f.listed.Add(1)
+			if (f.unlisted == "" || !strings.HasPrefix(file.Name, f.unlisted)) && !yield(file, err) {
+				return
+			}
+		}
+	}
 }
 
 // cutPower fills the files that no sync has covered with zeros.
@@ -212,7 +244,12 @@ func (w *world) call(run func(context.Context, Config) (Result, error), f *fault
 // export runs an export that must succeed, checks all kept runs, and returns the content files that it has sent.
 func (w *world) export() []string {
 	w.Helper()
-	f, before := &faulty{}, w.live()
+	return w.exportTo(&faulty{})
+}
+
+func (w *world) exportTo(f *faulty) []string {
+	w.Helper()
+	before := w.live()
 	result := w.expectProblems(f, 0)
 	w.states[result.Run] = before
 	w.checkRuns()
@@ -348,6 +385,9 @@ func (w *world) checkNoLeaks() {
 	want := r.manifest.files()
 	want[r.withSuffix(manifestPath)], want[copyOf(r.withSuffix(manifestPath))] = true, true
 	for _, bucket := range r.Catalogs() {
+		for _, p := range w.pages(bucket) {
+			want[p.File], want[copyOf(p.File)] = true, true
+		}
 		for e, err := range r.Contents(w.Context(), bucket) {
 			check(err)
 			want[e.Location()] = true
@@ -356,4 +396,22 @@ func (w *world) checkNoLeaks() {
 	}
 	w.equal("files", want, w.files())
 	w.equal("temporary files", 0, len(must(os.ReadDir(w.cfg.TempDir))))
+}
+
+// tinyPages makes a deep tree of a few names, and spreads a name with many versions over several pages.
+var tinyPages = pageSize{entries: 2, index: 2, maxBytes: 3000}
+
+// beIncremental also turns verification off, which could hide what the comparison has missed.
+func (w *world) beIncremental() {
+	w.cfg.tuning, w.cfg.VerifyPercent = tuning{pageSize: tinyPages, prefersIncremental: true}, new(0.0)
+}
+
+// pages returns all pages of a catalog, each after those below it.
+func (w *world) pages(bucket string) (pages []page) {
+	r := w.open()
+	check(r.walk(w.Context(), bucket, walker{read: r.readPage, visited: func(p page) error {
+		pages = append(pages, p)
+		return nil
+	}}))
+	return pages
 }

@@ -25,6 +25,8 @@ const maxPartTable = 1 << 20
 
 // source reads one bucket as of a snapshot. A snapshot has only the current objects, so noncurrent versions, delete
 // markers and locks come from the live bucket, limited to the versions that were written before the snapshot.
+//
+// A cluster that is full or read-only takes no snapshot. Everything comes from the live bucket then.
 type source struct {
 	client    *client.Client
 	bucket    string
@@ -65,9 +67,34 @@ func (s *source) entryOf(o client.Object, latest, marker bool) Entry {
 	}
 }
 
+func (s *source) hasSnapshot() bool { return s.snapshot.Name != "" }
+
+// nameRange limits a listing. Empty fields are no limit.
+type nameRange struct {
+	prefix, after, through string
+	// count is the expected number of names.
+	count int
+}
+
+func (r nameRange) reaches(name string) bool { return r.through == "" || name <= r.through }
+
+// options asks for pages that end soon after the range.
+func (r nameRange) options(rowsPerName int) []client.Option {
+	options := []client.Option{client.WithPrefix(r.prefix), client.StartAfter(r.after)}
+	if r.count > 0 {
+		options = append(options, client.WithPageSize(min((r.count+1)*rowsPerName, protocol.MaxListPage)))
+	}
+	return options
+}
+
 // list calls emit for each version and delete marker, by name. The entries lack what describe adds.
-func (s *source) list(ctx context.Context, emit func(Entry) error) error {
-	next, stop := iter.Pull2(s.client.List(ctx, s.bucket, client.At(s.snapshot.At)))
+func (s *source) list(ctx context.Context, names nameRange, emit func(Entry) error) error {
+	const usualVersions = 16
+	options := names.options(1)
+	if s.hasSnapshot() {
+		options = append(options, client.At(s.snapshot.At))
+	}
+	next, stop := iter.Pull2(s.client.List(ctx, s.bucket, options...))
 	defer stop()
 	var latest Entry
 	current, err, more := next()
@@ -81,9 +108,12 @@ func (s *source) list(ctx context.Context, emit func(Entry) error) error {
 		return err
 	}
 	if !s.versioned {
-		return emitCurrent("")
+		return emitCurrent(names.through)
 	}
-	for v, err := range s.client.ListVersions(ctx, s.bucket) {
+	for v, err := range s.client.ListVersions(ctx, s.bucket, names.options(usualVersions)...) {
+		if err == nil && !names.reaches(v.Name) {
+			break
+		}
 		if err == nil {
 			err = emitCurrent(v.Name)
 		}
@@ -109,7 +139,7 @@ func (s *source) list(ctx context.Context, emit func(Entry) error) error {
 			return err
 		}
 	}
-	return emitCurrent("")
+	return emitCurrent(names.through)
 }
 
 func (s *source) time() time.Time { return s.snapshot.Created.UTC() }
@@ -119,13 +149,13 @@ func byPosition(e Entry) client.Option {
 	return client.WithVersionID(protocol.PositionOf(e.LogVersion))
 }
 
-// stat reports purged for a noncurrent version that was permanently deleted after the listing.
+// stat reports purged for a version that no snapshot holds, and that was permanently deleted after the listing.
 func (s *source) stat(ctx context.Context, e Entry) (o client.Object, purged bool, err error) {
-	if s.versioned {
+	if s.versioned || !s.hasSnapshot() {
 		if o, err = s.client.Stat(ctx, s.bucket, e.Name, byPosition(e)); !errors.Is(err, client.ErrNotFound) {
 			return o, false, err
 		}
-		if !e.Latest {
+		if !e.Latest || !s.hasSnapshot() {
 			return o, true, nil
 		}
 	}
@@ -178,7 +208,7 @@ func (s *source) fetchPartTable(ctx context.Context, name string) ([]byte, error
 
 func (s *source) open(ctx context.Context, e Entry) (*client.Reader, error) {
 	which := byPosition(e)
-	if e.Latest {
+	if e.Latest && s.hasSnapshot() {
 		which = client.At(s.snapshot.At)
 	}
 	return s.client.Get(ctx, s.bucket, e.Name, which, client.Ciphertext())

@@ -58,7 +58,7 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 		}
 	}
 	if err == nil {
-		b.outcomes.put(e.key(), outcome{Stored: e.Stored})
+		b.outcomes.put(e.contentKey(), outcome{Stored: e.Stored})
 		return b.journal.add(ctx, recordOf(e))
 	}
 	read, unreadable := errors.AsType[readError](err)
@@ -76,14 +76,14 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 			return bucketError{failed}
 		case purged:
 			b.purged.Add(1)
-			b.outcomes.put(e.key(), outcome{Purged: true})
+			b.outcomes.put(e.contentKey(), outcome{Purged: true})
 			return nil
 		case protocol.KindOf(read.error) != protocol.DataLost && b.unavailable.Add(1) > maxUnavailable:
 			return bucketError{fmt.Errorf("more than %d reads have failed; run `ashlar doctor`: %w", maxUnavailable, read.error)}
 		}
 	}
 	b.problemf(b.name, "cannot copy %s: %v", e.describe(), err)
-	b.outcomes.put(e.key(), outcome{Stored: Stored{Unreadable: err.Error()}})
+	b.outcomes.put(e.contentKey(), outcome{Stored: Stored{Unreadable: err.Error()}})
 	return nil
 }
 
@@ -94,14 +94,14 @@ func (b *bucketRun) send(ctx context.Context, e Entry, exists bool) (string, err
 		if err != nil {
 			return "", err
 		}
-		sum, err := b.readContent(ctx, e, func(r *contentReader) error {
-			_, err := io.Copy(io.Discard, r)
-			return err
-		})
+		sum, err := b.hashSource(ctx, e)
 		if err != nil || sum == stored {
 			b.count(func(p *Progress) { p.PendingBytes -= e.Size })
 			return sum, err
 		}
+	}
+	if sum, err := b.copyInTarget(ctx, e); sum != "" || err != nil {
+		return sum, err
 	}
 	sum, err := b.readContent(ctx, e, func(r *contentReader) error {
 		r.progress = func(n int64) { b.count(func(p *Progress) { p.PendingBytes -= n }) }
@@ -111,6 +111,13 @@ func (b *bucketRun) send(ctx context.Context, e Entry, exists bool) (string, err
 		b.count(func(p *Progress) { p.Sent++; p.SentBytes += e.Size })
 	}
 	return sum, err
+}
+
+func (b *bucketRun) hashSource(ctx context.Context, e Entry) (string, error) {
+	return b.readContent(ctx, e, func(r *contentReader) error {
+		_, err := io.Copy(io.Discard, r)
+		return err
+	})
 }
 
 // readContent calls consume again, with the content from its start, if the cluster fails in between.

@@ -50,6 +50,8 @@ type Config struct {
 	RebuildCatalog bool
 	// PortableNames makes a new export map names for Windows and macOS, even if the target could hold them.
 	PortableNames bool
+	// VerifyPercent is the share of the stored files that the run reads and repairs. nil means DefaultVerifyPercent.
+	VerifyPercent *float64
 	// Parallel is DefaultParallel if it is zero.
 	Parallel int
 	// TempDir takes intermediate results. If it is empty, they stay in memory.
@@ -59,6 +61,8 @@ type Config struct {
 	// Progress and Notice may be nil. Their calls never overlap.
 	Progress func(Progress)
 	Notice   func(Notice)
+
+	tuning tuning
 }
 
 // writer is one run. Its Reader has the committed manifest.
@@ -86,6 +90,14 @@ type writer struct {
 	targetFull error
 	shrunk     []*pb.ShrunkBucket
 
+	featureLevel uint32
+	// work holds the intermediate results that outlast a bucket.
+	work    *scratch
+	removed *removedObjects
+	// size is the result of measureExport, and verified that of verifyShare for the current bucket.
+	size     *summary
+	verified scrubResult
+
 	mu           sync.Mutex
 	progress     Progress
 	reported     time.Time
@@ -99,6 +111,9 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	w.work = newScratch(w.TempDir)
+	defer w.work.close()
+	w.removed = newRemovedObjects(w.work)
 	err = w.recordOutcome(ctx, w.write(ctx, status))
 	return w.result, err
 }
@@ -156,7 +171,17 @@ func newWriter(ctx context.Context, cfg Config) (*writer, *pb.ClusterStatus, err
 	cfg.Parallel = cmp.Or(cfg.Parallel, DefaultParallel)
 	cfg.Buckets = slices.Compact(slices.Sorted(slices.Values(cfg.Buckets)))
 	status, err := cfg.Client.Status(ctx)
-	return &writer{Config: cfg, buckets: map[string]Bucket{}, catalogs: map[string]catalog{}, updated: map[string]bool{}}, status, err
+	return &writer{
+		Config: cfg, featureLevel: status.GetFeatureLevel(), buckets: map[string]Bucket{}, catalogs: map[string]catalog{}, updated: map[string]bool{},
+	}, status, err
+}
+
+// format returns the format that the run writes.
+func (w *writer) format() int {
+	if w.featureLevel >= treeLevel {
+		return treeFormat
+	}
+	return max(w.manifest.format, flatFormat)
 }
 
 func (w *writer) checkClearText(clusterEncrypts bool) error {
@@ -290,12 +315,13 @@ func (w *writer) putRunFile(ctx context.Context, data []byte) (Ref, error) {
 }
 
 func (w *writer) commit(ctx context.Context, next manifest) error {
+	next.format = w.format()
 	body, err := json.Marshal(next)
 	if err == nil {
 		err = w.files.Sync(ctx)
 	}
 	if err == nil {
-		err = w.putWithCopy(ctx, w.withSuffix(manifestPath), wrapManifest(body))
+		err = w.putWithCopy(ctx, w.withSuffix(manifestPath), wrapManifest(next.format, body))
 	}
 	if err == nil {
 		w.manifest, w.result.Run, w.result.KeptRuns = next, next.Runs.last().Number, len(next.Runs)

@@ -39,9 +39,11 @@ func (w *world) latestEntry(bucket, name string) (latest Entry) {
 	return latest
 }
 
-func (w *world) putMany(count, step int, content string) {
+func (w *world) putMany(count, step int, content string) { w.putRange(0, count, step, content) }
+
+func (w *world) putRange(first, end, step int, content string) {
 	check(inParallel(w.Context(), 64, func(submit func(int) error) (err error) {
-		for i := 0; i < count && err == nil; i++ {
+		for i := first; i < end && err == nil; i++ {
 			err = submit(i * step)
 		}
 		return err
@@ -94,7 +96,7 @@ func TestChangesAfterTheSnapshot(t *testing.T) {
 	w.put("versioned/replaced", "22")
 	w.put("versioned/new", "22")
 	var got []string
-	check(from.list(w.Context(), func(e Entry) error {
+	check(from.list(w.Context(), nameRange{}, func(e Entry) error {
 		if !e.DeleteMarker {
 			must(from.describe(w.Context(), &e))
 		}
@@ -175,10 +177,10 @@ func TestChangesInTheTarget(t *testing.T) {
 	w.expectNotice(`"plain/lost" cannot be restored`)
 	w.expectProblems(&faulty{}, 0)
 
-	page := w.open().manifest.Catalogs["plain"].Pages[0].File
-	check(os.WriteFile(w.path(page), nil, 0o600))
+	page := w.open().manifest.Catalogs["plain"].Pages[0]
+	w.destroyPage(page)
 	w.expectProblems(&faulty{}, 1)
-	w.expectNotice(page)
+	w.expectNotice(page.File)
 	check(os.Remove(w.path(manifestPath)))
 	check(os.Remove(w.path(copyOf(manifestPath))))
 	w.expectRefusal("manifest.json is missing")

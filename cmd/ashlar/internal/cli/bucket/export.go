@@ -56,6 +56,8 @@ func ExportCommand(a *app.App) *cobra.Command {
 			switch {
 			case cfg.Parallel < 1 || cfg.Parallel > maxExportParallel:
 				return protocol.Errorf(protocol.InvalidArgument, "--parallel must be from 1 to %d, not %d", maxExportParallel, cfg.Parallel)
+			case !(*cfg.VerifyPercent >= 0 && *cfg.VerifyPercent <= 100):
+				return protocol.Errorf(protocol.InvalidArgument, "--verify must be a percentage from 0 to 100, not %v", *cfg.VerifyPercent)
 			case cmd.Flags().Changed("bucket") && len(cfg.Buckets) == 0:
 				return protocol.Errorf(protocol.InvalidArgument, "--bucket must not be empty; leave it out to export all buckets")
 			case pruneOnly && len(cfg.Buckets) > 0:
@@ -99,6 +101,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&cfg.RebuildCatalog, "rebuild-catalog", false, "rebuild damaged catalog files from the cluster; earlier runs lose the versions in them")
 	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
 	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
+	cfg.VerifyPercent = flags.Float64("verify", export.DefaultVerifyPercent, "read this `percent` of the stored files, and send damaged ones again")
 	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
 	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
 	cmd.AddCommand(exportRunsCommand(a), exportListCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
@@ -146,6 +149,8 @@ func runExport(ctx context.Context, a *app.App, cfg export.Config, pruneOnly boo
 			printExportedBucket(a, p)
 		case p.Pending > 0:
 			status.Setf("%s: sent %s, %d to go (%s)", p.Bucket, text.Count(p.Sent, "file"), p.Pending, text.Size(uint64(p.PendingBytes)))
+		case p.Versions == 0 && p.Verified > 0:
+			status.Setf("%s: verified %s (%s)", p.Bucket, text.Count(p.Verified, "file"), text.Size(uint64(p.VerifiedBytes)))
 		default:
 			status.Setf("%s: comparing %s", p.Bucket, text.Count(p.Versions, "version"))
 		}
@@ -193,6 +198,12 @@ func printExportedBucket(a *app.App, p export.Progress) {
 		p.Bucket, text.Count(p.Versions, "version"), text.Size(uint64(p.Bytes)), text.Count(p.Sent, "file"), text.Size(uint64(p.SentBytes)))
 	if p.Mapped > 0 {
 		line += fmt.Sprintf(", %d under a mapped name", p.Mapped)
+	}
+	if p.Reused > 0 {
+		line += fmt.Sprintf(", copied %d within the target", p.Reused)
+	}
+	if p.Verified > 0 {
+		line += fmt.Sprintf(", verified %d (%s)", p.Verified, text.Size(uint64(p.VerifiedBytes)))
 	}
 	if p.AttributesUnchecked {
 		line += "; tags, ACLs and locks may be newer than the snapshot (no change feed to check them)"

@@ -225,9 +225,12 @@ func testEarlierRunIntoAnotherBucket(b *bed) {
 func testDamagedCatalog(b *bed) {
 	b.put(b.from, "a", "1")
 	b.export()
-	pages, err := filepath.Glob(filepath.Join(b.folder, ".ashlar", "catalog", b.bucket, "*"))
+	pages, err := filepath.Glob(filepath.Join(b.folder, ".ashlar", "catalog", b.bucket, "*.jsonl"))
 	b.must(nil, err)
 	b.flipBit(pages[0])
+	b.expectDamage("its other copy is intact")
+	b.expectImport(Config{DryRun: true}, 1)
+	b.flipBit(filepath.Join(filepath.Dir(pages[0]), "copy", filepath.Base(pages[0])))
 	b.expectDamage(filepath.Base(pages[0]))
 	b.expectImport(Config{}, 0, filepath.Base(pages[0]), "only operators")
 }

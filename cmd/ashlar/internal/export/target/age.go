@@ -32,11 +32,14 @@ func ReadKeys(identityFile string, moreRecipients []string) (*Keys, error) {
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--age-identity: %v", err)
 	}
-	k := &Keys{PublicKeys: slices.Clone(moreRecipients)}
+	// Keys that were pasted from a password manager often have spaces around them, which age refuses.
+	k, lines := &Keys{PublicKeys: trimEach(moreRecipients)}, trimEach(strings.Split(string(text), "\n"))
 	// Errors of the parsers are left out, because they may quote a secret.
-	if k.Identities, err = age.ParseIdentities(strings.NewReader(string(text))); err != nil {
+	if k.Identities, err = age.ParseIdentities(strings.NewReader(strings.Join(lines, "\n"))); err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument,
-			"--age-identity: %s must hold an age identity without a passphrase; `age-keygen -o FILE` makes one", protocol.Quote(identityFile))
+			"--age-identity: %s must hold an age identity without a passphrase: a line that begins with AGE-SECRET-KEY-. "+
+				"An existing export opens only with its own key, so check the file for typing errors. For a new export, `age-keygen -o FILE` makes one",
+			protocol.Quote(identityFile))
 	}
 	for _, identity := range k.Identities {
 		switch identity := identity.(type) {
@@ -53,6 +56,13 @@ func ReadKeys(identityFile string, moreRecipients []string) (*Keys, error) {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--age-recipient must be a public key that begins with age1, as `age-keygen -y FILE` prints it")
 	}
 	return k, nil
+}
+
+func trimEach(lines []string) (trimmed []string) {
+	for _, line := range lines {
+		trimmed = append(trimmed, strings.TrimSpace(line))
+	}
+	return trimmed
 }
 
 type encrypted struct {

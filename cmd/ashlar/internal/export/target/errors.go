@@ -17,11 +17,14 @@ var (
 	ErrBadName       = errors.New("the target cannot hold the name")
 	ErrWrongIdentity = errors.New("no age identity opens the file")
 	ErrDamaged       = errors.New("the encrypted file is damaged")
+	// ErrSpecialFile is also an fs.ErrNotExist.
+	ErrSpecialFile = errors.New("the name is that of a link or a special file")
 )
 
 var kinds = map[error]protocol.Kind{
 	ErrLocked: protocol.Busy, ErrFull: protocol.Full, ErrReadOnly: protocol.ReadOnly, ErrFileTooLarge: protocol.TooLarge,
 	ErrUnmounted: protocol.Disk, ErrBadName: protocol.InvalidArgument, ErrWrongIdentity: protocol.Unauthorized, ErrDamaged: protocol.Corrupt,
+	ErrSpecialFile: protocol.NotFound,
 }
 
 func failf(cause error, format string, args ...any) error {

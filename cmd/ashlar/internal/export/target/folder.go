@@ -229,6 +229,8 @@ func (f *folder) Stat(ctx context.Context, name string) (File, error) {
 	switch info, err := f.root.Lstat(name); {
 	case err == nil && info.Mode().IsRegular():
 		return File{Name: name, Size: info.Size(), Modified: info.ModTime()}, nil
+	case err == nil && !info.IsDir():
+		return File{}, failf(ErrSpecialFile, "%s in %s is not a regular file", protocol.Quote(name), f.path)
 	case err == nil, errors.Is(err, fs.ErrNotExist), isAny(err, nameErrors...), f.findObstacle(name) != "":
 		return File{}, missingError(f, name)
 	default:

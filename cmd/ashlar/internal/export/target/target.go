@@ -41,6 +41,9 @@ type Target interface {
 	Stat(ctx context.Context, name string) (File, error)
 	// Move keeps the date, and replaces any file. In an S3 store, an interrupted move can leave both names.
 	Move(ctx context.Context, from, to string) error
+	// Copy is like a Put of the file from, but sends no content. A folder makes a hard link, and an S3 store keeps the
+	// date of from. The error is errors.ErrUnsupported if the target can do neither.
+	Copy(ctx context.Context, from string, to File) error
 	// Remove accepts a missing file. Like Move, it also removes folders that become empty.
 	Remove(ctx context.Context, name string) error
 	// List returns the files in a folder and below, in no order, and without WorkFolder. The top folder is "". It

@@ -207,7 +207,7 @@ func newKeys(t *testing.T, moreRecipients ...string) *Keys {
 	identity, err := age.GenerateX25519Identity()
 	expect(t, err, nil)
 	file := filepath.Join(t.TempDir(), "key")
-	expect(t, os.WriteFile(file, []byte("# a comment\n"+identity.String()+"\n"), 0o600), nil)
+	expect(t, os.WriteFile(file, []byte("# a comment\n \n\t"+identity.String()+" \r\n"), 0o600), nil)
 	if _, err := ReadKeys(file, []string{identity.String()}); err == nil || strings.Contains(err.Error(), identity.String()) {
 		t.Fatalf("an identity as a recipient: %v", err)
 	}
