@@ -7,6 +7,7 @@ import (
 	"net/http/httputil"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -57,6 +58,8 @@ func (s *shell) checkTarget(target, remote string) {
 	s.run("rclone copyto -I copy/film " + remote + "/photos/film; rclone deletefile " + remote + "/photos/hill.jpg")
 	s.expect(7, "ashlar export verify "+target, "photos/film", "photos/hill.jpg", " 2 missing or damaged")
 	s.expect(10, "ashlar import "+target+" photos --into damaged", `photos/film" .* is damaged`, `photos/hill.jpg" is missing`)
+	s.run("ashlar export --verify 100 "+target+" --bucket photos; ashlar export verify "+target, "sent again")
+	s.run("ashlar mv photos/film photos/moved; ashlar export --bucket photos "+target+"; ashlar export verify "+target, "sent 0 files.* copied . within")
 }
 
 // checkRestore imports the latest run into an empty cluster.
@@ -175,6 +178,9 @@ func TestAgeAndJq(t *testing.T) {
 		s.run(strings.ReplaceAll(script, "/mnt/usb/ashlar", "./usb"))
 	}
 	s.fill()
+	for i := range 130 { // enough for an index
+		s.check(s.put(strconv.Itoa(i), 1))
+	}
 	s.run("mkdir usb; echo confidential | ashlar put - photos/sea.jpg")
 	follow("Encrypt for an untrusted target")
 	s.check(s.put("sea.jpg", 200_000))

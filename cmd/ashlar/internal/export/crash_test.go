@@ -56,7 +56,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		w.cfg.Keep = 0
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
-		stride := tier.Pick(37, 3, 1)
+		stride := tier.Pick(53, 5, 1)
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-var objects = flag.Int("objects", 0, "run TestMemory in any tier, with this many objects instead of a million")
+var objects = flag.Int("objects", 0, "run TestMemoryAndCPU in any tier, with this many objects instead of a million")
 
-func TestMemory(t *testing.T) {
+func TestMemoryAndCPU(t *testing.T) {
 	if *objects == 0 {
 		tier.Need(t, tier.Release)
 	}
@@ -24,18 +25,33 @@ func TestMemory(t *testing.T) {
 	if binary == "" {
 		binary = must(cluster.Build(t.TempDir(), false))
 	}
-	for _, changes := range []int{count, 100} {
-		w.putMany(changes, count/changes, fmt.Sprint(changes))
+	// The CPU time includes that of the cluster, which runs in this process.
+	run := func(changes int, content string, flags ...string) time.Duration {
+		w.putMany(changes, count/changes, strings.Repeat(content, 100))
 		var out strings.Builder
-		cmd := exec.CommandContext(t.Context(), binary, "export", w.dir, "--temp-dir", w.cfg.TempDir, "--endpoints", w.cluster.Endpoints()[0])
+		args := append([]string{"export", w.dir, "--temp-dir", w.cfg.TempDir, "--endpoints", w.cluster.Endpoints()[0]}, flags...)
+		cmd := exec.CommandContext(t.Context(), binary, args...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"HOME=" + t.TempDir()}, &out, &out
-		began := time.Now()
+		before := ownCPUTime()
 		peak, err := runForPeakMiB(cmd)
-		t.Logf("%d changes: %d MiB, %v, %v of user CPU time\n%s", changes, peak, time.Since(began), cmd.ProcessState.UserTime(), &out)
+		command, servers := cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), ownCPUTime()-before
+		t.Logf("%d changes %v: %d MiB, CPU time %v in the command and %v in the cluster\n%s", changes, flags, peak, command, servers, &out)
 		if err != nil || peak == 0 || peak > 256 || !strings.Contains(out.String(), fmt.Sprintf("sent %d files", changes)) {
 			t.Fatalf("want %d files sent within 256 MiB: %v", changes, err)
 		}
+		return command + servers
 	}
+	first := run(count, "1")
+	if night := run(100, "2"); night > first/20 {
+		t.Errorf("100 changes take %v, which is more than 5 %% of the first run's %v", night, first)
+	}
+	run(100, "3", "--verify", "100")
+}
+
+func ownCPUTime() time.Duration {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // runForPeakMiB polls, because a child's rusage includes the memory that its parent had at the fork.

@@ -70,7 +70,7 @@ func verifyExport(ctx context.Context, a *app.App, r *export.Reader, parallel in
 	switch latest := r.Runs()[done.Runs-1]; {
 	case done.Damaged > 0:
 		return app.WithHint(protocol.Errorf(protocol.Corrupt, "files of the export that are missing or damaged: %d", done.Damaged),
-			"delete the damaged files of objects, and `ashlar export` copies those that the cluster still has")
+			"export again with --verify 100, which repairs the catalog and sends the files that the cluster still has")
 	case latest.Problems > 0:
 		a.Screen.Notef("%s", describeIncomplete(latest))
 		return &app.Partial{Failed: int(latest.Problems), All: int(done.Files + latest.Problems)}
