@@ -128,6 +128,8 @@ func (s *Server) Close(ctx context.Context) error {
 // closeParts closes the ports first and the stores last.
 func (s *Server) closeParts(ctx context.Context) error {
 	s.closing.Store(true)
+	// If its disk hangs, the server cannot stop. It must not go on responding as a member of its group.
+	defer context.AfterFunc(ctx, func() { _ = s.adminHTTP.Close() })()
 	requests := s.stopRequests(ctx)
 	s.stop()
 	s.noteProgress()

@@ -41,7 +41,8 @@ var rooms = []room{
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
-		program+"bench", program+"convert", program+"drill", program+"heal", program+"server/control", program+"server/diagnosis", program+"server/machine",
+		program+"bench", program+"convert", program+"drill", program+"giveup", program+"heal",
+		program+"server/control", program+"server/diagnosis", program+"server/machine",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
 	{program + "manual", withSDK(program+"app", program+"cli")},
@@ -54,6 +55,7 @@ var rooms = []room{
 	{program + "convert", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
+	{program + "giveup", withSDK()},
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
@@ -67,7 +69,7 @@ var rooms = []room{
 	// The server. It knows neither flags nor the terminal, and only its top serves the console.
 	{
 		program + "server/machine",
-		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert",
+		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert", program+"giveup",
 			program+"server/diagnosis", program+"server/lostlines", program+"server/peers"),
 	},
 	{program + "server/control", []string{"protocol"}},
@@ -76,14 +78,14 @@ var rooms = []room{
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},
 	{program + "server/lostlines", nil},
-	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"server/...")},
+	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
 	{program + "console/web", withSDK()},
 	{program + "console/audit", inConsole()},
 	{program + "console/browse", inConsole(program+"query", program+"transfer")},
 	{program + "console/bucketsettings", inConsole(program + "apply")},
-	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"replicate")},
+	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"giveup", program+"replicate")},
 	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival")},
 	{program + "console/identity", inConsole(program + "identitysetting")},
 	{program + "console/keys", inConsole(program+"apply", program+"literal")},

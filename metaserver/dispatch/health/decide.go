@@ -62,14 +62,14 @@ func (v View) nextState(id protocol.NodeID, n *record.Node) *record.SetNodeState
 	seen := v.See(id)
 	switch n.State {
 	case pb.NodeState_NODE_STATE_UP:
-		if !seen.Answers && seen.Silent >= DownAfter(v.Settings) {
+		if !seen.Answers && (seen.Silent >= DownAfter(v.Settings) || v.hasSuccessor(id, n)) {
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_DOWN}
 		}
 	case pb.NodeState_NODE_STATE_DOWN:
 		switch {
 		case seen.Answers:
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_UP}
-		case !n.Away && seen.Silent >= AwayAfter(v.Settings) && v.canRebuildElsewhere(id):
+		case !n.Away && (seen.Silent >= AwayAfter(v.Settings) || v.hasSuccessor(id, n)) && v.canRebuildElsewhere(id):
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_DOWN, Away: true}
 		}
 	case pb.NodeState_NODE_STATE_DRAINING:

@@ -32,6 +32,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
@@ -139,6 +140,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	defer s.machine.Close()
 	s.opened.Store(s.machine)
 	control.Handle(&s.control, machine.PathFacts, s.machine.Facts)
+	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
 	place := gatewayPlace{
 		address: address, flag: "s3-listen",
 		machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), folderKey: s.machine.HTTPSKey(), metrics: metrics},

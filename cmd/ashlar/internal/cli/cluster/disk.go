@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -81,16 +82,29 @@ func printDisks(a *app.App, all []report.Disk) error {
 
 func diskForgetCommand(a *app.App) *cobra.Command {
 	var loss bool
+	var whole uint32
 	cmd := &cobra.Command{
-		Use: "forget NODE DISK", Short: "Declare a missing disk permanently lost", Args: cobra.ExactArgs(2),
-		Long: "forget tells a node that one of its disks will not return. Copies that were only on that disk count as\n" +
-			"lost, and its pending deletes count as done.\n\n" +
-			"It is refused while some blocks have no reachable copy, because this disk may hold the last\n" +
-			"one. It counts the objects that need them, by bucket. --accept-loss forgets the disk anyway.\n\n" +
-			"DISK is the id that `ashlar disk list` shows, or its first digits. If a forgotten disk is plugged\n" +
-			"in again, the node uses it again, with the blocks on it that are still wanted.",
-		Example: "  ashlar disk list\n  ashlar disk forget 3 5ad1",
+		Use: "forget {DIR... | --node N | NODE DISK}", Short: "Give up a failed disk, so that a new one can replace it",
+		Long: "forget tells the cluster that a failed or missing disk will not return. Its copies are rebuilt at once.\n" +
+			"It is refused while the disk may hold the last copy of a block. It then counts the objects that\n" +
+			"need the disk, by bucket. --accept-loss forgets the disk anyway.\n\n" +
+			"With `ashlar server`, run it beside the running server, and name the disk's folder, or the id in the\n" +
+			"log. That also works if the disk has cost the quorum. From another machine, name its node with --node.\n" +
+			"The server lets go of the disk, and takes an empty one in the same folder by itself. It never uses\n" +
+			"the forgotten disk again, unless you empty it.\n\n" +
+			"For a separate blockserver with several disks, name the NODE and the DISK that `ashlar disk list`\n" +
+			"shows, or its first digits. If that disk is plugged in again, the node uses it again.",
+		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !machine.IsDiskID(args[0])
+			switch hasNode := cmd.Flags().Changed("node"); {
+			case hasNode && len(args) == 0:
+				return giveUpNode(cmd.Context(), a, whole, loss)
+			case hasNode || len(args) == 0 || isNumber && len(args) != 2:
+				return protocol.Errorf(protocol.InvalidArgument, "name the folders of disks, or only --node N, or a NODE and its DISK")
+			case !isNumber:
+				return giveUpFolders(cmd.Context(), a, args, loss)
+			}
 			node, err := report.ParseNode(args[0])
 			if err != nil {
 				return err
@@ -98,6 +112,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error { return d.forgetDisk(ctx, a, node, args[1], loss) })
 		},
 	}
+	cmd.Flags().Uint32Var(&whole, "node", 0, "`number` of the disk's node, which leaves the cluster")
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "forget it even if blocks are left without any copy")
 	return cmd
 }

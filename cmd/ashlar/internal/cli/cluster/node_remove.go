@@ -14,7 +14,7 @@ import (
 
 func nodeRemoveCommand(a *app.App) *cobra.Command {
 	var loss bool
-	cmd := nodeVerbCommand(a, "remove N", "Remove a node that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
+	cmd := nodeVerbCommand(a, "remove {N | --machine NAME}", "Remove a node or a machine that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
 		before, _ := report.FindNode(ctx, c, n) // Remove reports an invalid node number
 		noteRedundancy := watchRedundancy(ctx, a, c)
 		sayCost := func() {
@@ -49,8 +49,25 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
 		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
 		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +
-		"removed when it has died, if the other one has every block."
-	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4"
+		"removed when it has died, if the other one has every block.\n\n" +
+		"--machine removes all nodes and metaservers of lost machines of `ashlar server`. It is refused if they\n" +
+		"respond, or may hold the last copy of a block. If the quorum was lost with them, run it on one surviving\n" +
+		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost."
+	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
+	machines := cmd.Flags().StringSlice("machine", nil, "`names` of lost machines, as in the column ZONE of ashlar node list")
+	removeNode := cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("machine") && len(*machines) > 0 {
+			return cobra.ExactArgs(0)(cmd, args)
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return giveUpMachines(cmd.Context(), a, *machines, loss)
+		}
+		return removeNode(cmd, args)
+	}
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")
 	return cmd
 }

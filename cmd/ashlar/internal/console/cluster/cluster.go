@@ -32,6 +32,8 @@ func Section() web.Section {
 		{Pattern: "GET /cluster", Handle: showCluster, Operator: true},
 		{Pattern: "GET /cluster/nodes/{node}", Handle: showNode, Operator: true},
 		{Pattern: "POST /cluster/nodes/{node}/remove", Handle: removeNode, Operator: true},
+		{Pattern: "POST /cluster/nodes/{node}/replace", Handle: replaceDisk, Operator: true},
+		{Pattern: "POST /cluster/nodes/{node}/replace-machine", Handle: replaceMachine, Operator: true},
 		{Pattern: "GET /cluster/plan", Handle: showPlan, Operator: true},
 		{Pattern: "POST /cluster/plan", Handle: applyPlan, Operator: true},
 		{Pattern: "GET /cluster/add", Handle: showAdding, Operator: true},

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,26 +19,60 @@ import (
 // leaderTimeout is how long startup with --lost looks for a leader before falling back to the local metadata.
 const leaderTimeout = 3 * time.Second
 
-// cost describes the effect of removing the disks and machines in Config.Lost.
+// cost describes the effect of giving up disks and machines.
 type cost struct {
 	damage.Count
 	// machines has the names of the cluster's machines, and former those of removed nodes.
 	machines, former []string
+	// nodes would be removed, and members are the metaservers of the lost machines.
+	nodes   []uint32
+	members []string
 	// live is a node that would be removed as lost, although it responds to a leader.
 	live *pb.BlockNode
 }
 
-// checkCost refuses names in Config.Lost that the cluster does not know, and a loss that the operator has not
-// accepted. It runs before anything is changed. voters is the number of the metadata's voters.
-func (m *Machine) checkCost(voters int) error {
-	r := &m.recovery
+// mayCostData reports whether Config.Lost names anything whose cost must be counted. Before a restore there is no
+// metadata to query, and `ashlar rebuild` has already reported the loss.
+func (m *Machine) mayCostData() bool {
 	hasNode := func(id string) bool { return find(m.record.Disks, id).Node != 0 }
-	// Before a restore there is no metadata to query, and `ashlar rebuild` has already reported the loss.
-	if len(r.machines) == 0 && (m.cfg.Restore.From != "" || !slices.ContainsFunc(r.disks, hasNode)) {
+	return len(m.recovery.machines) > 0 || m.cfg.Restore.From == "" && slices.ContainsFunc(m.recovery.disks, hasNode)
+}
+
+// findRelevantCost is like findCost, and ignores the names that are no lost machines.
+func (m *Machine) findRelevantCost() (c cost, err error) {
+	for m.mayCostData() {
+		c, err = m.findCost()
+		names := slices.Clone(m.recovery.machines)
+		for _, name := range names {
+			switch isKnown := slices.Contains(slices.Concat(c.machines, c.former), name); {
+			case !isKnown && IsDiskID(name):
+				m.ignoreLost(name, "it names no disk of this machine, which has "+describeDisks(m.record.Disks))
+			case c.live != nil && c.live.GetZone() == name && !m.cfg.ReplaceRunningCluster:
+				m.ignoreLost(name, "the cluster has a leader, and that machine responds")
+			}
+		}
+		if len(names) == len(m.recovery.machines) {
+			break
+		}
+	}
+	return c, err
+}
+
+// IsDiskID reports whether name has the form of a disk's id.
+func IsDiskID(name string) bool {
+	id, err := hex.DecodeString(name)
+	return err == nil && len(id) == diskIDSize
+}
+
+// checkCost refuses machines in Config.Lost that the cluster does not know, and a loss that the operator has not
+// accepted. It runs before anything is changed. err says why c is unknown, and voters is the number of the metadata's
+// voters.
+func (m *Machine) checkCost(c cost, err error, voters int) error {
+	r := m.recovery
+	if !m.mayCostData() {
 		return nil
 	}
 	what, command := "Giving up "+strings.Join(slices.Concat(r.disks, r.machines), " and "), m.lostCommand(r.disks, r.machines, true)
-	c, err := m.findCost()
 	switch {
 	case c.live != nil && !m.cfg.ReplaceRunningCluster:
 		return errNotLost(c.live)
@@ -56,34 +91,43 @@ func (m *Machine) checkCost(voters int) error {
 	}
 	text := c.Cost(what)
 	if m.cfg.AcceptLoss {
-		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" {
-				m.log.Warn(line)
-			}
-		}
+		m.logCost(text)
 		return nil
 	}
-	mayLoseChanges := len(r.machines) > 0 || r.survivor != nil && voters > 2
-	if c.Damaged.Total() == 0 && !mayLoseChanges {
+	if c.Damaged.Total() == 0 && !r.mayLoseChanges(voters) {
 		return nil
 	}
-	if others := m.listOthers(c.machines, r.machines); others != noMachine {
-		text += "\n\nThis relies on the disks of " + others + "."
-	}
-	if mayLoseChanges {
-		text += "\n\nIf the metadata has lost its quorum, the last changes may be lost too."
-	}
+	text += m.describeRisk(r, c, voters)
 	if c.Damaged.Total() > 0 {
 		text += "\n\nKeep the old disks, if you have them: `ashlar heal` recovers objects from them, from a second site, or from the original files."
 	}
 	return refuse("nothing was done; it needs --accept-loss.\n\n%s\n\nTo continue:\n\n  %s\n", text, command)
 }
 
+func (m *Machine) logCost(text string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			m.log.Warn(line)
+		}
+	}
+}
+
+// describeRisk returns paragraphs on what the count of damaged objects leaves out.
+func (m *Machine) describeRisk(r recovery, c cost, voters int) (text string) {
+	if others := m.listOthers(c.machines, r.machines); others != noMachine {
+		text += "\n\nThis relies on the disks of " + others + "."
+	}
+	if r.mayLoseChanges(voters) {
+		text += "\n\nIf the metadata has lost its quorum, the last changes may be lost too."
+	}
+	return text
+}
+
 const noMachine = "none"
 
 // listOthers lists the names in machines, except this machine's and those in gone.
 func (m *Machine) listOthers(machines, gone []string) string {
-	others := slices.DeleteFunc(slices.Clone(machines), func(name string) bool { return name == m.record.Name || slices.Contains(gone, name) })
+	others := slices.DeleteFunc(slices.Clone(machines), func(name string) bool { return name == m.Name() || slices.Contains(gone, name) })
 	if len(others) == 0 {
 		return noMachine
 	}
@@ -102,8 +146,13 @@ func (m *Machine) findCost() (cost, error) {
 	if d == nil {
 		return c, fmt.Errorf("no disk here has metadata, and no leader responds (%w)", err)
 	}
+	return m.inspectCost(m.recovery, d)
+}
+
+// inspectCost reads the cost from the stopped metaserver on d.
+func (m *Machine) inspectCost(lost recovery, d *disk) (c cost, err error) {
 	err = m.metaFolderOf(d).Inspect(func(r state.Reader) (err error) {
-		c, err = m.readCost(r)
+		c, err = m.readCost(lost, r)
 		return err
 	})
 	return c, err
@@ -135,15 +184,18 @@ func (m *Machine) askCost(ctx context.Context) (c cost, err error) {
 		return c, err
 	}
 	c.noteMachines(status, all)
-	if gone := m.listLostNodes(status); len(gone) > 0 {
+	if gone := m.listLostNodes(m.recovery, status); len(gone) > 0 {
 		c.live = m.findLiveNode(status, gone)
+		if c.live != nil && !m.cfg.ReplaceRunningCluster {
+			return c, nil
+		}
 		// This machine's blockservers have not started yet, so an unreachable block does not indicate a loss.
 		c.Count, err = damage.CountAll(damage.Objects(ctx, cluster, damage.Query{Without: gone}))
 	}
 	return c, err
 }
 
-func (m *Machine) readCost(r state.Reader) (c cost, err error) {
+func (m *Machine) readCost(lost recovery, r state.Reader) (c cost, err error) {
 	status, err := state.Status(r)
 	if err != nil {
 		return c, err
@@ -153,8 +205,14 @@ func (m *Machine) readCost(r state.Reader) (c cost, err error) {
 		return c, err
 	}
 	c.noteMachines(status, all)
-	if gone := m.listLostNodes(status); len(gone) > 0 {
-		c.Count, err = damage.CountAll(damage.Pages(state.DamageWithout(r, gone)).Objects())
+	for _, member := range status.GetMembers() {
+		if slices.Contains(lost.machines, member.GetMachine()) {
+			c.members = append(c.members, member.GetId())
+		}
+	}
+	c.nodes = m.listLostNodes(lost, status)
+	if len(c.nodes) > 0 {
+		c.Count, err = damage.CountAll(damage.Pages(state.DamageWithout(r, c.nodes)).Objects())
 	}
 	return c, err
 }
@@ -176,14 +234,15 @@ func (c *cost) noteMachines(status *pb.ClusterStatus, nodes []*pb.NodeInfo) {
 	c.machines = slices.DeleteFunc(slices.Compact(c.machines), func(name string) bool { return name == "" })
 }
 
-// listLostNodes returns the nodes of lost disks and machines, which this startup would remove from the cluster.
-func (m *Machine) listLostNodes(status *pb.ClusterStatus) (nodes []uint32) {
-	for _, e := range slices.Concat(m.record.Lost, m.record.Disks) {
-		if find(m.record.Lost, e.ID) != nil || slices.Contains(m.recovery.disks, e.ID) {
+// listLostNodes returns the nodes of lost disks and machines, which would be removed from the cluster.
+func (m *Machine) listLostNodes(lost recovery, status *pb.ClusterStatus) (nodes []uint32) {
+	r := m.snapshot()
+	for _, e := range slices.Concat(r.Lost, r.Disks) {
+		if find(r.Lost, e.ID) != nil || slices.Contains(lost.disks, e.ID) {
 			nodes = append(nodes, m.nodesOf(status, e)...)
 		}
 	}
-	for _, name := range m.recovery.machines {
+	for _, name := range lost.machines {
 		for _, n := range nodesIn(status, name) {
 			nodes = append(nodes, n.GetNode())
 		}

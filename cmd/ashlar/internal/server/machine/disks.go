@@ -19,7 +19,8 @@ const (
 	noTimeout time.Duration = math.MaxInt64
 )
 
-// diskList has the disks in use. It has one writer: Open, and then keepDisks, which only appends.
+// diskList has the disks in use. After the start, its writers hold Machine.changing. It is empty while a machine waits
+// for the replacement of its only disk.
 type diskList struct{ list atomic.Pointer[[]*disk] }
 
 // all returns a slice that never changes.

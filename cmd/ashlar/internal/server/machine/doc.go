@@ -11,9 +11,10 @@
 // it, the machine makes the join tokens that its roles need. A role whose disk fails is stopped, and restarted later.
 // The others continue. A disk that was missing at the start is used when it appears (late.go).
 //
-// A disk or another machine is permanently removed (given up) only if the operator names it in
-// Config.Lost (lost.go), or has drained an unencrypted disk beside an encrypted one (convert.go). Metadata disks have
-// no blockserver, and take over the metaservers (metadatadisk.go).
+// A disk or another machine is permanently removed (given up) only if the operator names it in Config.Lost or to
+// [Machine.GiveUp] (lost.go), has removed its node (release.go), or has drained an unencrypted disk beside an encrypted
+// one (convert.go). A machine that has joined again with empty disks removes its former nodes (predecessor.go).
+// Metadata disks have no blockserver, and take over the metaservers (metadatadisk.go).
 //
 // Before the roles start, Open examines the disks (examine.go), and repairs what provably loses nothing (selfrepair.go).
 // [Rebuild] does the same for a stopped machine, and may also accept a loss.

@@ -68,6 +68,7 @@ func inspect(path string) folder {
 		return f
 	}
 	harmless := []string{lockFile, markerFile + durablefile.TempSuffix, calledFile, calledFile + durablefile.TempSuffix}
+	harmless = append(harmless, httpsFile) // the gateway may renew it while a disk is being replaced
 	harmless = append(harmless, atrest.KeyFile, atrest.KeyFile+durablefile.TempSuffix, atrest.KeyFileCopy, atrest.KeyFileCopy+durablefile.TempSuffix)
 	for _, e := range names {
 		if !slices.Contains(harmless, e.Name()) {
@@ -89,7 +90,8 @@ type disk struct {
 	// folder has the key of an encrypted disk. It is nil if the disk is unencrypted, or whyLocked is set.
 	folder    *atrest.Folder
 	whyLocked error
-	// isNew means that the disk was added during this startup, and isReplaced that it has been retired (convert.go).
+	// isNew means that the disk was added during this startup, and isReplaced that it has been retired (convert.go)
+	// or given up (release.go).
 	isNew      bool
 	isReplaced atomic.Bool
 	// blockserver and metaserver keep the disk's roles running.

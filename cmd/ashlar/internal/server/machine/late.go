@@ -11,17 +11,19 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A disk that was missing at the start is used as soon as it appears in a folder of the command line. That holds only
-// for disks that the machine record lists: a running machine never initializes a folder.
+// A disk that was missing at the start is used as soon as it appears in a folder of the command line. A running machine
+// initializes a folder only in the place of a disk that was given up (newdisk.go).
 
-// keepDisks looks for missing disks, and for disks that hang or have returned, until ctx is done.
+// keepDisks looks for missing and new disks, and for disks that hang or have returned, until ctx is done.
 func (m *Machine) keepDisks(ctx context.Context) {
 	said := map[string]string{}
+	vacancies := map[string]*vacancy{}
 	for sleep.For(ctx, checkEvery) {
 		for _, d := range m.disks.all() {
 			m.noteResponse(d)
 			m.refreshMarker(d)
 		}
+		m.fillVacancies(ctx, vacancies)
 		for _, f := range m.findLateDisks() {
 			if err := m.adoptDisk(ctx, f); err != nil && ctx.Err() == nil && said[f.path] != err.Error() {
 				said[f.path] = err.Error()
@@ -90,6 +92,11 @@ func (m *Machine) adoptDisk(ctx context.Context, f folder) error {
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
+	}
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if find(m.snapshot().Disks, d.id) == nil {
+		return nil // it was given up just now
 	}
 	m.useDisk(d)
 	// The roles start even if no disk takes the record, as they do on full disks at a start.

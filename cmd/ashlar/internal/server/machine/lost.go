@@ -10,13 +10,15 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Removing the disks and machines in Config.Lost takes three steps. Each can be repeated after a crash.
+// Giving up disks and machines takes three steps, at a start (Config.Lost) as in a running machine (giveup.go). Each
+// can be repeated after a crash.
 //
 //  1. If the lost disks and machines were needed for the quorum, one metaserver of this machine starts a new Raft
 //     group. It refuses if that may lose data, unless the operator accepts the loss.
@@ -24,26 +26,35 @@ import (
 //  3. Their nodes and metaservers are removed from the cluster. The automatic replication
 //     factor and quorum then follow the disks that are left.
 
-// recovery has the disks and machines that this start declares lost.
+// recovery has the disks and machines that a start or a command declares lost.
 type recovery struct {
 	disks, machines []string
 	// survivor is the disk whose metaserver starts a new Raft group; nil if no new group is needed.
 	survivor *disk
+	// acceptLoss and replacesRunning are as Config.AcceptLoss and Config.ReplaceRunningCluster.
+	acceptLoss, replacesRunning bool
 }
 
-// planRecovery reads Config.Lost. It refuses to start if the quorum needs the missing disks, or if the operator has not
-// accepted the data loss.
+// mayLoseChanges reports whether acknowledged changes may be lost, in a group with this many voters.
+func (r recovery) mayLoseChanges(voters int) bool {
+	return len(r.machines) > 0 || r.survivor != nil && voters > 2
+}
+
+// planRecovery reads Config.Lost. It refuses to start if the operator has not accepted the data loss.
 func (m *Machine) planRecovery() error {
 	r := &m.recovery
+	r.acceptLoss, r.replacesRunning = m.cfg.AcceptLoss, m.cfg.ReplaceRunningCluster
 	for _, name := range m.cfg.Lost {
 		switch {
 		case find(m.record.Disks, name) != nil:
 			r.disks = append(r.disks, name)
 		case find(m.record.Lost, name) != nil || slices.Contains(m.record.LostMachines, name):
+		case m.record.Cluster.IsZero() && len(m.cfg.Join)+len(m.cfg.Peers) > 0:
+			m.ignoreLost(name, "this machine is new")
 		case m.record.Cluster.IsZero():
 			return refuse("--lost %s: these disks belong to no cluster; name the disks that are left of it", name)
 		case name == m.record.Name:
-			return refuse("--lost %s names this machine; it must be the id of one of its disks, or the name of another machine", name)
+			m.ignoreLost(name, "it names this machine")
 		default:
 			r.machines = append(r.machines, name)
 		}
@@ -51,11 +62,20 @@ func (m *Machine) planRecovery() error {
 	if err := m.refuseLostOnCopy(); err != nil {
 		return err
 	}
+	c, uncounted := m.findRelevantCost()
 	voters, err := m.chooseSurvivor()
 	if err != nil {
 		return err
 	}
-	return m.checkCost(voters)
+	return m.checkCost(c, uncounted, voters)
+}
+
+// ignoreLost drops a name of Config.Lost for as long as the flag stays. All machines may have the same command line, so
+// a name that is meant for another one must not stop this one.
+func (m *Machine) ignoreLost(name, reason string) {
+	m.log.Warn("--lost is ignored", "name", name, "reason", reason)
+	m.recovery.machines = slices.DeleteFunc(m.recovery.machines, func(other string) bool { return other == name })
+	m.record.LostMachines = append(m.record.LostMachines, name)
 }
 
 // chooseSurvivor sets recovery.survivor, the disk whose metaserver starts a new Raft group if the quorum is lost. It
@@ -83,6 +103,9 @@ func (m *Machine) chooseSurvivor() (int, error) {
 	case len(awaited) == 0:
 		r.survivor = survivor
 	case m.mayStartForReads(survivor, voters):
+	case len(r.disks)+len(r.machines) == 0:
+		// The disk may appear, or `ashlar disk forget` may give it up.
+		m.log.Error("this server waits, because the metadata has no quorum without " + describeDisks(missing) + "." + m.explainMissingWitness(voters))
 	default:
 		return 0, refuse("the metadata has no quorum without %s.%s If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
 			describeDisks(missing), m.explainMissingWitness(voters), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
@@ -162,6 +185,17 @@ func (m *Machine) recoverMetadata(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
+	err := m.beginGroup(ctx, m.recovery)
+	if protocol.KindOf(err) != protocol.PreconditionFailed || errors.Is(err, metaserver.ErrCopy) || errors.Is(err, running.ErrHasLeader) {
+		return err
+	}
+	m.log.Info("the metadata needs no recovery", "reason", err)
+	m.keepMetaserver(d, nil)
+	return nil
+}
+
+// beginGroup starts the metaserver of r.survivor as the only member of a new Raft group.
+func (m *Machine) beginGroup(ctx context.Context, r recovery) error {
 	// Wait for the blockservers: the recovery would treat one that is not listening yet as lost, and garbage collection
 	// would pause.
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
@@ -170,38 +204,26 @@ func (m *Machine) recoverMetadata(ctx context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		for _, d := range m.disks.all() {
-			if m.record.disk(d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil {
+			if m.record.disk(d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil && !slices.Contains(r.disks, d.id) {
 				return protocol.Errorf(protocol.Unavailable, "the blockserver of %s has not started", d.path)
 			}
 		}
 		return nil
 	})
-	s, err := m.startMetaserver(ctx, d, func(cfg *metaserver.Config) {
-		cfg.RecoverFromSurvivor, cfg.RecoverAgain, cfg.AcceptLoss = true, true, m.cfg.AcceptLoss
-		cfg.ReplaceRunningCluster = m.cfg.ReplaceRunningCluster
+	s, err := m.startMetaserver(ctx, r.survivor, func(cfg *metaserver.Config) {
+		cfg.RecoverFromSurvivor, cfg.RecoverAgain, cfg.AcceptLoss = true, true, r.acceptLoss
+		cfg.ReplaceRunningCluster = r.replacesRunning
 	})
-	if protocol.KindOf(err) == protocol.PreconditionFailed && !errors.Is(err, metaserver.ErrCopy) && !errors.Is(err, running.ErrHasLeader) {
-		m.log.Info("the metadata needs no recovery", "reason", err)
-	} else if err != nil {
-		return err
-	}
-	m.keepMetaserver(d, s)
-	return nil
-}
-
-func (m *Machine) recordLostDisks() error {
-	err := m.update(func(r *record) {
-		for _, id := range m.recovery.disks {
-			r.giveUp(id)
-		}
-	})
-	for _, id := range m.recovery.disks {
-		m.noteTrouble(part{disk: id}, nil)
+	if err == nil {
+		m.keepMetaserver(r.survivor, s)
 	}
 	return err
 }
 
 func (r *record) giveUp(id string) {
+	if find(r.Disks, id) == nil {
+		return
+	}
 	r.Lost = append(r.Lost, *find(r.Disks, id))
 	r.Lost = r.Lost[max(0, len(r.Lost)-maxLost):]
 	r.Disks = slices.DeleteFunc(r.Disks, func(e entry) bool { return e.ID == id })
@@ -209,14 +231,33 @@ func (r *record) giveUp(id string) {
 
 // removeLost removes the nodes and metaservers of lost disks and machines from the cluster.
 func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) error {
-	r := m.snapshot()
-	for _, e := range r.Lost {
+	m.removing.Lock()
+	defer m.removing.Unlock()
+	if err := m.removeLostDisks(ctx, status); err != nil {
+		return err
+	}
+	for _, name := range m.recovery.machines {
+		if slices.Contains(m.snapshot().LostMachines, name) {
+			continue
+		}
+		if err := m.removeMachine(ctx, status, name); err != nil {
+			return err
+		}
+		if err := m.update(func(r *record) { r.LostMachines = append(r.LostMachines, name) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Machine) removeLostDisks(ctx context.Context, status *pb.ClusterStatus) error {
+	for _, e := range m.snapshot().Lost {
 		if e.Node == 0 && e.Meta == (metaEntry{}) {
 			continue
 		}
 		if n := m.findLiveNode(status, m.nodesOf(status, e)); n != nil {
 			// Do not retry: a retry would remove the node as soon as its machine reboots.
-			m.log.Error("--lost is ignored, because the node of that disk responds on another machine; `ashlar node drain` retires it",
+			m.log.Error("the node of a lost disk is not removed, because it responds on another machine; `ashlar node drain` retires it",
 				"disk", e.ID, "node", e.Node, "address", n.GetAddress())
 		} else if err := m.remove(ctx, status, m.nodesOf(status, e), func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }); err != nil {
 			return err
@@ -224,17 +265,6 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 			m.log.Info("a lost disk has left the cluster", "disk", e.ID, "node", e.Node)
 		}
 		if err := m.update(func(r *record) { find(r.Lost, e.ID).Node, find(r.Lost, e.ID).Meta = 0, metaEntry{} }); err != nil {
-			return err
-		}
-	}
-	for _, name := range m.recovery.machines {
-		if slices.Contains(r.LostMachines, name) {
-			continue
-		}
-		if err := m.removeMachine(ctx, status, name); err != nil {
-			return err
-		}
-		if err := m.update(func(r *record) { r.LostMachines = append(r.LostMachines, name) }); err != nil {
 			return err
 		}
 	}
@@ -258,7 +288,7 @@ func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, n
 	var nodes []uint32
 	for _, n := range nodesIn(status, name) {
 		if n.GetReachable() && n.GetAnswered() {
-			m.log.Warn("--lost is ignored, because that machine responds; to retire it, drain its nodes", "machine", name)
+			m.log.Warn("a lost machine keeps its nodes, because it responds; to retire it, drain its nodes", "machine", name)
 			return nil
 		}
 		if n.GetReachable() {
@@ -266,31 +296,20 @@ func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, n
 		}
 		nodes = append(nodes, n.GetNode())
 	}
-	if len(nodes) == 0 {
-		m.log.Warn("--lost names no machine with nodes in the cluster; `ashlar node list` shows their zones", "machine", name)
-	} else {
+	if len(nodes) > 0 {
 		m.log.Info("a lost machine leaves the cluster", "machine", name, "nodes", nodes)
 	}
 	return m.remove(ctx, status, nodes, func(member *pb.MetaMember) bool { return member.GetMachine() == name })
 }
 
-func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []uint32, isLost func(*pb.MetaMember) bool) (failed error) {
-	c := admin.New(m.client)
-	for _, node := range nodes {
-		// Force the removal. The usual safety check protects a node's readable block copies, and a lost node has none.
-		err := c.Remove(ctx, node, true)
-		if protocol.KindOf(err) == protocol.Locked {
-			err = m.removeInBreakGlassMode(ctx, node, err)
-		}
-		failed = errors.Join(failed, err)
-	}
+func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []uint32, isLost func(*pb.MetaMember) bool) error {
+	loss := giveup.Loss{Nodes: nodes}
 	for _, member := range status.GetMembers() {
 		if isLost(member) {
-			_, err := c.RemoveMember(ctx, member.GetId(), true)
-			failed = errors.Join(failed, err)
+			loss.Members = append(loss.Members, member.GetId())
 		}
 	}
-	return failed
+	return loss.Remove(ctx, m.client, m.removeInBreakGlassMode)
 }
 
 // removeInBreakGlassMode removes a lost node although object lock forbids it. Break-glass mode requires access to a
@@ -315,7 +334,7 @@ func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refus
 	if err := c.LastResort(ctx, false); err != nil {
 		return errors.Join(refused, err)
 	}
-	m.log.Warn("the cluster has object lock, so --lost uses break-glass mode (last-resort) to remove a node; the audit log has it", "node", node)
+	m.log.Warn("the cluster has object lock, so a lost node is removed in break-glass mode (last-resort); the audit log has it", "node", node)
 	return errors.Join(c.Remove(ctx, node, true), c.LastResort(ctx, true))
 }
 

@@ -57,6 +57,12 @@ type Machine struct {
 	// probes has a *hung.Guard for the id of each disk that Facts has looked at.
 	probes sync.Map
 
+	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
+	// lost servers are removed from the cluster. They are locked in this order, and before saving.
+	givingUp, changing, removing sync.Mutex
+	// supervising is closed when the start has handed all roles to their supervisors.
+	supervising chan struct{}
+
 	// saving is held while the machine record or the client certificate file is written.
 	saving    sync.Mutex
 	forgetful sync.Once
@@ -116,7 +122,8 @@ func newMachine(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, log: cfg.Logger, opened: time.Now(), replica: replica.OnOneMachine(),
 		metas: map[*disk]*metaserver.Server{}, blocks: map[*disk]*blockserver.Server{}, troubles: map[part]error{},
-		connected: make(chan struct{}), ready: make(chan struct{}), readOnly: map[part]bool{},
+		supervising: make(chan struct{}),
+		connected:   make(chan struct{}), ready: make(chan struct{}), readOnly: map[part]bool{},
 	}
 	m.replica.CommitTimeout, m.replica.CacheBytes, m.replica.LogInSegments = idleCommitEvery, cfg.MetadataCache, cfg.LogInSegments
 	m.metaservers.life, m.metaservers.end = context.WithCancel(context.Background())
@@ -242,9 +249,10 @@ func (m *Machine) start(ctx context.Context) error {
 	if err := m.startMetaservers(ctx); err != nil {
 		return err
 	}
-	if err := m.recordLostDisks(); err != nil {
+	if err := m.releaseDisks(m.recovery.disks); err != nil {
 		return err
 	}
+	close(m.supervising)
 	// The quorum that connect waits for may need a late disk.
 	m.watching.Go(func() { m.keepDisks(ctx) })
 	// Record a completed restore even if connect fails, for example because the process is being stopped.

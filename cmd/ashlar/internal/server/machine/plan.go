@@ -44,7 +44,7 @@ func makePlan(folders []folder, memories []memory, format bool, lost []string) (
 			p.skipped = append(p.skipped, describeReplaced(f.path, f.metadataOnly))
 		case find(p.record.Lost, f.marker.Disk) != nil || slices.Contains(lost, f.marker.Disk):
 			p.skipped = append(p.skipped,
-				fmt.Sprintf("%s is disk %s, which was given up with --lost. %s. Once `ashlar doctor` finds nothing wrong, empty it to use it as a new disk", f.path, f.marker.Disk, healAdvice(f.path)))
+				fmt.Sprintf("%s is disk %s, which was given up. %s. Once `ashlar doctor` finds nothing wrong, empty it to use it as a new disk", f.path, f.marker.Disk, healAdvice(f.path)))
 		case find(p.record.Disks, f.marker.Disk) == nil:
 			return p, refuse("%s is a disk of this machine that the other disks do not know, so they were used separately; leave it out, and keep it: it may have data that they lack", f.path)
 		default:
@@ -125,12 +125,12 @@ func findRecord(folders []folder, memories []memory) (*record, error) {
 		}
 	}
 	if newest == nil {
-		return nil, refuse("%s and the other disks have given each other up with --lost, so their data has diverged; start with those that have the data that you want, and leave out the others", marked[0].path)
+		return nil, refuse("%s and the other disks have given each other up, so their data has diverged; start with those that have the data that you want, and leave out the others", marked[0].path)
 	}
 	for _, m := range memories {
 		for _, f := range marked {
 			if m.Machine == newest.Machine && find(m.Lost, f.marker.Disk) != nil && find(newest.Lost, f.marker.Disk) == nil {
-				return nil, refuse("%s is disk %s, which was given up with --lost, so its data is out of date; mount the disks that the store continued with. If they are gone too, delete %s",
+				return nil, refuse("%s is disk %s, which was given up, so its data is out of date; mount the disks that the store continued with. If they are gone too, delete %s",
 					f.path, f.marker.Disk, m.file)
 			}
 		}
@@ -203,7 +203,7 @@ func judgeUnmarked(f folder, former *entry, awaits, format bool) (why string, er
 	case f.unmounted != "":
 		return f.explainUnmounted(), nil
 	case awaits:
-		return fmt.Sprintf("%s is empty while a disk is missing; --lost gives that disk up, and --format adds this one beside it", f.path), nil
+		return fmt.Sprintf("%s is empty while a disk is missing; `ashlar disk forget` gives that disk up, and --format adds this one beside it", f.path), nil
 	}
 	return "", nil
 }

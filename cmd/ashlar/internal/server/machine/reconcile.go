@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -85,17 +86,40 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	m.setServers(servers)
 	m.tellBlockservers()
 	m.probeSilentDisks(status.GetMembers())
-	removal := m.removeLost(ctx, status)
+	started, err = m.adaptRoles(ctx, status)
+	if !m.hasWorkingDisk() {
+		return started, nil // nothing can be saved until a disk works again
+	}
+	return started, errors.Join(err, m.keepLogin(ctx), m.spreadLogin(m.addresses()), m.renewRecoverySlots(status))
+}
+
+func (m *Machine) hasWorkingDisk() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return m.troubleOf(d.id) == nil || m.blocks[d] != nil || m.metas[d] != nil })
+}
+
+// adaptRoles starts and retires the machine's servers, unless a command is changing them.
+func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (started bool, err error) {
+	if !m.changing.TryLock() {
+		return false, nil
+	}
+	defer m.changing.Unlock()
+	hasReleased, removal := m.releaseRemoved(ctx, status)
+	removal = errors.Join(removal, m.removeLost(ctx, status))
+	if hasReleased {
+		return false, removal
+	}
 	started, err = m.addMetaserver(ctx, status.GetMembers(), status.GetFeatureLevel())
 	if started && err == nil {
 		// Removing a Raft member makes status stale, so skip the other steps in a round that attempts a removal.
 		hasTried, err := m.retireMisplaced(ctx, status.GetMembers())
 		if !hasTried {
-			err = errors.Join(m.releaseMetadataDisks(), m.releasePlainDisks(ctx, status))
+			err = errors.Join(m.releaseMetadataDisks(), m.releasePlainDisks(ctx, status), m.retirePredecessor(ctx, status))
 		}
 		removal = errors.Join(removal, err)
 	}
-	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, m.keepLogin(ctx), m.spreadLogin(m.addresses()), m.renewRecoverySlots(status))
+	return started && m.haveBlockserversStarted(status), errors.Join(removal, err)
 }
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.
@@ -125,7 +149,7 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, l
 		}
 	}
 	m.mu.Unlock()
-	if starting || count >= wanted || spare == nil || m.isSpareJoining(ctx, members) {
+	if starting || count >= wanted || spare == nil || isSpareJoining(ctx, admin.New(m.client), members) {
 		return !starting, nil
 	}
 	if err := m.assignMetaNumber(spare); err != nil {

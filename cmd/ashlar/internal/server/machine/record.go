@@ -63,7 +63,7 @@ type record struct {
 	Disks []entry `json:"disks"`
 	// Lost lists the disks that were declared permanently lost, oldest first.
 	Lost []entry `json:"lost,omitempty"`
-	// LostMachines lists the machines that the previous startup declared lost, so that a --lost flag left in a script
+	// LostMachines lists the names in --lost that a start has acted on or ignored, so that a flag left in a script
 	// does not remove a later machine of the same name.
 	LostMachines []string `json:"lost_machines,omitempty"`
 	// Restored and RestoreEnded identify the last restores started and completed on this machine, by recovery
@@ -78,6 +78,8 @@ type record struct {
 	// shown to the operator.
 	OwesKey        bool `json:"owes_key,omitempty"`
 	OwesInvitation bool `json:"owes_invitation,omitempty"`
+	// hanging has the lost disks whose roles have not stopped yet, and may still hold their ports.
+	hanging []entry
 }
 
 // entry describes a disk.
@@ -109,6 +111,7 @@ type metaEntry struct {
 
 func (r record) clone() record {
 	r.Disks, r.Lost, r.LostMachines = slices.Clone(r.Disks), slices.Clone(r.Lost), slices.Clone(r.LostMachines)
+	r.hanging = slices.Clone(r.hanging)
 	return r
 }
 
@@ -143,7 +146,7 @@ func (r *record) formerDisk(path string) *entry {
 // if there is none.
 func (r *record) freeSlot() int {
 	for slot := range maxDisks {
-		if !slices.ContainsFunc(r.Disks, func(e entry) bool { return e.Slot == slot && !e.MetadataOnly }) &&
+		if !slices.ContainsFunc(slices.Concat(r.Disks, r.hanging), func(e entry) bool { return e.Slot == slot && !e.MetadataOnly }) &&
 			!slices.ContainsFunc(r.Lost, func(e entry) bool { return e.Slot == slot && e.Node != 0 }) {
 			return slot
 		}
@@ -154,7 +157,7 @@ func (r *record) freeSlot() int {
 // freeMetaNumber returns the lowest metaserver number not assigned to any disk; 0 if all are taken.
 func (r *record) freeMetaNumber() int {
 	for number := 1; number <= maxMetaNumber; number++ {
-		if !slices.ContainsFunc(r.Disks, func(e entry) bool { return e.Meta.Number == number }) {
+		if !slices.ContainsFunc(slices.Concat(r.Disks, r.hanging), func(e entry) bool { return e.Meta.Number == number }) {
 			return number
 		}
 	}

@@ -236,7 +236,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.roleKeys(d), OuterFolder: d.folder, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
-			NoMetaserver: m.usesMetadataDisks && d != m.disks.all()[0],
+			NoMetaserver: m.usesMetadataDisks && slices.Index(m.dataDisks(), d) != 0,
 			ReadOnly:     m.runsReadOnly(d, roleBlock),
 			Data:         []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory:    m.cfg.NodeMemory,

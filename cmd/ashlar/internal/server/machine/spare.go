@@ -7,7 +7,6 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -40,7 +39,10 @@ func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err
 	m.mu.Lock()
 	for _, e := range m.record.Disks {
 		at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID })
-		isFull := m.isAwayForSpace(e, members, at)
+		if at >= 0 {
+			m.noteAwayForSpace(e, members[at])
+		}
+		isFull := m.isAwayForSpace(e)
 		if e.Meta.ID == "" && isDiskError(m.troubles[part{e.ID, roleMeta}]) {
 			disks = append(disks, e.ID)
 		}
@@ -65,22 +67,25 @@ func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err
 	})
 }
 
-// isAwayForSpace reports whether the metaserver of e is away because its disk is full. It keeps running then, so the disk
-// has not failed. at is its index in members, or -1. The caller holds m.mu.
-func (m *Machine) isAwayForSpace(e entry, members []*pb.MetaMember, at int) bool {
-	for d, s := range m.metas {
-		if d.id != e.ID {
-			continue
-		}
-		if at >= 0 {
-			d.awayWhenFull = ""
-			if members[at].GetAway() && s != nil && s.IsShortOfSpace() {
-				d.awayWhenFull = e.Meta.ID
-			}
-		}
-		return e.Meta.ID != "" && d.awayWhenFull == e.Meta.ID
+// noteAwayForSpace remembers whether member, the metaserver of e, is away because its disk is full. That cannot be seen
+// any more once it has left the Raft group. The caller holds m.mu.
+func (m *Machine) noteAwayForSpace(e entry, member *pb.MetaMember) {
+	d := m.findDisk(e.ID)
+	if d == nil {
+		return
 	}
-	return false
+	d.awayWhenFull = ""
+	if s := m.metas[d]; member.GetAway() && s != nil && s.IsShortOfSpace() {
+		d.awayWhenFull = e.Meta.ID
+	}
+}
+
+// isAwayForSpace reports whether the metaserver of e is away because its disk is full. It keeps running then, so the disk
+// has not failed. The caller holds m.mu.
+func (m *Machine) isAwayForSpace(e entry) bool {
+	d := m.findDisk(e.ID)
+	_, isSupervised := m.metas[d]
+	return isSupervised && e.Meta.ID != "" && d.awayWhenFull == e.Meta.ID
 }
 
 // isDiskError reports whether another disk may succeed where one has failed with err.
@@ -101,12 +106,16 @@ func (r *record) hasRoomForMetaserver(replaceable []string, level uint32) bool {
 	return count < maxMetaservers && r.freeMetaNumber() != 0
 }
 
+type memberLister interface {
+	Members(ctx context.Context, stale bool) (*pb.MemberListAnswer, error)
+}
+
 // isSpareJoining reports whether another machine's spare is still receiving the metadata. The cluster's status omits
 // it until then, so every other machine would ask the leader for a copy too.
-func (m *Machine) isSpareJoining(ctx context.Context, members []*pb.MetaMember) bool {
+func isSpareJoining(ctx context.Context, leader memberLister, members []*pb.MetaMember) bool {
 	if !slices.ContainsFunc(members, (*pb.MetaMember).GetAway) {
 		return false
 	}
-	listed, err := admin.New(m.client).Members(ctx, false)
+	listed, err := leader.Members(ctx, false)
 	return err == nil && slices.ContainsFunc(listed.GetMembers(), func(x *pb.MetaMember) bool { return x.GetClientAddress() == "" && !x.GetSilent() })
 }

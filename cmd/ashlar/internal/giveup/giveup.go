@@ -1,0 +1,247 @@
+// Package giveup removes failed disks and machines from a cluster that has a leader. The command, the console and
+// `ashlar server` share it.
+//
+// An ordinary removal waits until each block has a write quorum of copies elsewhere. A failed node adds nothing to
+// them, and its replacement may be the only place for new ones. So this package asks only that every object can be read
+// from the nodes that respond.
+package giveup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Path is the route of a Request to the server on the same machine (package control).
+const Path = "/give-up"
+
+// Request names what will not return.
+type Request struct {
+	// Disks are absolute folders or ids of the server's own disks. Machines are the names of other machines.
+	Disks      []string `json:"disks,omitempty"`
+	Machines   []string `json:"machines,omitempty"`
+	AcceptLoss bool     `json:"accept_loss,omitempty"`
+}
+
+// Result says what has left the cluster.
+type Result struct {
+	Nodes []uint32 `json:"nodes"`
+	// DamagedObjects is how many objects have lost a block, and UnreachableObjects how many others need a node that
+	// does not respond. Cost lists them by bucket.
+	DamagedObjects     uint64 `json:"damaged_objects"`
+	UnreachableObjects uint64 `json:"unreachable_objects"`
+	Cost               string `json:"cost"`
+	// NewGroup means that the quorum was lost, and the metadata has begun a new Raft group.
+	NewGroup bool `json:"new_group"`
+	// Notes say what is left to do.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// NewResult describes the removal of nodes. what names them in a sentence.
+func NewResult(what string, nodes []uint32, count damage.Count) Result {
+	return Result{
+		Nodes: append([]uint32{}, nodes...), Cost: count.Cost("Giving up " + what),
+		DamagedObjects: count.Damaged.Total(), UnreachableObjects: count.Unreachable.Total(),
+	}
+}
+
+// Refuse returns the error for a cost that the operator has not accepted.
+func Refuse(cost string) error {
+	return protocol.Errorf(protocol.PreconditionFailed, "nothing was done, because data could be lost.\n\n%s\n\n"+
+		"Bring back every disk and machine that you can. If none will return, keep their disks for `ashlar heal`, and run the command with --accept-loss.", cost)
+}
+
+// Check counts the objects that need these nodes. Without acceptLoss, it refuses if they may hold the last copy of a
+// block. It changes nothing.
+func Check(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, what string, nodes []uint32, acceptLoss bool) (Result, error) {
+	if len(nodes) == 0 {
+		return NewResult(what, nil, damage.Count{}), nil
+	}
+	var unverified []uint32
+	for _, n := range status.GetNodes() {
+		switch {
+		case acceptLoss || slices.Contains(nodes, n.GetNode()) || !n.GetReachable():
+		case !n.GetAnswered():
+			return Result{}, errUnprobed(n)
+		case n.GetSuspect():
+			unverified = append(unverified, n.GetNode())
+		}
+	}
+	count, isNeeded, err := countWithout(ctx, c, nodes)
+	result := NewResult(what, nodes, count)
+	switch {
+	case err != nil || acceptLoss:
+		return result, err
+	case isNeeded:
+		return result, Refuse(result.Cost)
+	case len(unverified) == 0:
+		return result, nil
+	}
+	_, isNeeded, err = countWithout(ctx, c, slices.Concat(nodes, unverified))
+	if err == nil && isNeeded {
+		err = protocol.Errorf(protocol.Unavailable,
+			"nothing was done: %s may hold the last copy of a block, because the inventory of node %d has not confirmed its copies yet; try again later", what, unverified[0])
+	}
+	return result, err
+}
+
+func countWithout(ctx context.Context, c damage.Asker, nodes []uint32) (count damage.Count, isNeeded bool, err error) {
+	count, err = damage.CountAll(damage.Objects(ctx, c, damage.Query{Unreachable: true, Without: nodes}))
+	return count, count.Damaged.Total()+count.Unreachable.Total() > 0, err
+}
+
+func errUnprobed(n *pb.BlockNode) error {
+	return protocol.Errorf(protocol.Unavailable, "the leader does not know yet whether node %d responds; try again in a moment", n.GetNode())
+}
+
+// Loss is a set of servers that do not respond.
+type Loss struct {
+	// What names them in a sentence.
+	What    string
+	Nodes   []uint32
+	Members []string
+}
+
+func (l *Loss) addNode(n *pb.BlockNode) error {
+	switch {
+	case n.GetState() == pb.NodeState_NODE_STATE_REMOVED:
+	case !n.GetReachable():
+		l.Nodes = append(l.Nodes, n.GetNode())
+	case !n.GetAnswered():
+		return errUnprobed(n)
+	default:
+		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: node %d responds at %s; `ashlar node drain %d --wait` retires a node that works",
+			n.GetNode(), n.GetAddress(), n.GetNode())
+	}
+	return nil
+}
+
+// FindMachines returns the servers of these machines. It refuses if one of them responds.
+func FindMachines(ctx context.Context, c *client.Client, status *pb.ClusterStatus, names []string) (Loss, error) {
+	l := Loss{What: strings.Join(names, " and ")}
+	all, err := admin.New(c).Nodes(ctx, false, true)
+	if err != nil {
+		return l, err
+	}
+	var known []string
+	for _, n := range all {
+		known = append(known, n.GetNode().GetZone())
+	}
+	for _, n := range status.GetNodes() {
+		if slices.Contains(names, n.GetZone()) && err == nil {
+			err = l.addNode(n)
+		}
+	}
+	for _, member := range status.GetMembers() {
+		known = append(known, member.GetMachine())
+		switch {
+		case !slices.Contains(names, member.GetMachine()):
+		case member.GetSilent():
+			l.Members = append(l.Members, member.GetId())
+		case err == nil:
+			err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: the metaserver of %s responds at %s; stop its server, and try again",
+				member.GetMachine(), member.GetClientAddress())
+		}
+	}
+	if unknown := CheckNames(names, known); unknown != nil {
+		return l, unknown
+	}
+	return l, err
+}
+
+// CheckNames refuses a name that is not that of a known machine.
+func CheckNames(names, known []string) error {
+	for _, name := range names {
+		if name == "" || !slices.Contains(known, name) {
+			return protocol.Errorf(protocol.NotFound, "nothing was done: there is no machine %s; the column ZONE of `ashlar node list --stale` has the names",
+				protocol.Quote(name))
+		}
+	}
+	return nil
+}
+
+// Machines removes the nodes and metaservers of machines that do not respond.
+func Machines(ctx context.Context, c *client.Client, names []string, acceptLoss bool) (Result, error) {
+	return removeChecked(ctx, c, acceptLoss, func(status *pb.ClusterStatus) (Loss, error) { return FindMachines(ctx, c, status, names) })
+}
+
+// Node removes a node that does not respond. If it is a disk of `ashlar server`, that server does the rest.
+func Node(ctx context.Context, c *client.Client, node uint32, acceptLoss bool) (Result, error) {
+	return removeChecked(ctx, c, acceptLoss, func(status *pb.ClusterStatus) (Loss, error) {
+		l := Loss{What: fmt.Sprint("node ", node)}
+		for _, n := range status.GetNodes() {
+			if n.GetNode() == node {
+				err := l.addNode(n)
+				return l, err
+			}
+		}
+		all, err := admin.New(c).Nodes(ctx, false, true)
+		if err == nil && !slices.ContainsFunc(all, func(n *pb.NodeInfo) bool { return n.GetNode().GetNode() == node }) {
+			err = protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", node)
+		}
+		return l, err
+	})
+}
+
+// Finder looks up servers in the leader's status, and refuses if one responds.
+type Finder func(*pb.ClusterStatus) (Loss, error)
+
+// Plan returns what find has found, and its cost, if Check accepts that.
+func Plan(ctx context.Context, c *client.Client, acceptLoss bool, find Finder) (Loss, Result, error) {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return Loss{}, Result{}, err
+	}
+	l, err := find(status)
+	if err != nil {
+		return l, Result{}, err
+	}
+	result, err := Check(ctx, c, status, l.What, l.Nodes, acceptLoss)
+	if err != nil {
+		return l, result, err
+	}
+	// The count may take long, and a node that has returned meanwhile may have new blocks.
+	if status, err = c.Status(ctx); err == nil {
+		_, err = find(status)
+	}
+	return l, result, err
+}
+
+func removeChecked(ctx context.Context, c *client.Client, acceptLoss bool, find Finder) (Result, error) {
+	l, result, err := Plan(ctx, c, acceptLoss, find)
+	if err != nil {
+		return result, err
+	}
+	return result, l.Remove(ctx, c, func(ctx context.Context, node uint32, refused error) error {
+		// Object lock allows an ordinary removal, which also waits until the previous node is cleared from the records.
+		if admin.New(c).Remove(ctx, node, false) == nil {
+			return nil
+		}
+		return refused
+	})
+}
+
+// Remove takes the servers out of the cluster without a check. It calls ifLocked for a node that object lock protects.
+func (l Loss) Remove(ctx context.Context, c *client.Client, ifLocked func(ctx context.Context, node uint32, refused error) error) (failed error) {
+	operator := admin.New(c)
+	for _, node := range l.Nodes {
+		err := operator.Remove(ctx, node, true)
+		if protocol.KindOf(err) == protocol.Locked {
+			err = ifLocked(ctx, node, err)
+		}
+		failed = errors.Join(failed, err)
+	}
+	for _, id := range l.Members {
+		_, err := operator.RemoveMember(ctx, id, true)
+		failed = errors.Join(failed, err)
+	}
+	return failed
+}

@@ -1,0 +1,394 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// electionTimeout is how long a command waits for a leader before it looks for a lost quorum.
+	electionTimeout = 5 * time.Second
+	// removalTimeout bounds the wait until lost servers have left the cluster.
+	removalTimeout = 2 * time.Minute
+)
+
+// GiveUp does for a running machine what Config.Lost does at a start. It returns when the disks or machines have left
+// the cluster. After a refusal, everything runs as before.
+func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.Result, err error) {
+	if !m.givingUp.TryLock() {
+		return result, protocol.Errorf(protocol.Busy, "this server is giving up a disk or a machine already; try again when that command has ended")
+	}
+	defer m.givingUp.Unlock()
+	select {
+	case <-m.supervising:
+	case <-time.After(startTimeout):
+		return result, protocol.Errorf(protocol.Unavailable, "the server is still starting; try again")
+	}
+	r, err := m.readRequest(q)
+	if err != nil {
+		return result, err
+	}
+	switch {
+	case !m.hasLeader(ctx):
+		result, err = m.recoverQuorum(ctx, r)
+	case len(r.machines) > 0:
+		return m.giveUpMachines(ctx, r)
+	default:
+		result, err = m.giveUpDisks(ctx, r)
+	}
+	if err != nil {
+		return result, err
+	}
+	m.logCost(result.Cost)
+	// The removal goes on if the operator interrupts the command.
+	status, err := m.awaitRemoval(m.metaservers.life, r.machines)
+	result.Nodes = slices.DeleteFunc(result.Nodes, func(node uint32) bool {
+		return slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return n.GetNode() == node })
+	})
+	result.Notes = m.finishGiveUp(ctx, r, status, result)
+	return result, err
+}
+
+// readRequest finds the disks of a request. It refuses one that works, so a repeated command spares the replacement.
+func (m *Machine) readRequest(q giveup.Request) (recovery, error) {
+	r, known := recovery{machines: q.Machines, acceptLoss: q.AcceptLoss}, m.snapshot()
+	switch {
+	case (len(q.Disks) == 0) == (len(q.Machines) == 0):
+		return r, refuse("name either disks or machines")
+	case slices.Contains(q.Machines, known.Name):
+		return r, refuse("nothing was done: %s is this machine; stop its server, and run the command on another one", known.Name)
+	case !slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.stalled() <= hungAfter }) && len(m.disks.all()) > 0:
+		return r, protocol.Errorf(protocol.Unavailable, "nothing was done: all disks of this machine hang; disconnect the failed ones, and try again")
+	}
+	for _, name := range q.Disks {
+		switch e := known.findNamed(name); {
+		case e == nil:
+			return r, protocol.Errorf(protocol.NotFound, "nothing was done: %s is no disk of this machine, which has %s",
+				protocol.Quote(name), describeDisks(known.Disks))
+		case find(known.Disks, e.ID) == nil || e.Replaced:
+		case m.hasFailed(*e):
+			r.disks = union(r.disks, []string{e.ID})
+		default:
+			return r, errWorks(*e)
+		}
+	}
+	return r, nil
+}
+
+func errWorks(e entry) error {
+	if e.Node == 0 {
+		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s works; only a failed or missing disk can be forgotten", describeDisks([]entry{e}))
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s works; to retire it, run `ashlar node drain %d --wait`, then `ashlar node remove %d`",
+		describeDisks([]entry{e}), e.Node, e.Node)
+}
+
+// findNamed returns the disk with this id, or else the last one in this folder; nil if there is none.
+func (r *record) findNamed(name string) *entry {
+	all := slices.Concat(r.Disks, r.Lost)
+	if e := find(all, name); e != nil {
+		return e
+	}
+	// The folder is often one below the mount point, as with `ashlar minio`.
+	var below []string
+	for _, e := range all {
+		if filepath.Dir(e.Path) == name {
+			below = union(below, []string{e.Path})
+		}
+	}
+	if e := r.formerDisk(name); e != nil || len(below) != 1 {
+		return e
+	}
+	return r.formerDisk(below[0])
+}
+
+// hasFailed reports whether a disk is missing, hangs, is read-only, or lacks one of its roles.
+func (m *Machine) hasFailed(e entry) bool {
+	d := m.findDisk(e.ID)
+	if d == nil || e.Meta.ID != "" && !m.hasMetaserver(d) || d.findFailure(func() error { return d.use(func() error { return nil }) }) != nil {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.troubleOf(e.ID) != nil || m.readOnly[part{disk: e.ID}]
+}
+
+// hasLeader reports whether the cluster takes changes.
+func (m *Machine) hasLeader(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+	_, err := m.readLeaderStatus(ctx)
+	return err == nil
+}
+
+func (m *Machine) readLeaderStatus(ctx context.Context) (*pb.ClusterStatus, error) {
+	select {
+	case <-m.connected:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	status, err := m.client.Status(ctx)
+	if err == nil && (m.servesOnlyReads() || !slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader)) {
+		err = protocol.Errorf(protocol.Unavailable, "the cluster has no leader")
+	}
+	return status, err
+}
+
+func (m *Machine) describeLost(r recovery) string {
+	disks := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return !slices.Contains(r.disks, e.ID) })
+	if len(disks)+len(r.machines) == 0 {
+		return "a disk that was forgotten before"
+	}
+	return strings.Join(union([]string{describeDisks(disks)}, r.machines), " and ")
+}
+
+func (m *Machine) giveUpMachines(ctx context.Context, r recovery) (giveup.Result, error) {
+	loss, result, err := giveup.Plan(ctx, m.client, r.acceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
+		return giveup.FindMachines(ctx, m.client, status, r.machines)
+	})
+	if err != nil {
+		return result, err
+	}
+	m.logCost(result.Cost)
+	m.removing.Lock()
+	defer m.removing.Unlock()
+	return result, loss.Remove(ctx, m.client, m.removeInBreakGlassMode)
+}
+
+// giveUpDisks releases disks while the cluster has a leader.
+func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, error) {
+	check := func() (giveup.Result, error) {
+		_, result, err := giveup.Plan(ctx, m.client, r.acceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
+			loss := giveup.Loss{What: m.describeLost(r), Nodes: m.listLostNodes(r, status)}
+			if n := m.findLiveNode(status, loss.Nodes); n != nil {
+				return loss, protocol.Errorf(protocol.PreconditionFailed, "nothing was done: node %d responds on another machine, at %s", n.GetNode(), n.GetAddress())
+			}
+			return loss, nil
+		})
+		return result, err
+	}
+	result, err := check()
+	if err != nil {
+		return result, err
+	}
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	disks := m.findDisks(r.disks)
+	resume := m.pauseRoles(disks, roleBlock)
+	// A blockserver that ran during the count may have taken the only copy of a new block.
+	if !r.acceptLoss && len(disks) > 0 {
+		result, err = check()
+	}
+	if err == nil {
+		err = m.removeVotes(ctx, r.disks)
+	}
+	if err == nil {
+		err = m.releaseDisks(r.disks)
+	}
+	if err != nil {
+		resume()
+	}
+	return result, err
+}
+
+// removeVotes takes the metaservers of disks out of the Raft group before they are stopped, because the quorum for that
+// change may need them.
+func (m *Machine) removeVotes(ctx context.Context, disks []string) error {
+	for _, e := range m.snapshot().Disks {
+		if e.Meta.ID == "" || !slices.Contains(disks, e.ID) {
+			continue
+		}
+		if _, err := admin.New(m.client).RemoveMember(ctx, e.Meta.ID, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recoverQuorum begins a new Raft group without the lost disks and machines.
+func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.Result, err error) {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	var voters []string
+	r.survivor, voters = m.findRunningSurvivor(r.disks)
+	known := m.snapshot()
+	gone := slices.DeleteFunc(slices.Concat(known.Disks, known.Lost), func(e entry) bool {
+		return find(known.Lost, e.ID) == nil && !slices.Contains(r.disks, e.ID) && (len(r.machines) == 0 || !m.hasFailed(e))
+	})
+	switch {
+	case r.survivor == nil:
+		return result, protocol.Errorf(protocol.PreconditionFailed,
+			"nothing was done: the cluster has no leader, and no other disk of this machine has the metadata; `ashlar doctor` shows the next step")
+	case len(r.machines) == 0 && !takesQuorum(gone, voters):
+		return result, errQuorumIsPossible(m.describeLost(r))
+	}
+	// The last entries of a log without a leader are not applied, so only the folder shows what a recovery keeps.
+	resumeSurvivor, resumeLost := m.pauseRoles([]*disk{r.survivor}, roleMeta), func() {}
+	defer func() {
+		if err != nil {
+			resumeLost()
+		}
+		resumeSurvivor()
+	}()
+	if r.survivor.metaserver.isActive() {
+		return result, errHung(r.survivor.path)
+	}
+	if result, err = m.checkRecovery(r, gone, voters); err != nil {
+		return result, err
+	}
+	if err := ctx.Err(); err != nil {
+		return result, err
+	}
+	resumeLost = m.pauseRoles(m.findDisks(r.disks), roleBlock, roleMeta)
+	if err := m.beginGroup(m.metaservers.life, r); err != nil {
+		return result, explainRefusedRecovery(err)
+	}
+	result.NewGroup = true
+	return result, m.releaseDisks(r.disks)
+}
+
+// explainRefusedRecovery removes the advice about the flags of `ashlar metaserver`.
+func explainRefusedRecovery(err error) error {
+	detail := protocol.AsError(err).Detail
+	switch protocol.KindOf(err) {
+	case protocol.PreconditionFailed:
+		cause, _, _ := strings.Cut(detail, "; ")
+		return protocol.Errorf(protocol.PreconditionFailed, "%s; `ashlar doctor` shows the next step", cause)
+	case protocol.InvalidArgument:
+		return protocol.Errorf(protocol.PreconditionFailed, "%s", detail)
+	}
+	return err
+}
+
+func errQuorumIsPossible(what string) error {
+	return protocol.Errorf(protocol.Unavailable,
+		"nothing was done: the cluster has no leader, although a majority of its voters is left without %s. Bring those back, or name all that are lost; `ashlar doctor` shows them", what)
+}
+
+// checkRecovery reads the folder of the stopped survivor. gone has this machine's disks that cannot vote.
+func (m *Machine) checkRecovery(r recovery, gone []entry, voters []string) (giveup.Result, error) {
+	c, err := m.inspectCost(r, r.survivor)
+	if err == nil {
+		err = giveup.CheckNames(r.machines, slices.Concat(c.machines, c.former))
+	}
+	for _, id := range c.members {
+		gone = append(gone, entry{Meta: metaEntry{ID: id}})
+	}
+	result := giveup.NewResult(m.describeLost(r), c.nodes, c.Count)
+	switch {
+	case err != nil:
+	case !takesQuorum(gone, voters):
+		err = errQuorumIsPossible(m.describeLost(r))
+	case !r.acceptLoss && (result.DamagedObjects > 0 || r.mayLoseChanges(len(voters))):
+		err = giveup.Refuse(result.Cost + m.describeRisk(r, c, len(voters)))
+	}
+	return result, err
+}
+
+// findRunningSurvivor is like findSurvivor, for metaservers that run on other disks than lost.
+func (m *Machine) findRunningSurvivor(lost []string) (survivor *disk, voters []string) {
+	for _, d := range m.disks.all() {
+		m.mu.Lock()
+		s := m.metas[d]
+		m.mu.Unlock()
+		if s == nil || slices.Contains(lost, d.id) || m.runsReadOnly(d, roleMeta) {
+			continue
+		}
+		group, err := hung.Call(&d.checks, diskTimeout, func() (replica.Status, error) { return s.Status(), nil })
+		if err != nil || len(group.Members) == 0 {
+			continue
+		}
+		survivor, voters = d, votersOf(group.Members)
+		if slices.Contains(voters, s.ID()) {
+			break
+		}
+	}
+	return survivor, voters
+}
+
+// awaitRemoval removes the lost disks and these machines from the cluster, and returns the status after that.
+func (m *Machine) awaitRemoval(ctx context.Context, machines []string) (status *pb.ClusterStatus, err error) {
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
+	defer cancel()
+	err = m.retry(ctx, "the removal of lost servers", func(ctx context.Context) (err error) {
+		if status, err = m.readLeaderStatus(ctx); err != nil {
+			return err
+		}
+		m.removing.Lock()
+		defer m.removing.Unlock()
+		err = m.removeLostDisks(ctx, status)
+		for _, name := range machines {
+			err = errors.Join(err, m.removeMachine(ctx, status, name))
+		}
+		if err == nil {
+			status, err = m.readLeaderStatus(ctx)
+		}
+		return err
+	})
+	if err != nil && ctx.Err() != nil {
+		err = protocol.Errorf(protocol.UnknownOutcome, "the lost servers have not left the cluster yet; run the command again")
+	}
+	return status, err
+}
+
+// replaceNow uses the empty disk in the place of lost, if one is there already, and says how things stand.
+func (m *Machine) replaceNow(ctx context.Context, named folder, lost entry) string {
+	var err error
+	if m.findVacated(named) != nil {
+		err = m.fillVacancy(ctx, &vacancy{guard: &hung.Guard{}, wasEmpty: true}, named, &lost)
+	}
+	switch known := m.snapshot(); {
+	case known.formerDisk(lost.Path).ID != lost.ID:
+		m.awaitBlockservers(ctx)
+		return "The empty disk at " + lost.Path + " takes its place."
+	case find(known.hanging, lost.ID) != nil:
+		return lost.Path + " hangs, so its files stay open. Detach it with `umount -l`, and mount an empty disk in its place."
+	case err != nil:
+		return "No new disk is used yet: " + protocol.AsError(err).Detail + ". The server keeps trying."
+	}
+	return "The old disk can be unmounted. Mount an empty one for " + lost.Path + ", and the server takes it by itself."
+}
+
+// awaitBlockservers waits a while for a new disk's node, so that the next `ashlar status` counts the copies it lacks.
+func (m *Machine) awaitBlockservers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	isJoining := func(n *pb.BlockNode) bool { return n.GetState() == pb.NodeState_NODE_STATE_JOINING }
+	for sleep.For(ctx, probeInterval) {
+		status, err := m.readLeaderStatus(ctx)
+		if err == nil && m.haveBlockserversStarted(status) && !slices.ContainsFunc(nodesIn(status, m.Name()), isJoining) {
+			return
+		}
+	}
+}
+
+// finishGiveUp uses the replacements that are there, and returns what is left for the operator to do.
+func (m *Machine) finishGiveUp(ctx context.Context, r recovery, status *pb.ClusterStatus, result giveup.Result) (notes []string) {
+	for _, e := range m.snapshot().Lost {
+		at := slices.IndexFunc(m.named, func(f folder) bool { return f.path == e.Path })
+		if at >= 0 && slices.Contains(r.disks, e.ID) {
+			notes = append(notes, m.replaceNow(ctx, m.named[at], e))
+		}
+	}
+	for _, name := range r.machines {
+		if slices.ContainsFunc(nodesIn(status, name), (*pb.BlockNode).GetReachable) {
+			notes = append(notes, name+" keeps its nodes, because they respond.")
+		}
+	}
+	if result.NewGroup && status.GetPausedClasses() != 0 {
+		notes = append(notes, "Garbage collection is paused. Check your newest objects, and then run `ashlar gc resume`.")
+	}
+	return notes
+}

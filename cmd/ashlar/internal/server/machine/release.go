@@ -1,0 +1,183 @@
+package machine
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ashlar/ashlar/blockserver"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// releaseTimeout bounds the wait for the roles of a disk that may hang.
+const releaseTimeout = closeTimeout + diskTimeout
+
+// findDisks returns those of these disks that this process uses.
+func (m *Machine) findDisks(ids []string) []*disk {
+	return slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !slices.Contains(ids, d.id) })
+}
+
+// pauseRoles stops roles of some disks. resume starts each again once it has stopped, unless it was started or its disk
+// was released meanwhile. The caller holds m.changing for both.
+func (m *Machine) pauseRoles(disks []*disk, roles ...string) (resume func()) {
+	var stopping sync.WaitGroup
+	var restarts []func()
+	pause := func(d *disk, s *supervisor, start func()) {
+		run := s.last.Load()
+		if !s.isActive() {
+			return
+		}
+		stopping.Go(s.stop)
+		restart := func() {
+			if s.last.Load() == run && !d.isReplaced.Load() && m.blockservers.life.Err() == nil {
+				start()
+			}
+		}
+		restarts = append(restarts, func() {
+			if isClosed(run.ended) {
+				restart()
+				return
+			}
+			go func() {
+				<-run.ended
+				m.changing.Lock()
+				defer m.changing.Unlock()
+				restart()
+			}()
+		})
+	}
+	for _, d := range disks {
+		if slices.Contains(roles, roleBlock) {
+			pause(d, &d.blockserver, func() { m.keepBlockserver(d) })
+		}
+		if slices.Contains(roles, roleMeta) {
+			pause(d, &d.metaserver, func() { m.keepMetaserver(d, nil) })
+		}
+	}
+	awaitAtMost(releaseTimeout, stopping.Wait)
+	return func() {
+		for _, restart := range restarts {
+			restart()
+		}
+	}
+}
+
+// releaseDisks records that disks are lost, stops their roles and closes their files. The caller holds m.changing,
+// unless the machine is starting.
+func (m *Machine) releaseDisks(ids []string) error {
+	before, disks := m.disks.all(), m.findDisks(ids)
+	// A disk whose marker lists itself as lost would look damaged, so the record goes only to the others.
+	m.disks.set(slices.DeleteFunc(slices.Clone(before), func(d *disk) bool { return slices.Contains(disks, d) }))
+	err := m.update(func(r *record) {
+		for _, d := range disks {
+			r.hanging = append(r.hanging, *r.disk(d.id))
+		}
+		for _, id := range ids {
+			r.giveUp(id)
+		}
+	})
+	if err != nil {
+		m.disks.set(before)
+		return err
+	}
+	var closing sync.WaitGroup
+	for _, d := range disks {
+		d.isReplaced.Store(true)
+		closing.Go(func() { m.closeReleased(d) })
+	}
+	awaitAtMost(releaseTimeout, closing.Wait)
+	for _, id := range ids {
+		m.forgetRoles(id)
+	}
+	return nil
+}
+
+// closeReleased returns when nothing of this process uses d or its ports any more.
+func (m *Machine) closeReleased(d *disk) {
+	var stopping sync.WaitGroup
+	stopping.Go(d.blockserver.stop)
+	stopping.Go(d.metaserver.stop)
+	stopping.Wait()
+	_ = d.writes.Do(noTimeout, func() error { d.close(); return nil })
+	m.forgetRoles(d.id)
+	m.saving.Lock()
+	defer m.saving.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.record.hanging = slices.DeleteFunc(slices.Clone(m.record.hanging), func(e entry) bool { return e.ID == d.id })
+}
+
+// forgetRoles removes a released disk from what the machine counts and reports.
+func (m *Machine) forgetRoles(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, role := range []string{"", roleBlock, roleMeta} {
+		delete(m.troubles, part{id, role})
+		delete(m.readOnly, part{id, role})
+	}
+	maps.DeleteFunc(m.metas, func(d *disk, _ *metaserver.Server) bool { return d.id == id })
+	maps.DeleteFunc(m.blocks, func(d *disk, _ *blockserver.Server) bool { return d.id == id })
+}
+
+// releaseRemoved releases a disk whose node an operator has removed, and reports whether it has tried to. The caller
+// holds m.changing.
+func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) (hasTried bool, err error) {
+	absent := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool {
+		isMember := func(n *pb.BlockNode) bool {
+			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
+		}
+		return e.Node == 0 || e.Replaced || slices.ContainsFunc(status.GetNodes(), isMember) || !m.mayRelease(e, status)
+	})
+	if len(absent) == 0 {
+		return false, nil
+	}
+	// Absence is no proof: restored metadata may be older than the node.
+	all, err := admin.New(m.client).Nodes(ctx, false, true)
+	at := slices.IndexFunc(absent, func(e entry) bool {
+		return slices.ContainsFunc(all, func(n *pb.NodeInfo) bool {
+			return m.isNodeOf(e, n.GetNode()) && n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED
+		})
+	})
+	if at < 0 {
+		return false, err
+	}
+	e := absent[at]
+	if err := m.removeVotes(ctx, []string{e.ID}); err != nil {
+		return false, err
+	}
+	if err := m.releaseDisks([]string{e.ID}); err != nil {
+		return true, err
+	}
+	m.log.Info("the node of a disk was removed, so the disk is no longer used; an empty one in its folder takes its place",
+		"disk", e.ID, "node", e.Node, "folder", e.Path)
+	return true, nil
+}
+
+// mayRelease reports whether the machine can do without the disk of a removed node.
+func (m *Machine) mayRelease(e entry, status *pb.ClusterStatus) bool {
+	d := m.findDisk(e.ID)
+	switch {
+	case d == nil || !m.isIntact(d):
+		return true
+	case m.isOutdated(d):
+		return false // it is left to releasePlainDisks
+	}
+	// A disk that works keeps its vote while another one is missing, and while no other disk could take it.
+	hasOther := slices.ContainsFunc(m.dataDisks(), func(other *disk) bool {
+		return other != d && m.isIntact(other) && len(m.nodesOf(status, m.entry(other))) > 0
+	})
+	isWhole := !slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetSilent)
+	return hasOther && (e.Meta.ID == "" || isWhole)
+}
+
+// isIntact reports whether nothing is wrong with d, except that its node may have been removed.
+func (m *Machine) isIntact(d *disk) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	block := m.troubles[part{d.id, roleBlock}]
+	return m.troubles[part{disk: d.id}] == nil && m.troubles[part{d.id, roleMeta}] == nil && (block == nil || protocol.KindOf(block) == protocol.Removed)
+}

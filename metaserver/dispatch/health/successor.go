@@ -1,0 +1,35 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// hasSuccessor reports whether the machine of a silent node has come back with other disks: only newer nodes respond
+// there, and one of them has the address of an older one. Waiting for the node is pointless then. A wrong guess costs
+// only copies, which are deleted when the node returns.
+func (v View) hasSuccessor(id protocol.NodeID, n *record.Node) bool {
+	if n.Address == "" || v.See(id).Silent == 0 {
+		return false
+	}
+	var former []string
+	for i, other := range v.Nodes {
+		if !state.IsMember(other) || other.Zone != n.Zone || hostport.Host(other.Address) != hostport.Host(n.Address) {
+			continue
+		}
+		switch number := protocol.NodeID(i + 1); {
+		case !v.See(number).Answers:
+			former = append(former, other.Address)
+		case number < id:
+			return false
+		case other.State == pb.NodeState_NODE_STATE_UP && slices.Contains(former, other.Address):
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,41 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func TestTheBlocksOfAPredecessorAreRebuiltAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		// Nodes that are down do not respond.
+		nodes []*record.Node
+		away  []uint32
+	}{
+		"two disks": {
+			[]*record.Node{{Address: "a:1", State: down}, {Address: "a:2", State: down}, {Address: "b:1", State: down}, {Address: "a:1", State: up}},
+			[]uint32{1, 2},
+		},
+		"the first disk has failed": {nodes: []*record.Node{{Address: "a:1", State: down}, {Address: "a:2", State: up}}},
+		"not in the layout yet":     {nodes: []*record.Node{{Address: "a:1", State: down}, {Address: "b:1", State: up}, {Address: "a:1", State: joining}}},
+		"replaced long ago":         {nodes: []*record.Node{{Address: "a:1", State: removed}, {Address: "a:2", State: down}, {Address: "a:1", State: up}}},
+		"the old disk is back":      {nodes: []*record.Node{{Address: "a:1", State: up}, {Address: "a:1", State: down}}},
+	} {
+		v := View{Nodes: c.nodes, Settings: &record.Settings{Redundancy: 1}, See: func(id protocol.NodeID) Sight {
+			if s := c.nodes[id-1].State; s == down || s == removed {
+				return silent(time.Second)
+			}
+			return answers
+		}}
+		var away []uint32
+		for _, q := range Decide(v) {
+			away = append(away, q.Node)
+		}
+		if !slices.Equal(away, c.away) {
+			t.Errorf("%s: the nodes %v are away", name, away)
+		}
+	}
+}
