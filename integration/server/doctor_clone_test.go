@@ -52,7 +52,7 @@ func TestDoctorBringsBackAnOriginalWhoseCloneStartedFirst(t *testing.T) {
 	must(t, os.CopyFS(filepath.Join(clone.Dir, "disk"), os.DirFS(filepath.Join(original.Dir, "disk"))))
 	clone.Start("disk", "--listen", clone.Address)
 	wait.Until(t, "the clone has taken the place", func() bool { return strings.Contains(one.Run("member", "list"), clone.Address) })
-	expect(t, original.Refused("disk", "--listen", original.Address), "is a copy")
+	expect(t, original.Refused("disk", "--listen", original.Address), " a copy")
 	awaitFinding(original, "server-is-clone")
 
 	clone.Stop()

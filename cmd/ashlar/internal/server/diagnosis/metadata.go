@@ -85,7 +85,7 @@ func (j *judge) addMissingMetadata(dead []Disk) {
 		steps,
 		[]advice.Step{advice.StopServer("only if the metadata is lost for good, stop the server").Else()},
 		insertDisks(dead),
-		[]advice.Step{advice.RunOnFolders("see what the newest backup on the data disks lacks", j.rebuildArguments()...)},
+		[]advice.Step{advice.RunOnFolders("see what the newest backup on the data disks lacks; with a recovery key, add --recovery-key-file here and below", j.rebuildArguments()...)},
 		[]advice.Step{advice.StartServer("if nothing is lost, start the server")},
 	)
 	steps = appendAlternative(steps, j.rebuildWithLoss("if it reports a loss, accept that, and restore the backup")...)

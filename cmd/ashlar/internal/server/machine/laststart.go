@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"strings"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -50,8 +51,13 @@ func makeAbsolute(names []string) (paths []string) {
 }
 
 func (s *start) setError(err error) {
-	s.Error, s.IsClone = protocol.AsError(err).Detail, errors.Is(err, metaserver.ErrCopy)
+	s.Error, s.IsClone = protocol.AsError(err).Detail, isCloneError(err)
 	s.IsDamaged = metadamage.Of(err) != nil
+}
+
+// isCloneError also knows the refusal of fork.CheckRegister, which leaders of every release send only as a text.
+func isCloneError(err error) bool {
+	return errors.Is(err, metaserver.ErrCopy) || strings.Contains(err.Error(), "has a copy of its disks")
 }
 
 func (s start) save(dir string, machine protocol.ID) {
