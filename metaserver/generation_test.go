@@ -134,6 +134,7 @@ func testStartGeneration(t *testing.T, g *group) {
 	c := admin.NewClient(g.leader().Cluster())
 	defer c.Close()
 	at := func(q admin.StartGeneration) (a admin.Generation, err error) {
+		q.AcceptLoss = true // the registered nodes have no blockservers
 		wait.Until(g.t, "a leader answers", func() bool {
 			a, err = c.StartGeneration(g.context(), g.leader().AdminAddr(), q)
 			return protocol.KindOf(err) != protocol.Unavailable && protocol.KindOf(err) != protocol.NotLeader
