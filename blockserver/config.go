@@ -83,6 +83,8 @@ type Config struct {
 	NoMetaserver bool
 	// ReadOnly serves the blocks of disks on a read-only file system. The node does not register.
 	ReadOnly bool
+	// MayLackBlocks makes the leader take an inventory, because the folders are a copy of a running server.
+	MayLackBlocks bool
 	// DisksAreEncrypted declares that the disks that Ashlar does not encrypt are encrypted below the file system, as
 	// with LUKS.
 	DisksAreEncrypted bool

@@ -298,6 +298,9 @@ func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 		if d.Retired {
 			continue
 		}
+		if s.cfg.MayLackBlocks && s.Node() == 0 {
+			d.Acks = 0 // the leader takes that for a rollback
+		}
 		q.Disks = append(q.Disks, &pb.DiskInfo{Disk: d.ID[:], Acks: d.Acks, CapacityBytes: d.Capacity, UsedBytes: d.Used})
 	}
 	return q

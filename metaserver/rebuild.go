@@ -28,7 +28,7 @@ type Condition struct {
 	IsRecovering, HasCA bool
 }
 
-// Examine reads the folder, and changes nothing. With readAll, it verifies the checksums of the whole table. An error
+// Examine reads the folder, and changes nothing. With readAll, it checks the whole table. An error
 // means that the folder could not be judged, or must not be used: it is a clone, or belongs to another cluster. cluster
 // is zero if it is unknown.
 func (f Folder) Examine(cluster protocol.ID, readAll bool) (c Condition, err error) {

@@ -17,6 +17,8 @@ type Condition struct {
 	Cluster     protocol.ID
 	Node        protocol.NodeID
 	HighestSeen protocol.Version
+	// IsClean means that the last process has closed the disk.
+	IsClean bool
 	// Repairs replace the files without which the disk does not open.
 	Repairs []Repair
 }
@@ -70,7 +72,8 @@ func Examine(path string, keys atrest.Keys, cluster, identity protocol.ID) (c Co
 		}
 		c.Repairs = append(c.Repairs, Repair{nameMarker, content, noMarker})
 	}
-	d.marker, c.HighestSeen = m, slot.highest
+	d.marker = m
+	c.HighestSeen, c.IsClean = slot.highest, slot.clean
 	var batches []batch
 	if !slot.clean {
 		if batches, _, err = d.readJournal(cmp.Or(slot.batch, 1)); err != nil {

@@ -369,3 +369,19 @@ func TestNoGenerationStartsBesideANewerBackup(t *testing.T) {
 	})
 	expect(t, b.Run("cluster", "start-generation", "--yes", "--accept-loss"), "started generation")
 }
+
+// The copy has passed the folders of the blocks before an object was stored, and reads all other files after that.
+func TestCopyNamesObjectsWithoutBlocks(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	b := newStoreBed(t, "a")
+	b.shell("mkdir early; cp -a a/blocks/data/?? early; head -c 300000 /dev/urandom >late")
+	b.Run("put", "late", "load/late")
+	b.Kill()
+	b.shell("mv a original; cp -a original a; rm -r a/blocks/data/??; mv early/* a/blocks/data")
+	b.recover()
+	wait.Until(t, "the object is named", func() bool {
+		text, _ := b.Try("scrub", "damaged")
+		return strings.Contains(text, "late")
+	})
+}

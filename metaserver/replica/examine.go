@@ -37,7 +37,7 @@ type Condition struct {
 	Nodes       []*record.Node
 }
 
-// Examine reads the folder cfg.Dir, and changes nothing. With readAll, it verifies the checksums of the whole table. An
+// Examine reads the folder cfg.Dir, and changes nothing. With readAll, it checks the whole table. An
 // error means that the folder could not be judged. cfg needs Dir, Cluster and Key.
 func Examine(cfg Config, readAll bool) (c Condition, err error) {
 	cfg = cfg.withDefaultLimits()
@@ -135,7 +135,10 @@ func (c *Condition) readTable(r state.Reader, readAll bool) (err error) {
 	if c.Nodes, err = state.Nodes(r); err != nil || !readAll {
 		return err
 	}
-	return r.Scan(nil, nil, func(_, _ []byte) bool { return true })
+	if err := r.Scan(nil, nil, func(_, _ []byte) bool { return true }); err != nil || len(c.Metaservers) == 0 {
+		return err
+	}
+	return state.Check(r)
 }
 
 // readLog reads the entries after the snapshot, and applies them to machine, which may be nil.

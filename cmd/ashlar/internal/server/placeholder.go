@@ -3,9 +3,13 @@ package server
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 // errWaitIsOver stops the placeholder gateway.
@@ -30,5 +34,27 @@ func (s *runningServer) waitBehindPlaceholder(ctx context.Context, address strin
 	if errors.Is(err, errWaitIsOver) {
 		return nil
 	}
+	return err
+}
+
+// slowOpen is how long the disks may take to open before the placeholder responds.
+const slowOpen = 15 * time.Second
+
+// openMachine opens the disks, which takes long if their metadata is checked or rebuilt.
+func (s *runningServer) openMachine(ctx context.Context, address string) (err error) {
+	opening, opened := context.WithCancel(ctx)
+	var standingIn sync.WaitGroup
+	standingIn.Go(func() {
+		if sleep.For(opening, slowOpen) {
+			// The real gateway reports a port that is taken.
+			_ = s.waitBehindPlaceholder(ctx, address, func(context.Context) error {
+				<-opening.Done()
+				return nil
+			})
+		}
+	})
+	s.machine, err = machine.Open(s.cfg.Machine)
+	opened()
+	standingIn.Wait()
 	return err
 }

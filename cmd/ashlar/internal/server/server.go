@@ -134,7 +134,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
-	if s.machine, err = machine.Open(s.cfg.Machine); err != nil {
+	if err := s.openMachine(ctx, address); err != nil {
 		return err
 	}
 	defer s.machine.Close()

@@ -159,7 +159,7 @@ func (x *examined) missesMetadata() bool {
 	return slices.ContainsFunc(x.missing, func(e entry) bool { return e.Meta != metaEntry{} })
 }
 
-// examine reads all disks in parallel. It reads a whole table only with readAll, or if its server has met damage.
+// examine reads all disks in parallel. It reads a whole table only with readAll, after damage, or on a copy.
 func (m *Machine) examine(readAll bool) *examined {
 	r, disks := m.snapshot(), m.disks.all()
 	x := &examined{others: m.otherAdminAddresses()}
@@ -194,18 +194,24 @@ func (m *Machine) examine(readAll bool) *examined {
 func (m *Machine) examineDisk(d *disk, cluster protocol.ID, readAll bool) examined {
 	var guard hung.Guard
 	e, limit := m.entry(d), surveyTimeout
-	hasMetDamage, err := hung.Call(&guard, limit, func() (bool, error) { return exists(filepath.Join(d.file(metaFolder), damageNote)), nil })
-	if err != nil {
-		return examined{obstacle: errHung(d.path)}
-	}
-	if readAll || hasMetDamage {
-		readAll, limit = true, wholeTableTimeout
-	}
-	x, err := hung.Call(&guard, limit, func() (x examined, _ error) {
+	var isSuspect bool
+	blocks, err := hung.Call(&guard, limit, func() (x examined, _ error) {
 		if e.Node != 0 {
 			x.seen, x.repairs, _ = m.examineBlocks(d, cluster) // the blockserver reports what cannot be repaired
 		}
 		x.repairs = append(x.repairs, m.examineCertificates(d)...)
+		isSuspect = d.isLiveCopy.Load() || d.metadataOnly && d.isCopy() || exists(filepath.Join(d.file(metaFolder), damageNote))
+		return x, nil
+	})
+	if err != nil {
+		return examined{obstacle: errHung(d.path)}
+	}
+	if readAll || isSuspect {
+		m.log.Info("a disk is checked in full, because it is a copy or had damaged metadata; that can take long", "folder", d.path)
+		readAll, limit = true, wholeTableTimeout
+	}
+	x, err := hung.Call(&guard, limit, func() (examined, error) {
+		x := blocks
 		if hasMetaFolder(d) || e.Meta.ID != "" {
 			c, err := m.metaFolderOf(d).Examine(cluster, readAll)
 			c.ID = cmp.Or(c.ID, e.Meta.ID)

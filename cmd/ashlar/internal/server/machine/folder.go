@@ -99,6 +99,8 @@ type disk struct {
 
 	// reads and writes run the machine's own I/O on the disk, and checks the periodic checks of its roles (disks.go).
 	reads, writes, checks hung.Guard
+	// isLiveCopy means that the folder was copied from under a running server (origin.go).
+	isLiveCopy atomic.Bool
 	// revision is that of the last machine record that this process has written to the disk.
 	revision atomic.Uint64
 	// hasFailed is set once a role has failed. From then on the disk is locked only while it has users, because the open

@@ -44,6 +44,7 @@ func (m *Machine) keepUp(ctx context.Context) {
 			started, err = m.adapt(ctx, status)
 		}
 		if !isClosed(m.ready) && (started && err == nil || !led.IsZero() && time.Since(led) > timeout) {
+			m.watching.Go(m.noteOrigins)
 			close(m.ready)
 		}
 		if err != nil && !isPassing(err) && ctx.Err() == nil && time.Since(said) > remindEvery {

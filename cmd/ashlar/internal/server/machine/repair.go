@@ -87,6 +87,7 @@ func (m *Machine) examineBlocks(d *disk, cluster protocol.ID) (seen protocol.Ver
 	if err != nil || !c.Cluster.IsZero() && c.Cluster != cluster {
 		return seen, nil, err
 	}
+	d.isLiveCopy.Store(!c.IsClean && d.isCopy())
 	for _, r := range c.Repairs {
 		r.Name = filepath.Join(blocksFolder, r.Name)
 		repairs = append(repairs, repair{d.path, r})

@@ -236,12 +236,13 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.roleKeys(d), OuterFolder: d.folder, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
-			NoMetaserver: m.usesMetadataDisks && slices.Index(m.dataDisks(), d) != 0,
-			ReadOnly:     m.runsReadOnly(d, roleBlock),
-			Data:         []store.Dir{{Path: dir, Capacity: d.capacity}},
-			MaxMemory:    m.cfg.NodeMemory,
-			SharedMemory: m.cfg.BlockMemory,
-			Logger:       m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
+			NoMetaserver:  m.usesMetadataDisks && slices.Index(m.dataDisks(), d) != 0,
+			ReadOnly:      m.runsReadOnly(d, roleBlock),
+			MayLackBlocks: d.isLiveCopy.Load(),
+			Data:          []store.Dir{{Path: dir, Capacity: d.capacity}},
+			MaxMemory:     m.cfg.NodeMemory,
+			SharedMemory:  m.cfg.BlockMemory,
+			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
 	if _, err := join.Load(filepath.Join(dir, join.FileName)); err == nil && !m.hasOtherCA(d) {

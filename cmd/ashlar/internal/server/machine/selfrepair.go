@@ -36,8 +36,10 @@ func (m *Machine) repairAtStart() error {
 		if c.IsRecovering && !m.cfg.ReplaceRunningCluster {
 			return m.refuseRebuildOfRunning(ctx)
 		}
-		if c.Damage == nil && x.obstacle == nil {
-			_ = c.disk.writes.Do(diskTimeout, func() error { return os.Remove(filepath.Join(c.disk.file(metaFolder), damageNote)) })
+		if c.Damage == nil && x.obstacle == nil && !x.needsRebuild() {
+			_ = c.disk.writes.Do(diskTimeout, func() error {
+				return errors.Join(os.Remove(filepath.Join(c.disk.file(metaFolder), damageNote)), os.Remove(c.disk.file(lossReport+plannedSuffix)))
+			})
 		}
 	}
 	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore.
