@@ -193,8 +193,8 @@ func TestEncryptedFolderShowsNothing(t *testing.T) {
 			}
 			g.close()
 			want := [][]string{
-				{"ashlar-authority.pem", "ashlar-tls.pem", "raft.db", "snapshots", "state"},
-				{"ashlar-authority.pem", "ashlar-secrets.key", "ashlar-tls.pem", "log", "snapshots", "state"},
+				{"ashlar-authority-copy.pem", "ashlar-authority.pem", "ashlar-tls.pem", "raft.db", "snapshots", "state"},
+				{"ashlar-authority-copy.pem", "ashlar-authority.pem", "ashlar-secrets.key", "ashlar-tls.pem", "log", "snapshots", "state"},
 			}
 			for i, cfg := range g.configs {
 				if got := findPlanted(t, cfg.Dir); encrypted && len(got) > 0 || !encrypted && !slices.Equal(got, want[i]) {

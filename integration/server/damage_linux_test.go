@@ -161,6 +161,7 @@ func TestDamageToAnyFileLosesNothing(t *testing.T) {
 	isBlock := regexp.MustCompile(`/[0-9a-f]{64}$|ballast`).MatchString
 	for _, line := range []string{"a", "a encrypted --raft-log=database", "a b"} {
 		t.Run(line, func(t *testing.T) {
+			t.Parallel()
 			b := newStoreBed(t, line)
 			random := rand.New(rand.NewPCG(b.load.seed, 0))
 			b.Stop()

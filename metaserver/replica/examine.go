@@ -30,8 +30,6 @@ type Condition struct {
 	Damage error
 	// HasLogEnd means that Index is the last entry that the member has stored, and nothing in the folder says otherwise.
 	HasLogEnd bool
-	// CanReplay means that the table, a snapshot or an empty state lacks only entries that the log has.
-	CanReplay bool
 	// Metaservers and Nodes are rows of the table.
 	Metaservers []*record.MetaMember
 	Nodes       []*record.Node
@@ -83,8 +81,14 @@ func Examine(cfg Config, readAll bool) (c Condition, err error) {
 		machine = nil
 	}
 	note(metadamage.Log, c.readLog(log, &e, machine))
-	_, historyErr := checkHistory(e)
+	needsSnapshot, historyErr := checkHistory(e)
 	note(metadamage.History, historyErr)
+	if needsSnapshot && tableErr == nil {
+		note(metadamage.Snapshot, c.readSnapshot(cfg, e.snapshot, readAll))
+	}
+	if c.ID == "" || c.Index == 0 {
+		note(metadamage.Log, errors.New("it has no entries, or does not name its member"))
+	}
 	c.HasLogEnd = c.Index > 0 && c.Index >= max(e.last, e.applied)
 	return c, err
 }
@@ -141,15 +145,29 @@ func (c *Condition) readTable(r state.Reader, readAll bool) (err error) {
 	return state.Check(r)
 }
 
+// readSnapshot reads the snapshot that the next start would install.
+func (c *Condition) readSnapshot(cfg Config, s snapshots.Snapshot, readAll bool) error {
+	t, err := openStoppedTable(cfg, s.CheckpointDir())
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	row, err := state.ClusterRow(t)
+	if err != nil {
+		return err
+	}
+	if applied := row.GetAppliedIndex(); applied != s.StateIndex {
+		return protocol.Errorf(protocol.Corrupt, "it ends at entry %d instead of %d", applied, s.StateIndex)
+	}
+	return c.readTable(t, readAll)
+}
+
 // readLog reads the entries after the snapshot, and applies them to machine, which may be nil.
 func (c *Condition) readLog(log *logstore.Store, e *evidence, machine *state.Machine) error {
 	c.Index, c.Term, c.Members = e.snapshot.Index, e.snapshot.Term, membersOf(e.snapshot.Configuration().Servers)
-	hasTable := machine != nil
-	c.CanReplay = e.first <= e.snapshot.Index+1 || hasTable && e.first <= e.applied+1
 	for i := max(e.first, e.snapshot.Index+1); i <= e.last; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
-			c.CanReplay = false
 			return err
 		}
 		c.Index, c.Term = i, l.Term

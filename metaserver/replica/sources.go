@@ -68,7 +68,10 @@ type foundLog struct {
 func findLogs(cfg Config) ([]foundLog, io.Closer) {
 	salvaged := logstore.Salvage(stoppedLogConfig(cfg))
 	logs := []foundLog{{cfg.Dir, cfg.ID, salvaged.LastIndex, salvaged.LastTerm, salvaged.GetLog}}
-	store, err := openStoppedLog(stoppedLogConfig(cfg))
+	files := stoppedLogConfig(cfg)
+	files.AllowDamage = true
+	files.Excuse = func(uint64, error) bool { return true } // another state may need only later entries
+	store, err := openStoppedLog(files)
 	if err != nil {
 		return logs, io.NopCloser(nil)
 	}
