@@ -9,8 +9,10 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -77,7 +79,7 @@ func (b *bucketImport) storeRecord(ctx context.Context, r importrecord.Record) (
 	if !move.Remove {
 		move.Value = r.Encode()
 	}
-	b.unfinished, err = b.Client.MoveCursor(ctx, b.place.Into, move)
+	b.unfinished, err = carry.MoveCursor(ctx, b.Client, b.place.Into, move)
 	return explainSecondRun(err)
 }
 
@@ -117,7 +119,7 @@ func (b *bucketImport) recall(ctx context.Context) error {
 func (b *bucketImport) remember(ctx context.Context) error {
 	value, err := json.Marshal(b.memory)
 	if err == nil {
-		b.cursor, err = b.Client.MoveCursor(ctx, b.place.Into, client.CursorMove{Name: b.cursorName(protocol.ImportCursor), From: b.cursor, Value: value})
+		b.cursor, err = carry.MoveCursor(ctx, b.Client, b.place.Into, client.CursorMove{Name: b.cursorName(protocol.ImportCursor), From: b.cursor, Value: value})
 	}
 	return explainSecondRun(err)
 }
@@ -169,7 +171,9 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	if !differs {
 		return nil
 	}
-	_, err := b.Client.SetBucket(ctx, b.place.Into, change)
+	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+		return b.Client.SetBucket(ctx, b.place.Into, change)
+	})
 	return err
 }
 

@@ -460,6 +460,8 @@ func (b *bucketImport) storeSetting(ctx context.Context, s importedSetting) (err
 	case carry.Quota:
 		change = client.BucketChange{QuotaBytes: &s.quota}
 	}
-	_, err = b.Client.SetBucket(ctx, b.place.Into, change)
+	_, err = retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+		return b.Client.SetBucket(ctx, b.place.Into, change)
+	})
 	return err
 }

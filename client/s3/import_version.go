@@ -95,7 +95,7 @@ func (b *bucketImport) putMarker(ctx context.Context, v remote.Version) error {
 
 func (b *bucketImport) putPartTable(ctx context.Context, v remote.Version, table []byte, metadata map[string]string) error {
 	write := func() error { return storePartTable(ctx, b.Client, b.place.Into, v.Name, table, metadata) }
-	return retry.ForCluster(b.Client).DoWrite(ctx, write, retry.Idempotent)
+	return retry.ForCluster(b.Client).DoWrite(ctx, write, nil)
 }
 
 // sentVersion is what an attempt to copy an object version has learned about it.
@@ -284,14 +284,18 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 	}
 	others := attributes.ReplaceTags || change.LegalHold != nil
 	if b.writes() && others {
-		_, err = b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v), attributes, client.LockChange{LegalHold: change.LegalHold})
+		_, err = retry.Idempotent(ctx, b.Client, func() (client.Version, error) {
+			return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v), attributes, client.LockChange{LegalHold: change.LegalHold})
+		})
 	}
 	if change.Retention != nil && err == nil {
 		if !b.writes() {
 			err = b.previewUnlock(ctx, v, change.Retention)
 		} else {
-			_, err = b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v),
-				client.AttributeChange{}, client.LockChange{Retention: change.Retention})
+			_, err = retry.Idempotent(ctx, b.Client, func() (client.Version, error) {
+				return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v),
+					client.AttributeChange{}, client.LockChange{Retention: change.Retention})
+			})
 		}
 		if err != nil {
 			err = fmt.Errorf("its retention has changed at the source, and cannot be changed here: %w", err)

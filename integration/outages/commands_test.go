@@ -12,9 +12,9 @@ import (
 // side says how a command uses one side. The moments are patterns of requests, and empty if there is no such phase.
 type side struct {
 	// name is a pattern for what messages call it.
-	name                          string
-	isS3                          bool
-	planning, copying, committing string
+	name                                     string
+	isS3                                     bool
+	planning, copying, committing, recording string
 }
 
 type command struct {
@@ -35,8 +35,12 @@ func theCluster(planning, copying, committing string) side {
 }
 
 var (
-	exporting  = theCluster(protocol.PathVersionList, readsBlock, protocol.PathSnapshotCreate)
-	importing  = theCluster(protocol.PathBucketGet, writesBlock, protocol.PathCommit)
+	exporting = side{
+		name: "the cluster", planning: protocol.PathVersionList, copying: readsBlock, committing: protocol.PathSnapshotCreate, recording: protocol.PathCommit,
+	}
+	importing = side{
+		name: "the cluster", planning: protocol.PathBucketGet, copying: writesBlock, committing: protocol.PathCommit, recording: protocol.PathImport + "$",
+	}
 	healing    = theCluster(protocol.PathContents, writesBlock, protocol.PathClaims)
 	exportInS3 = side{name: `the (source|target) 127\S+`, isS3: true, planning: `GET /backup/x/\.ashlar/`, copying: "GET /backup/x/docs/c"}
 )
@@ -86,8 +90,13 @@ var commands = []command{
 	},
 	{name: "export verify", line: "export verify URL/backup/x --from-env", other: exportInS3, prepare: prepareExport, verify: func(*scene) {}},
 	{
-		name: "import of an export", line: "import URL/backup/x docs --into copy --from-env", own: importing, other: exportInS3,
-		prepare: prepareExport, verify: hasCopy,
+		name: "import of an export", line: "import URL/backup/x --from-env", own: importing, other: exportInS3,
+		verify: equalsOther,
+		prepare: func(s *scene) {
+			prepareExport(s)
+			s.fill(s.other)
+			s.own = s.startSite()
+		},
 	},
 	{
 		name: "import from S3", line: "import URL docs --from-env", own: importing, prepare: fillOther, verify: equalsOther,
@@ -95,7 +104,7 @@ var commands = []command{
 	},
 	{
 		name: "replicate", line: "replicate --from SITE", prepare: fillOther, verify: equalsOther,
-		own:   side{name: "127", planning: protocol.PathBucketGet, copying: writesBlock, committing: protocol.PathCommit},
+		own:   side{name: "this cluster", planning: protocol.PathBucketGet, copying: writesBlock, committing: protocol.PathCommit},
 		other: side{name: "the source", planning: protocol.PathVersionList, copying: readsBlock},
 	},
 	{
@@ -116,10 +125,10 @@ var commands = []command{
 		verify: func(s *scene) { s.versions(s.own, "docs") },
 	},
 	{
-		name: "drill", line: "cluster drill --all", own: side{name: `(the cluster|blockserver \S+)`, planning: protocol.PathMetadata, copying: readsBlock},
+		name: "drill", line: "cluster drill backup --all", own: side{name: `(the cluster|blockserver \S+)`, planning: protocol.PathMetadata, copying: readsBlock},
 		prepare: func(s *scene) {
 			s.fill(s.own)
-			s.succeed("cluster backup --into-blocks")
+			s.succeed("cluster backup backup")
 		},
 		verify: func(*scene) {},
 	},

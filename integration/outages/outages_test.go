@@ -25,6 +25,8 @@ type row struct {
 	phase, at string
 	// lasts means that the outage is longer than --retry-for.
 	lasts bool
+	// isOptional means that not every run sends the chosen request.
+	isOptional bool
 }
 
 func (r row) String() string {
@@ -53,7 +55,7 @@ func listRows(c command, isOther bool) (rows []row) {
 	add := func(phase, at string, lasts bool, faults ...fault) {
 		for _, f := range faults {
 			if at != "" {
-				rows = append(rows, row{c, isOther, f, phase, at, lasts})
+				rows = append(rows, row{command: c, isOther: isOther, fault: f, phase: phase, at: at, lasts: lasts})
 			}
 		}
 	}
@@ -67,6 +69,7 @@ func listRows(c command, isOther bool) (rows []row) {
 		add("planning", side.planning, false, away)
 		add("copying", side.copying, false, away, nodesAway, brokenBody)
 		add("committing", side.committing, false, away, lostResponse, lostSession)
+		add("recording", side.recording, false, lostSession)
 	}
 	return rows
 }
@@ -81,6 +84,7 @@ var quickRows = []string{
 }
 
 func TestOutages(t *testing.T) {
+	t.Parallel()
 	var rows []row
 	for _, c := range commands {
 		rows = slices.Concat(rows, listRows(c, false), listRows(c, true))
@@ -113,7 +117,7 @@ func TestOutageAtEveryRequest(t *testing.T) {
 					kinds[variable.ReplaceAllLiteralString(regexp.QuoteMeta(request), `\w+`)+"$"] = true
 				}
 				for kind := range kinds {
-					r.fault, r.phase, r.at = lostResponse, kind, kind
+					r.fault, r.phase, r.at, r.isOptional = lostResponse, kind, kind, true
 					rows = append(rows, r)
 				}
 			}
@@ -161,7 +165,7 @@ func (r row) outlast(s *scene, l *link) {
 			l.repair()
 		}
 	})
-	if !l.repair() {
+	if !l.repair() && !r.isOptional {
 		s.Fatalf("no request matches %s: %q\n%s", r.at, l.takeRequests(), output)
 	}
 	if code != 0 {
@@ -170,11 +174,12 @@ func (r row) outlast(s *scene, l *link) {
 }
 
 func (r row) giveUp(s *scene) {
-	code, output := s.run(r.line+" --retry-for 1s", nil)
 	wantCode, want := 5, r.side().name+" has been unavailable for 1s(?s).*repeat the command to resume"
 	if r.name == "replicate" {
-		wantCode, want = 10, r.side().name
+		wantCode, want = 10, r.side().name+" is unavailable; repeat the command to resume"
+		r.line += " --stall 5s"
 	}
+	code, output := s.run(r.line+" --retry-for 1s", nil)
 	if code != wantCode || !regexp.MustCompile(want).MatchString(output) || strings.Contains(output, "problem") {
 		s.Fatalf("got exit code %d, want %d and %q\n%s", code, wantCode, want, output)
 	}
@@ -198,6 +203,7 @@ func TestOneBadObjectIsNoOutage(t *testing.T) {
 
 func TestBandwidthLimit(t *testing.T) {
 	tier.Need(t, tier.Full)
+	t.Parallel()
 	var group sync.WaitGroup
 	for _, c := range commands {
 		if c.name == "drill" || c.name == "sync within" {

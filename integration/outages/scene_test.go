@@ -88,7 +88,7 @@ func (s *scene) startSite() *site {
 	s.Cleanup(server.Close)
 	l := &link{t: s.T, proxies: map[string]string{}, closeSession: func(id []byte) {
 		err := c.Client().Ask(s.Context(), protocol.PathSessionClose, &pb.SessionCloseRequest{Session: id}, &pb.SessionCloseAnswer{})
-		if err != nil {
+		if err != nil && protocol.KindOf(err) != protocol.SessionExpired {
 			s.Error(err)
 		}
 	}}

@@ -68,11 +68,11 @@ func (b Budget) Do(ctx context.Context, try func() error) error {
 }
 
 // DoWrite is Do for a change that must not happen twice. After an unknown outcome, it repeats write only if isDone has
-// found that the change has not taken effect.
+// found that the change has not taken effect. isDone is nil for an idempotent change.
 func (b Budget) DoWrite(ctx context.Context, write func() error, isDone func() (bool, error)) error {
 	var unknown error
 	err := b.Do(ctx, func() error {
-		if unknown != nil {
+		if unknown != nil && isDone != nil {
 			if done, err := isDone(); done || err != nil {
 				return err
 			}
@@ -89,9 +89,6 @@ func (b Budget) DoWrite(ctx context.Context, write func() error, isDone func() (
 	}
 	return err
 }
-
-// Idempotent is the isDone of a change that may safely be repeated.
-func Idempotent() (bool, error) { return false, nil }
 
 func mayPass(err error) bool {
 	if err == nil {

@@ -30,6 +30,15 @@ func ForCluster(c Cluster) Budget {
 	return Budget{Side: ClusterSide, Cluster: c.Cluster(), FirstPause: clusterPause, Probe: func(ctx context.Context) error { return probeCluster(ctx, c) }}
 }
 
+// Idempotent makes a change in the cluster that may safely be repeated after an unknown outcome.
+func Idempotent[T any](ctx context.Context, c Cluster, change func() (T, error)) (result T, err error) {
+	err = ForCluster(c).DoWrite(ctx, func() (err error) {
+		result, err = change()
+		return err
+	}, nil)
+	return result, err
+}
+
 func probeCluster(ctx context.Context, c Cluster) error {
 	var layout pb.Layout
 	if err := c.Ask(ctx, protocol.PathLayout, &pb.LayoutRequest{}, &layout); err != nil {

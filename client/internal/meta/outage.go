@@ -36,7 +36,7 @@ func (g *Group) call(ctx context.Context, path string, req, ans rpc.Message) (er
 			return nil
 		}
 		proto.Reset(ans)
-		return retry.Mark(err, retry.Outage)
+		return retry.Mark(errors.Unwrap(err), retry.Outage)
 	})
 	switch {
 	case errors.Is(stopped, retry.ErrGaveUp) && !unknown:

@@ -198,7 +198,7 @@ func (w *writer) copyBucket(ctx context.Context, name string, mayRetry bool) err
 	if err != nil {
 		return bucketError{err}
 	}
-	snapshot, err := w.Client.CreateSnapshot(ctx, name, w.snapshotName())
+	snapshot, err := w.takeSnapshot(ctx, name)
 	if err == nil || ctx.Err() != nil || protocol.KindOf(err) == protocol.UnknownOutcome {
 		defer w.releaseSnapshot(ctx, name, w.snapshotName())
 	}

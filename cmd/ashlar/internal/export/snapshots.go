@@ -79,6 +79,18 @@ func (w *writer) removeStaleSnapshots(ctx context.Context) error {
 	return nil
 }
 
+// takeSnapshot replaces a snapshot whose creation had an unknown outcome. That one is as old as the outage.
+func (w *writer) takeSnapshot(ctx context.Context, bucket string) (snapshot client.Snapshot, err error) {
+	err = retry.ForCluster(w.Client).DoWrite(ctx, func() (err error) {
+		snapshot, err = w.Client.CreateSnapshot(ctx, bucket, w.snapshotName())
+		return err
+	}, func() (bool, error) {
+		w.releaseSnapshot(ctx, bucket, w.snapshotName())
+		return false, nil
+	})
+	return snapshot, err
+}
+
 func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 	past, err := w.Client.Past(ctx, bucket)
 	count := 0
@@ -96,7 +108,10 @@ func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 func (w *writer) releaseSnapshot(ctx context.Context, bucket, name string) {
 	ctx, cancel := retry.ForCleanup(ctx, releaseTimeout)
 	defer cancel()
-	if _, err := w.Client.DeleteSnapshot(ctx, bucket, name); err != nil && !errors.Is(err, client.ErrNotFound) {
+	_, err := retry.Idempotent(ctx, w.Client, func() (client.Snapshot, error) {
+		return w.Client.DeleteSnapshot(ctx, bucket, name)
+	})
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		w.warnf(bucket, "snapshot %s takes space until the next run, or `ashlar snapshot rm`, deletes it: %v", name, err)
 	}
 }

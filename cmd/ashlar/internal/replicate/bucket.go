@@ -131,7 +131,8 @@ func (b *bucket) run(ctx context.Context) {
 			b.setPhase(protocol.PhaseWaiting, errors.New("another run is replicating this bucket"))
 			pause, failures = b.pauseAfter(failures), min(failures+1, MaxRetries-1)
 		case isLasting(err) || b.givesUp(err, failures, failingSince):
-			if b.fail(ctx, protocol.PhaseFailed, err); !b.isService() {
+			b.fail(ctx, protocol.PhaseFailed, b.nameAbsentSide(ctx, err))
+			if !b.isService() {
 				return
 			}
 			pause = b.pauseAfter(maxPauseDoublings)

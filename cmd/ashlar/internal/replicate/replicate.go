@@ -188,7 +188,7 @@ func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) 
 			}
 		case ctx.Err() != nil:
 		case !started && isLasting(err), r.givesUp(err, failures, begun):
-			return err
+			return r.nameAbsentSide(ctx, err)
 		default:
 			pause, failures = r.pauseAfter(failures), failures+1
 			r.Logger.Warn("cannot list the buckets", "err", err, "retry_in", pause)

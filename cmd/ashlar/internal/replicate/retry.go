@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -47,14 +48,37 @@ func isLasting(err error) bool {
 
 // givesUp reports whether a run ends after err, which follows that many failures without progress.
 func (r *replicator) givesUp(err error, failures int, since time.Time) bool {
-	class := retry.Classify(err)
-	switch isOutage := class == retry.Outage || class == retry.OutcomeUnknown || errors.Is(err, ErrStalled); {
+	switch {
 	case r.isService():
 		return false
-	case isOutage && r.RetryFor > 0:
+	case mayBeOutage(err) && r.RetryFor > 0:
 		return time.Since(since) >= r.RetryFor
 	}
 	return failures >= MaxRetries
+}
+
+func mayBeOutage(err error) bool {
+	return retry.Classify(err) != retry.Permanent || errors.Is(err, ErrStalled)
+}
+
+// probeTimeout bounds the check whether a cluster responds.
+const probeTimeout = 5 * time.Second
+
+// nameAbsentSide adds the cluster that is away to the last error of a run. A failed transfer does not show which it is.
+func (r *replicator) nameAbsentSide(ctx context.Context, err error) error {
+	isAway := func(c *client.Client) bool {
+		probing, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		return retry.ForCluster(c).Probe(probing) != nil && ctx.Err() == nil
+	}
+	switch {
+	case !mayBeOutage(err):
+	case isAway(r.Source):
+		return fmt.Errorf("the source is unavailable; repeat the command to resume: %w", err)
+	case isAway(r.Target):
+		return fmt.Errorf("this cluster is unavailable; repeat the command to resume: %w", err)
+	}
+	return err
 }
 
 // pauseAfter returns the backoff after that many consecutive failures. Jitter desynchronizes concurrent runs.

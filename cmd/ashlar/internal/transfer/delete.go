@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -91,7 +92,9 @@ func (m *mover) deleteObjects(ctx context.Context, below location.Object, produc
 }
 
 func (m *mover) deleteBatch(ctx context.Context, bucket string, batch []client.Deletion) error {
-	outcomes, err := m.Client.DeleteVersions(ctx, bucket, batch, client.WithTrashDue(&m.trashDue))
+	outcomes, err := retry.Idempotent(ctx, m.Client, func() ([]client.Deleted, error) {
+		return m.Client.DeleteVersions(ctx, bucket, batch, client.WithTrashDue(&m.trashDue))
+	})
 	for i, d := range outcomes {
 		switch name := bucket + "/" + batch[i].Name; {
 		case d.Err == nil:

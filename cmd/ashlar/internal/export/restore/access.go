@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -245,7 +246,10 @@ func (b *bucket) open(ctx context.Context) error {
 	}
 	change := carry.Change(b.source, slices.DeleteFunc(slices.Clone(accessSettings), func(p *carry.BucketProperty) bool { return p == carry.Policy })...)
 	*change.Settings = append(*change.Settings, b.policyOfSource(), standby)
-	if _, err := b.Client.SetBucket(ctx, b.name, change); err != nil {
+	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+		return b.Client.SetBucket(ctx, b.name, change)
+	})
+	if err != nil {
 		return fmt.Errorf("only operators have access, because the bucket has not got its owner, policy and ACL: %w", err)
 	}
 	return nil

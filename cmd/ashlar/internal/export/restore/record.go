@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -98,7 +99,7 @@ func (b *bucket) storePending(ctx context.Context) error {
 
 func (b *bucket) moveCursor(ctx context.Context, move client.CursorMove) error {
 	move.From = b.record.versions[move.Name]
-	moved, err := b.Client.MoveCursor(ctx, b.name, move)
+	moved, err := carry.MoveCursor(ctx, b.Client, b.name, move)
 	if errors.Is(err, client.ErrChanged) {
 		return b.secondImportError()
 	} else if err == nil {

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -33,7 +35,10 @@ func (b *bucket) applyStorageSettings(ctx context.Context) error {
 		if !p.Has(b.source) || p.Has(b.here) {
 			continue
 		}
-		if _, err := b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p)); isRefusal(err) {
+		_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+			return b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
+		})
+		if isRefusal(err) {
 			b.warn(export.Entry{}, "the bucket has this cluster's default for its %s: %v", p.Name, err)
 		} else if err != nil {
 			return err
@@ -75,6 +80,8 @@ func (b *bucket) applySetting(ctx context.Context, p *carry.BucketProperty) erro
 		return protocol.Errorf(protocol.PreconditionFailed, "the source served its snapshot %s, and the exported objects may be an unpublished draft; "+
 			"check them, and run `ashlar website publish %s`", b.source.WebsiteSnapshot, b.name)
 	}
-	_, err := b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
+	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+		return b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
+	})
 	return err
 }

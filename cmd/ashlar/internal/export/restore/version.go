@@ -90,7 +90,7 @@ func (b *bucket) storePartTable(ctx context.Context, e export.Entry) error {
 		_, err := b.Client.Put(ctx, protocol.GatewayBucket, name, bytes.NewReader(e.PartTable),
 			client.WithUserMetadata(map[string]string{key: value}), client.WithBlockSize(protocol.DefaultBlockSize), client.IfAbsent())
 		return err
-	}, retry.Idempotent)
+	}, nil)
 	if errors.Is(err, client.ErrPreconditionFailed) {
 		return nil
 	}
@@ -120,7 +120,10 @@ func (h *history) restoreAttributes(ctx context.Context, e export.Entry, here cl
 	default:
 		m := client.Import{VersionID: e.VersionID, Modified: e.Modified, Overwrite: true, Owner: &e.Owner}
 		change := client.AttributeChange{ReplaceTags: true, Tags: e.Tags, ReplaceACL: true, ACL: e.ACL}
-		if _, err := h.Client.ImportAttributes(ctx, h.name, e.Name, m, change, lock.ToChange()); err != nil {
+		_, err := retry.Idempotent(ctx, h.Client, func() (client.Version, error) {
+			return h.Client.ImportAttributes(ctx, h.name, e.Name, m, change, lock.ToChange())
+		})
+		if err != nil {
 			return err
 		}
 	}
