@@ -22,25 +22,20 @@ func TestTutorial(t *testing.T) {
 	install(t, user)
 	runStep(t, user, step{command: "cd '" + t.TempDir() + "'"})
 	page := readPage(t, "docs/start/first-store.md", base)
-	example, printed := lostDisk.FindString(page), ""
 	for _, heading := range regexp.MustCompile(`(?m)^## (\d.+)$`).FindAllStringSubmatch(page, -1) {
 		for _, s := range pageSteps(t, page, heading[1]) {
-			s.command = strings.Replace(s.command, example, lostDisk.FindString(printed), 1)
-			printed += pollUntilPrinted(t, user, s)
+			pollUntilPrinted(t, user, s)
 		}
 	}
 }
-
-// lostDisk matches the flag that the user copies from the log.
-var lostDisk = regexp.MustCompile(`--lost [0-9a-f]{8}`)
 
 // passing matches lines that may appear between those of the page: the shell reports a
 // killed server, or a command reports that it waits for a leader.
 var passing = regexp.MustCompile(`^bash: line \d+: +\d+ (Killed|Terminated) |^ashlar: waiting for the metaservers`)
 
 // pollUntilPrinted runs a step's command and expects the output that the page shows. It
-// repeats a command that only looks at the server until the output is right, and returns it.
-func pollUntilPrinted(t *testing.T, x *terminal, s step) string {
+// repeats a command that only looks at the server until the output is right.
+func pollUntilPrinted(t *testing.T, x *terminal, s step) {
 	t.Helper()
 	health := strings.HasPrefix(s.command, "ashlar status") || strings.HasPrefix(s.command, "grep ")
 	fails := slices.ContainsFunc(s.output, func(line string) bool { return strings.HasPrefix(line, "ashlar: ") })
@@ -49,7 +44,7 @@ func pollUntilPrinted(t *testing.T, x *terminal, s step) string {
 		printed = slices.DeleteFunc(printed, passing.MatchString)
 		line := firstDifference(s.output, printed)
 		if line == "" && fails == (status != 0) {
-			return strings.Join(printed, "\n")
+			return
 		}
 		if !health || time.Now().After(deadline) {
 			t.Fatalf("the tutorial is out of date. After %q it has the line:\n%s\nand this is what came, with exit code %d:\n%s",

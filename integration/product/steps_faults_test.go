@@ -9,11 +9,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -107,25 +105,19 @@ func writeStripes(w *world) bool {
 	return true
 }
 
-// findLostFlag reads the command with which a server says that it can go on.
-func (w *world) findLostFlag(advice string) string {
-	match := lostAdvice.FindStringSubmatch(advice)
-	if match == nil {
-		w.fail("the server names no lost disk: %s", advice)
+// lostFlagFor returns the flag that gives up the disks in these folders.
+func (h *host) lostFlagFor(folders []string) string {
+	var ids []string
+	for _, folder := range folders {
+		ids = append(ids, h.machine.DiskID(folder))
 	}
-	return "--lost=" + match[1]
+	return "--lost=" + strings.Join(ids, ",")
 }
 
-var lostAdvice = regexp.MustCompile(`--lost ([0-9a-f,]{8,})`)
-
-// giveUpDisk follows docs/recover/disk.md.
+// giveUpDisk replaces a disk while its machine is off.
 func (h *host) giveUpDisk(disk string, flags ...string) {
 	h.machine.Kill()
-	h.replaceDisks(disk)
-	h.launch()
-	wait.For(func() bool { return !h.machine.IsRunning() || lostAdvice.MatchString(h.machine.Log()) })
-	h.machine.Kill()
-	h.lostFlag = h.w.findLostFlag(h.machine.Log())
+	h.lostFlag = h.lostFlagFor(h.replaceDisks(disk))
 	h.start(append(flags, h.lostFlag)...)
 }
 
@@ -165,7 +157,7 @@ func loseTwoDisks(w *world) bool {
 	s.machine.Kill()
 	survivor := w.IntN(len(s.disks))
 	lost := s.replaceDisks(slices.Delete(slices.Clone(s.disks), survivor, survivor+1)...)
-	s.restart(w.findLostFlag(s.machine.Refused(s.line()...)), "--accept-loss")
+	s.restart(s.lostFlagFor(lost), "--accept-loss")
 	for _, p := range w.principals {
 		p.endSessions(s)
 	}

@@ -1,9 +1,7 @@
 package secure_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 )
@@ -78,15 +76,11 @@ func (c serverCluster) awaitWell() {
 // TestServerPagesReplace follows the pages about a lost disk and a lost machine.
 func TestServerPagesReplace(t *testing.T) {
 	c := startServers(t)
-	var marker struct{ Disk string }
-	text, err := os.ReadFile(c.host("host1").root + "/srv/disk2/ashlar-server.json")
-	c.check(err)
-	c.check(json.Unmarshal(text, &marker))
-	c.words["705097eb"] = marker.Disk
 	c.kill("host1")
 	c.addDisk("host1", "/srv/disk2")
-	c.open("recover/disk").follow("Replace a disk")
+	c.must("host1$", "ashlar server /srv/disk1 /srv/disk2 --listen host1")
 	c.awaitLog("host1", "Ashlar serves S3")
+	c.open("recover/disk").follow("Replace a disk")
 	c.awaitMembersOf("host1", "host2", "host3")
 	c.awaitWell()
 

@@ -174,8 +174,10 @@ func TestALostDiskNeedsConsentForItsLastCopies(t *testing.T) {
 		if d.ID == marker.Disk {
 			_, err := m.Try("node", "remove", fmt.Sprint(d.Node))
 			expect(t, fmt.Sprint(err), "damages "+tally.Text(), tally.String())
+			awaitRefusal(m, tally.String(), "disk", "forget", "--node", fmt.Sprint(d.Node))
 		}
 	}
+	expect(t, awaitRefusal(m, tally.String(), "disk", "forget", marker.Disk), "exit status 4")
 	m.Stop()
 
 	expect(t, m.Refused("a", "b", "--lost", marker.Disk), "needs --accept-loss", tally.String())

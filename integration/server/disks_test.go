@@ -61,13 +61,11 @@ func TestEachOfTwoDisksIsLostInTurn(t *testing.T) {
 	load.AwaitMore(20)
 
 	// The first disk dies under load, and there is no other yet.
+	lost := m.DiskID(a.dir)
 	a.pull()
-	command := m.AwaitCommand(a.dir)
-	if slices.Contains(command, "--accept-loss") {
-		t.Errorf("nothing is lost, but the command is %q", command)
-	}
+	awaitForgetAdvice(m, a.dir)
 	m.Stop()
-	m.Start(command...)
+	m.Start(a.dir, b.dir, "--lost", lost)
 	load.AwaitMore(20)
 	load.Verify(c)
 	a.expectUntouched()
@@ -91,14 +89,14 @@ func TestEachOfTwoDisksIsLostInTurn(t *testing.T) {
 
 	// The second disk dies with the machine, and is replaced at once.
 	m.Kill()
+	lost = m.DiskID(b.dir)
 	b.pull()
 	b.insertNew()
 	m.Start(a.dir, b.dir)
 	load.Verify(c)
-	command = m.AwaitCommand(b.dir)
 	wait.Until(t, "the log says that nothing is lost", func() bool { return strings.Contains(m.Log(), "all that was acknowledged") })
 	m.Stop()
-	if s := m.Start(command...); s.Cluster != first.Cluster || len(s.Disks) != 2 {
+	if s := m.Start(a.dir, b.dir, "--lost", lost); s.Cluster != first.Cluster || len(s.Disks) != 2 {
 		t.Errorf("after the replacement: %+v", s)
 	}
 	load.AwaitMore(20)
@@ -118,11 +116,14 @@ func TestALostDiskOfAStoreWithLocks(t *testing.T) {
 		t.Errorf("an operator has lowered the quorum: %s", out)
 	}
 	bays[0].pull()
-	command := m.AwaitCommand(bays[0].dir)
-	m.Stop()
-	m.Start(command...)
+	m.AwaitSuccess("disk", "forget", bays[0].dir)
 	awaitStatus(m, "one disk is all", func(s status) bool { return s.Redundancy == 1 && len(s.Paused) == 0 })
 	expect(t, m.Run("audit", "--kind", "last-resort"), "begun")
+}
+
+func awaitForgetAdvice(m *Machine, dir string) {
+	m.t.Helper()
+	wait.Until(m.t, "the log says how to give up "+dir, func() bool { return strings.Contains(m.Log(), "disk forget "+dir) })
 }
 
 // awaitTwoCopies waits until two disks have all blocks and the metadata, and garbage collection runs.
@@ -145,7 +146,7 @@ func TestOneOfThreeDisksNeedsNoCommand(t *testing.T) {
 	load.AwaitMore(10)
 
 	bays[0].pull()
-	m.AwaitCommand(bays[0].dir)
+	awaitForgetAdvice(m, bays[0].dir)
 	load.AwaitMore(10)
 	bays[0].expectUntouched()
 	bays[0].putBack()
@@ -156,14 +157,13 @@ func TestOneOfThreeDisksNeedsNoCommand(t *testing.T) {
 	m.Start(line...)
 	load.AwaitMore(10)
 	load.Verify(c)
-	command := m.AwaitCommand(bays[1].dir)
+	awaitForgetAdvice(m, bays[1].dir)
 	bays[1].expectUntouched()
 	bays[1].putBack()
 	awaitStatus(m, "the late disk is in use", func(s status) bool { return s.voters() == 3 && s.hasCopies(3) })
-	m.Stop()
 	bays[1].pull()
 	bays[1].insertNew()
-	m.Start(command...)
+	m.AwaitSuccess("disk", "forget", bays[1].dir)
 	awaitStatus(m, "the disk is replaced", func(s status) bool { return len(s.Metaservers) == 3 && s.voters() == 3 && s.hasCopies(3) })
 	load.Verify(c)
 }

@@ -51,7 +51,7 @@ func TestTheFirstOfTwoMachinesIsLost(t *testing.T) {
 	})
 	expect(t, one.Refused("disk", "--listen", one.Address), "a second one is not created")
 
-	command := two.AwaitCommand("--lost " + first.Machine + " --accept-loss")
+	command := []string{"disk", "--listen", two.Address, "--lost", first.Machine, "--accept-loss"}
 	two.Stop()
 	c = two.S3(two.Start(command...), local.Key())
 	load.Write(c, 4)

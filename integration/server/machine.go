@@ -226,19 +226,28 @@ func (m *Machine) JoinWords() []string {
 	return line[len(line)-4:]
 }
 
-// AwaitCommand waits until the log suggests a command that contains part, and returns the arguments after `ashlar
-// server`.
-func (m *Machine) AwaitCommand(part string) (args []string) {
+// AwaitSuccess repeats a command until it succeeds, and returns its output.
+func (m *Machine) AwaitSuccess(args ...string) (out string) {
 	m.t.Helper()
-	wait.Until(m.t, "the log has a command with "+part, func() bool {
-		for line := range strings.Lines(m.Log()) {
-			if _, rest, _ := strings.Cut(line, "ashlar server "); strings.Contains(rest, part) && strings.Contains(rest, "--lost") {
-				args = strings.Fields(strings.TrimSuffix(strings.TrimSpace(rest), `"`))
-			}
-		}
-		return args != nil
-	})
-	return args
+	var err error
+	if !wait.For(func() bool { out, err = m.Try(args...); return err == nil }) {
+		m.t.Fatalf("ashlar %q: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+// DiskID returns the id of the disk in a folder, which may be relative to Dir.
+func (m *Machine) DiskID(dir string) string {
+	m.t.Helper()
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(m.Dir, dir)
+	}
+	var marker struct{ Disk string }
+	text, err := os.ReadFile(filepath.Join(dir, "ashlar-server.json"))
+	if err := errors.Join(err, json.Unmarshal(text, &marker)); err != nil {
+		m.t.Fatal(err)
+	}
+	return marker.Disk
 }
 
 // S3 returns a client for the gateway of a server that runs on this machine.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -105,4 +106,16 @@ func awaitStatus(m *Machine, what string, reached func(status) bool) {
 	}) {
 		m.t.Fatalf("did not happen: %s\n%s", what, text)
 	}
+}
+
+// awaitRefusal repeats a command until its error has part, and returns that error. The command must never succeed.
+func awaitRefusal(m *Machine, part string, args ...string) string {
+	m.t.Helper()
+	var err error
+	wait.For(func() bool {
+		_, err = m.Try(args...)
+		return err == nil || strings.Contains(err.Error(), part)
+	})
+	expect(m.t, fmt.Sprint(err), part)
+	return err.Error()
 }

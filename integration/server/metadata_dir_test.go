@@ -77,10 +77,8 @@ func TestMetadataDirOfOneMachine(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Join(ssd.dir, "ashlar-server.json")))
 	m.Start(with(second.dir)...)
 	load.Verify(s3)
-	giveUp := m.AwaitCommand("--lost")
 	wait.Until(t, "the log says that nothing is lost", func() bool { return strings.Contains(m.Log(), "with all that was acknowledged") })
-	m.Stop()
-	m.Start(giveUp...)
+	m.Run("disk", "forget", ssd.dir)
 	m.Stop()
 
 	m.Start(with("none")...)
@@ -102,9 +100,6 @@ func TestMetadataDirOfSeveralMachines(t *testing.T) {
 		m.Kill()
 		must(t, os.RemoveAll(filepath.Join(m.Dir, "ssd")))
 		m.Launch(line(m)...)
-		lost := m.AwaitCommand("--lost")
-		m.Stop()
-		m.Launch(lost...)
 	}
 	first, second, third := hosts[0], hosts[1], hosts[2]
 	started := first.Start(line(first)...)
@@ -119,8 +114,8 @@ func TestMetadataDirOfSeveralMachines(t *testing.T) {
 	})
 	loseSSD(first)
 	wait.Until(t, "the first machine waits", func() bool { return strings.Contains(first.Log(), "not registered yet") })
-	second.Stop()
-	second.Start(line(second, "--lost", started.Machine, "--accept-loss")...)
+	expect(t, second.AwaitSuccess("node", "remove", "--machine", started.Machine, "--accept-loss"), "keeps its nodes")
+	first.AwaitSuccess("disk", "forget", "ssd")
 	first.Await()
 
 	third.Start(append([]string{"disk", "--listen", third.Address}, first.JoinWords()...)...)
@@ -131,6 +126,7 @@ func TestMetadataDirOfSeveralMachines(t *testing.T) {
 	awaitMetadataOn(third, []string{"ssd"}, []string{"disk"})
 	awaitStatus(first, "the moved metaserver votes", isWhole)
 	loseSSD(third)
+	third.AwaitSuccess("disk", "forget", "ssd")
 	for _, m := range hosts {
 		awaitMetadataOn(m, []string{"ssd"}, []string{"disk"})
 	}

@@ -128,7 +128,8 @@ func TestAnOlderCopyOfADiskServesNoReads(t *testing.T) {
 		t.Errorf("the older copy serves: %s", out)
 	}
 
-	giveUp := m.AwaitCommand("--lost")
+	expect(t, awaitRefusal(m, "needs --accept-loss", "disk", "forget", "b"), "older copy")
+	giveUp := []string{"old", "--lost", m.DiskID("b")}
 	m.Kill()
 	expect(t, m.Refused(giveUp...), "needs --accept-loss", "older copy")
 	m.Start(append(giveUp, "--accept-loss")...)

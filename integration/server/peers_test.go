@@ -64,15 +64,7 @@ func TestPeers(t *testing.T) {
 		t.Errorf("was %+v, and is %+v", first, again)
 	}
 	awaitStatus(one, "three machines vote again", func(s status) bool { return s.voters() == 3 && len(s.Metaservers) == 3 })
-	wait.Until(t, "status says how to remove the old node", func() bool {
-		text, _ := one.Try("status")
-		return strings.Contains(text, "ashlar node remove 1")
-	})
-	var refusal error
-	if !wait.For(func() bool { _, refusal = one.Try("node", "remove", "1"); return refusal == nil }) {
-		t.Fatal(refusal)
-	}
-	awaitStatus(one, "all blocks have three copies again", func(s status) bool { return s.hasCopies(3) })
+	awaitStatus(one, "the successor has all blocks, and the old node is gone", func(s status) bool { return s.hasCopies(3) && len(s.Blockservers) == 3 })
 	c = one.S3(again, first.Key())
 	load.Write(c, 4)
 	load.Verify(c)

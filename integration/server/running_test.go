@@ -70,7 +70,13 @@ func TestLostNamesMachinesThatRun(t *testing.T) {
 	m.Stop()
 	putFiles(t, other, "docs", 1, 1)
 	line := []string{"disk", "--lost", "two,three", "--accept-loss"}
-	expect(t, m.Refused(line...), "has a leader", "--replace-running-cluster")
+	m.Start(line...)
+	expect(t, m.Log(), "--lost is ignored", "has a leader")
+	m.Stop()
+	// A start without the flag makes the machine forget that it has ignored these names.
+	m.Start("disk")
+	awaitStatus(m, "nothing was removed", func(s status) bool { return s.voters() == 3 && len(s.Blockservers) == 3 })
+	m.Stop()
 	putFiles(t, other, "docs", 2, 1)
 
 	m.Start(append(line, "--replace-running-cluster")...)

@@ -47,14 +47,16 @@ func TestTheSameStoreAtEveryStart(t *testing.T) {
 
 	m.Start("moved")
 	load.Verify(c)
-	m.AwaitCommand("moved")
-	expect(t, m.Log(), "no quorum", "ashlar server moved", "--lost")
+	awaitForgetAdvice(m, filepath.Join(m.Dir, "b"))
 	m.Stop()
 	// A container loses the configuration folder at each restart.
 	must(t, os.RemoveAll(filepath.Join(m.Dir, "home")))
-	expect(t, m.Refused("moved"), "no quorum", "configuration folder", "ashlar server moved", "--lost")
+	m.Launch("moved", "--lost", "0123abcd")
+	wait.Until(t, "the server says why it waits", func() bool { return strings.Contains(m.Log(), "Reads cannot be served either") })
+	expect(t, m.Log(), "--lost is ignored", "names no disk")
+	m.Kill()
 	expect(t, m.Refused("moved", "b", other.Dir), "is not empty")
-	expect(t, m.Refused("moved", "b", "--lost", "0123abcd"), "names no disk")
+	expect(t, m.Refused("moved", "b", "--lost", "typo"), "names no disk")
 	expect(t, other.Refused("c", "--join", "127.0.0.1"), "--token")
 }
 

@@ -188,12 +188,9 @@ func (s *site) loseDisk(h *host) {
 	h.start()
 }
 
-// replaceDisk follows the advice in the log, and waits for the repair: the code 4+2 does not survive a machine on top of a disk.
+// replaceDisk gives up the lost disk, and waits for the repair: the code 4+2 does not survive a machine on top of a disk.
 func (s *site) replaceDisk(h *host) {
-	advice := h.AwaitCommand(h.disks[len(h.disks)-1])
-	lost := slices.Index(advice, "--lost")
-	h.Stop()
-	h.start(advice[lost : lost+2]...)
+	h.AwaitSuccess("disk", "forget", h.disks[len(h.disks)-1])
 	if !wait.For(func() bool {
 		text, _ := s.hosts[0].Try("status", "-o", "json")
 		return strings.Contains(strings.ReplaceAll(text, " ", ""), `"at_risk_blocks":0,`)

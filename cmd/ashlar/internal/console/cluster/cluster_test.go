@@ -111,3 +111,29 @@ func TestPages(t *testing.T) {
 		operator.Get("/cluster").Expect(200, "3 nodes on 1 machine")
 	})
 }
+
+func TestADeadDiskIsGivenUpUnlessItHasALastCopy(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	c := consoletest.Start(t, ashlartest.WithBlockservers(3))
+	operator, ctx := c.SignInOperator(), t.Context()
+	_, err := c.Client.Put(ctx, "docs", "a", io.LimitReader(rand.NewChaCha8([32]byte{}), 128<<10))
+	must(t, err)
+	operator.Await("/cluster", "Every block is fully replicated")
+	page := func(i int) string { return fmt.Sprint("/cluster/nodes/", c.Cluster.NodeOf(i)) }
+	pages := []string{page(0), page(1), page(2)}
+	operator.Await(pages[0], "Works").ExpectNo("Replace the disk")
+	operator.Post(pages[0]+"/replace").Expect(412, "responds")
+	for i, page := range pages {
+		must(t, c.Cluster.KillBlockserver(i))
+		operator.Await(page, "Replace the disk")
+	}
+	operator.Post(pages[0]+"/replace").Expect(412, "1 object cannot be read")
+	operator.Post(pages[1]+"/replace-machine").Expect(412, "1 object cannot be read")
+
+	must(t, c.Cluster.RestartBlockserver(ctx, 2))
+	operator.Await(pages[2], "Works")
+	operator.Post(pages[0]+"/replace").Expect(200, "was removed")
+	operator.Post(pages[1] + "/replace-machine").Expect(200)
+	operator.Get(pages[1]).Expect(200, "was removed")
+}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"context"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -70,6 +71,30 @@ func TestWhichMetaserversASpareReplaces(t *testing.T) {
 		m.metas[d], m.troubles[part{d.id, roleMeta}] = nil, c.trouble
 		if got, err := m.findReplaceable(c.members); err != nil || (len(got) == 1) != c.want {
 			t.Errorf("%s: the replaceable disks are %v: %v", name, got, err)
+		}
+	}
+}
+
+type listedMembers []*pb.MetaMember
+
+func (l listedMembers) Members(context.Context, bool) (*pb.MemberListAnswer, error) {
+	return &pb.MemberListAnswer{Members: l}, nil
+}
+
+func TestASpareWaitsForAnotherThatReceivesTheMetadata(t *testing.T) {
+	for name, c := range map[string]struct {
+		isAway bool
+		other  *pb.MetaMember
+		want   bool
+	}{
+		"it receives":    {true, &pb.MetaMember{Id: "spare"}, true},
+		"it has died":    {true, &pb.MetaMember{Id: "spare", Silent: true}, false},
+		"it has joined":  {true, &pb.MetaMember{Id: "spare", ClientAddress: "b:7400"}, false},
+		"nobody is away": {false, &pb.MetaMember{Id: "new"}, false},
+	} {
+		voter := &pb.MetaMember{Id: "m1", ClientAddress: "a:7400", Away: c.isAway}
+		if got := isSpareJoining(t.Context(), listedMembers{voter, c.other}, []*pb.MetaMember{voter}); got != c.want {
+			t.Errorf("%s: %v", name, got)
 		}
 	}
 }
