@@ -71,10 +71,10 @@ func TestOneOfTwoEncryptedDisksDiesAndIsReplaced(t *testing.T) {
 	awaitTwoCopies(m)
 }
 
+// This test is not parallel, because a loop device that hangs stalls the mounting of others.
 func TestOneOfTwoDisksHangsAndIsReplaced(t *testing.T) {
 	tier.Need(t, tier.Release)
 	drive := newDrive(t)
-	t.Parallel()
 	m := NewMachine(t, ashlar, nil)
 	t.Cleanup(func() { _ = drive.Resume() })
 	first := m.Start(drive.Dir, "b")
@@ -86,10 +86,10 @@ func TestOneOfTwoDisksHangsAndIsReplaced(t *testing.T) {
 	expect(t, m.AwaitSuccess("disk", "forget", drive.Dir), "umount -l")
 	load.AwaitMore(10)
 
-	// The new disk covers the old one, which still hangs.
+	// The old disk still hangs when the new one takes its place.
+	must(t, syscall.Unmount(drive.Dir, syscall.MNT_DETACH))
 	_, err := machines.NewDisk(drive.Dir, driveSize)
 	must(t, err)
-	t.Cleanup(func() { _ = syscall.Unmount(drive.Dir, syscall.MNT_DETACH) })
 	awaitTwoCopies(m)
 	must(t, drive.Resume())
 	load.AwaitMore(10)
