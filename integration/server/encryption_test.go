@@ -94,7 +94,7 @@ func TestRootKeys(t *testing.T) {
 	s3 := m.S3(started, started.Key())
 	load := NewLoad(t, s3)
 	load.Write(s3, 8)
-	const nextStep = "`ashlar cluster recovery-key`"
+	const nextStep = "ashlar cluster recovery-key"
 	expect(t, m.Log(), "no recovery key opens the disks", nextStep)
 	expect(t, m.Run("status"), "required, 4 of 4 servers", "WRONG   the cluster has no recovery key", nextStep, "never on a data disk")
 	if said, err := m.Try("doctor"); err == nil || !strings.Contains(said, nextStep) {

@@ -102,13 +102,13 @@ func TestList(t *testing.T) {
 		{"not-the-leader", func(f *Facts) { f.Status.AnsweredBy = "b" }, note, "metaserver b has responded", "--stale"},
 		{"blocks-lost", func(f *Facts) { f.Status.Counters.ReferencedByCopies[0] = 2 }, critical, "2 blocks have no copy left", "ashlar scrub damaged"},
 		{"blocks-unreadable", func(f *Facts) { f.Status.UnreadableBlocks = 1 }, critical, "1 block has no reachable copy", "ashlar disk list"},
-		{"blocks-unreadable", func(f *Facts) { silence(f, 1, 3); f.Status.UnreadableBlocks = 1 }, critical, "cannot be read", "start blockservers 1, 3 again"},
+		{"blocks-unreadable", func(f *Facts) { silence(f, 1, 3); f.Status.UnreadableBlocks = 1 }, critical, "cannot be read", "start blockserver 1 again; start blockserver 3 again"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Status.AtRiskAtMost = 5, true }, warning, "up to 5 blocks have fewer copies than wanted; all can still be read", "automatically"},
 		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks = 5 }, warning, "5 blocks have fewer copies than wanted, because blockserver 2 does not respond; all", "start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) {
 			silence(f, 1, 2)
 			f.Status.AtRiskBlocks, f.Status.UnreadableBlocks = 5, 1
-		}, warning, "because blockservers 1, 2 do not respond", "start blockservers 1, 2 again"},
+		}, warning, "because blockservers 1, 2 do not respond", "start blockserver 1 again; start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks, f.Nodes[1].Away = 5, true }, warning, "because blockserver 2 does", "start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) {
 			silence(f, 2)
@@ -118,18 +118,18 @@ func TestList(t *testing.T) {
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Nodes[2].Node.BadDisks = 5, 1 }, warning, "missing disks on blockserver 3", "automatically"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Nodes = 5, f.Nodes[:2] }, warning, "too few blockservers", "start more"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Status.PausedClasses = 5, 1<<1 }, warning, "5 blocks", "ashlar resync resume"},
-		{"no-spare-metaserver", func(f *Facts) { f.Status.Members[2].Silent = true }, warning, "2 of 3 respond, and the quorum is 2", "start those"},
+		{"no-spare-metaserver", func(f *Facts) { f.Status.Members[2].Silent = true }, warning, "2 of 3 respond, and the quorum is 2", "start metaserver c again"},
 		{"no-spare-metaserver", func(f *Facts) { spread(f); f.Status.Members = f.Status.Members[:1] }, warning, "1 of 1 respond", "--join"},
 		{"no-spare-metaserver", func(f *Facts) { f.Status.Members = f.Status.Members[:1] }, note, "1 of 1 respond", "with three machines"},
 		{"no-spare-metaserver", func(f *Facts) { spread(f); label(f); f.Status.Members = f.Status.Members[:2] }, warning, "2 of 2 respond", "`ashlar server` adds voters"},
 		{"no-write-quorum", func(f *Facts) { f.Nodes = f.Nodes[:1] }, critical, "a write needs 2 blockservers, and the cluster has 1", "`ashlar cluster set --copies 1 --quorum 1`"},
 		{"no-write-quorum", func(f *Facts) { label(f); f.Nodes = f.Nodes[:1] }, critical, "the cluster has 1", "give `ashlar server` another disk"},
-		{"no-write-quorum", func(f *Facts) { silence(f, 1, 2) }, critical, "blockservers 1, 2 do not respond", "start blockservers 1, 2 again"},
+		{"no-write-quorum", func(f *Facts) { silence(f, 1, 2) }, critical, "blockservers 1, 2 do not respond", "start blockserver 1 again; start blockserver 2 again"},
 		{"no-write-quorum", func(f *Facts) { f.Nodes[0].Full, f.Nodes[2].Full = true, true }, critical, "no free space on blockservers 1, 3", "ashlar gc run"},
 		{"no-write-quorum", func(f *Facts) { silence(f, 3); f.Nodes[2].Node.Zone, f.Status.QuorumZones = "b", 2 }, critical, "2 blockservers in 2 zones, and blockserver 3 does not", "start"},
-		{"no-leader", func(f *Facts) { label(f); f.Status.Members[0].Leader = false }, critical, "there is no leader", "`ashlar server --lost`"},
+		{"no-leader", func(f *Facts) { label(f); f.Status.Members[0].Leader = false }, critical, "there is no leader", "`ashlar doctor` on each machine"},
 		{"metaserver-silent", func(f *Facts) { label(f); f.Status.Members[2].Silent = true }, warning, "metaserver c", "`ashlar server` runs on host-c"},
-		{"blockserver-silent", func(f *Facts) { label(f); silence(f, 2) }, warning, "blockserver 2", "`ashlar server` runs on its machine"},
+		{"blockserver-silent", func(f *Facts) { label(f); silence(f, 2); f.Nodes[1].Node.Zone = "nas" }, warning, "blockserver 2", "`ashlar server` runs on nas"},
 		{"backup-holds-garbage", func(f *Facts) {
 			f.BackupFailure, f.Status.Counters.UnreferencedBlocks = "it is full", 7
 		}, warning, "(7 blocks unreferenced), and the last attempt failed: it is full", "ashlar gc run"},
@@ -138,10 +138,10 @@ func TestList(t *testing.T) {
 		}, warning, "metaserver c () has not responded for 5 minutes", "ashlar member remove c"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.Members[2].Silent, f.WithoutRoom = true, map[string]string{"c": "0 of 400 MiB are left"}
-		}, warning, "metaserver c () does not respond", "free space on its disk; then start it again if it does not run; if it will not return: `ashlar member remove c`"},
+		}, warning, "metaserver c () does not respond", "then it catches up; start metaserver c again"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.AnsweredBy, f.Status.Members[0].Leader, f.Status.Members[0].Silent, f.Status.Members[2].Silent = "b", false, true, true
-		}, warning, "metaserver a () does not respond", "nothing can remove it without a leader"},
+		}, warning, "metaserver a () does not respond", "start metaserver a again"},
 		{"blockserver-silent", func(f *Facts) {
 			silence(f, 2)
 			f.Nodes[1].Node.SilentSinceUnixMs = ago(3 * time.Hour)
@@ -163,11 +163,11 @@ func TestList(t *testing.T) {
 		}, critical, "cannot be read", "start blockserver 1 again; blockserver 3: the certificate 12 was revoked; start it with a new --token"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.Members[2].Silent, f.Status.Members[2].WhySilent = true, `"c" belongs to another cluster`
-		}, warning, `metaserver c () does not respond: "c" belongs`, "its log says more; if it will not return"},
+		}, warning, `metaserver c () does not respond: "c" belongs`, "its log says more"},
 		{"join-refused", func(f *Facts) {
 			f.RefusedJoins = []RefusedJoin{{"blockserver at x", "there is no such join token; make one", now.Add(-time.Minute)}}
 		}, note, "a blockserver at x was refused 1 minute ago: there is no such join token", "make one"},
-		{"disks-shared", func(f *Facts) { f.Nodes[0].Node.SharedDisks = 2 }, note, "blockserver 1 (x:1) has several data folders on one file system", "--data FOLDER=CAPACITY"},
+		{"disks-shared", func(f *Facts) { f.Nodes[0].Node.SharedDisks = 2 }, note, "blockserver 1 (x:1) has several data folders on one file system", "--data /srv/a=2TB"},
 		{"disk-failed", func(f *Facts) { f.Nodes[0].Node.BadDisks = 1 }, warning, "without 1 disk", "ashlar disk list"},
 		{"disk-slow", func(f *Facts) { f.Nodes[0].Node.Slow, f.Nodes[0].Node.WhySlow = true, "/d1 takes 1s" }, warning, "slow disk: /d1 takes 1s", "SMART"},
 		{"disks-slow", func(f *Facts) { f.Nodes[0].Node.WhySlow = "/d1 takes 1s" }, note, "too few other nodes", "what else uses"},
@@ -177,11 +177,11 @@ func TestList(t *testing.T) {
 		{"clock-wrong", func(f *Facts) { f.Clocks[2].Ahead = time.Hour + 2*time.Second }, warning, "the clock of c is 1h0m0s ahead of", "NTP"},
 		{"clock-wrong", func(f *Facts) { f.Clocks[1].Ahead, f.Clocks[2].Ahead = time.Minute, time.Minute }, warning, "the clock of a is 1m0s behind", "NTP"},
 		{"clock-wrong", func(f *Facts) { f.Clocks = []Clock{{"a", 0}, {"b", -time.Minute}} }, warning, "the clocks of a and b differ by 1m0s", "NTP"},
-		{"backup-old", func(f *Facts) { f.Status.LastBackupUnixMs = ago(3 * time.Hour) }, warning, "3 hours old; there should be one every 1 hour", "again every 6 minutes"},
+		{"backup-old", func(f *Facts) { f.Status.LastBackupUnixMs = ago(3 * time.Hour) }, warning, "3 hours old; there should be one every 1 hour", "--into-blocks"},
 		{"backup-old", func(f *Facts) {
 			f.Status.LastBackupUnixMs, f.BackupEvery = ago(73*time.Hour), 36*time.Hour
 		}, warning, "3 days old", "ashlar cluster backup"},
-		{"backup-missing", func(f *Facts) { f.Status.LastBackupUnixMs, f.Led = 0, 121*time.Minute }, warning, "never backed up", "its log says why"},
+		{"backup-missing", func(f *Facts) { f.Status.LastBackupUnixMs, f.Led = 0, 121*time.Minute }, warning, "never backed up", "see why it fails"},
 		{"backup-missing", func(f *Facts) {
 			f.Status.LastBackupUnixMs, f.Led, f.RecoveryKey, f.Status.Counters.Objects = 0, 0, "KEY", 1
 		}, warning, "ends in KEY", "--into-blocks"},
@@ -210,7 +210,7 @@ func TestList(t *testing.T) {
 		{"keys-not-required", func(f *Facts) { f.OptionalKeys = 2 }, warning, "has 2 keys, but metaserver a does not require one", "--require-keys"},
 		{"no-passes", func(f *Facts) { f.Unguarded = []string{"x:1"} }, note, "without a block access token (pass) from 1 blockserver: x:1", "ashlar-secrets.key"},
 		{"no-recovery-key", func(f *Facts) { f.MakesCertificates = true }, note, "has no recovery key", "ashlar cluster recovery-key"},
-		{"backup-without-secrets", func(f *Facts) { f.RecoveryKey = "NEW" }, note, "does not have the certificates", "in 1 hour; `ashlar cluster backup"},
+		{"backup-without-secrets", func(f *Facts) { f.RecoveryKey = "NEW" }, note, "does not have the certificates", "`ashlar cluster backup --into-blocks`"},
 		{"backup-needs-old-key", func(f *Facts) { f.RecoveryKey, f.BackupKey, f.BackupEvery = "NEW", "OLD", 0 }, note, "ends in OLD", "`ashlar cluster backup"},
 		{"scrub-late", func(f *Facts) {
 			f.Nodes[0].Node.Scrub = &pb.Scrub{UnverifiedUnixMs: ago(20 * 24 * time.Hour), WithinSeconds: 14 * 86400}

@@ -32,7 +32,7 @@ func TestStripes(t *testing.T) {
 		{name: "no bucket has the code", zones: "abc", spoil: func(f *Facts) { f.Codes = nil }},
 		{name: "a refused zone", zones: "aabbcc", spoil: func(f *Facts) {
 			f.Nodes[0].Node.RefusedZone = new("b")
-		}, code: "zone-refused", what: `node 1 has started with the zone "b"`, next: `--zone "1=b"`},
+		}, code: "zone-refused", what: `node 1 has started with the zone "b"`, next: `--zone 1=b`},
 		{name: "a conversion", zones: "aabbcc", spoil: func(f *Facts) {
 			f.Converting = []Converting{{"photos", code, 2, 7}}
 		}, code: "converting", what: "bucket photos are being converted to the code 4+2: 2 of 7"},

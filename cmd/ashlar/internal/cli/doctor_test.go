@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 )
@@ -104,6 +105,16 @@ func TestDoctor(t *testing.T) {
 	})
 	if found[0].Code != "blocks-unreadable" || found[0].Severity != "critical" {
 		t.Errorf("the worst is not the first: %+v", found)
+	}
+	if next := found[0].Next; strings.Contains(next, "remove") || !strings.Contains(next, "last copy") || !strings.Contains(next, "scrub damaged --endpoints "+at) {
+		t.Errorf("the advice is %q", next)
+	}
+	for _, code := range []string{"blockserver-silent", "metaserver-silent"} {
+		wait.Until(t, code+" has its cause", func() bool {
+			return slices.ContainsFunc(findWrong(t, at, code), func(f report.Finding) bool {
+				return f.Code == code && strings.Contains(strings.Join(f.Evidence, ""), "refused") && f.Steps[0].Action == advice.ActionStartServer
+			})
+		})
 	}
 	// The leader counts again when it notices the next silent node.
 	if !wait.For(func() bool {

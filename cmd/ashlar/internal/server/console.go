@@ -73,7 +73,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		return nil
 	}
 	cfg := web.Config{
-		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite,
+		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite, Place: s.cfg.Machine.Place, Diagnose: s.findings,
 		Served: s.traffic.Count, TrackLoad: s.gateway.cfg.InProcess.TrackLoad,
 		IsWebsite: func(host string) bool {
 			return s.gateway.isWebsite(host) && !strings.EqualFold(host, hostOf(s.console.URL()))

@@ -99,6 +99,7 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	})
 	defer nodes.Close()
 	cfg.Blockservers = nodes
+	cfg.Place = a.Place()
 	scraper := overview.NewScraper(cfg.Client, nodes)
 	c, err := port.Start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), scraper.Traffic))
 	if err != nil {

@@ -7,11 +7,13 @@ import (
 	"embed"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 //go:embed templates assets
@@ -43,9 +45,7 @@ func (h *History) show(r *web.Request) error {
 		http.Redirect(r.W, r.Request, "/buckets", http.StatusSeeOther)
 		return nil
 	}
-	s, err := web.PreferLeader(r, func(ctx context.Context, stale bool) (report.Status, error) {
-		return report.ReadStatus(ctx, r.Client, stale)
-	})
+	s, err := readStatus(r)
 	if err != nil {
 		return err
 	}
@@ -58,6 +58,26 @@ func (h *History) show(r *web.Request) error {
 		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, s.FreeSpace.Fits[0].DiskBytes(), now)
 	}
 	return r.Render("overview.html", web.Page{Title: "Overview", Nav: "overview", Data: v})
+}
+
+// readStatus runs the diagnosis concurrently, because without a quorum both wait for a leader.
+func readStatus(r *web.Request) (report.Status, error) {
+	var diagnosed []*pb.Finding
+	var isFromLeader bool
+	var diagnosing sync.WaitGroup
+	if r.Diagnose != nil {
+		diagnosing.Go(func() { diagnosed, isFromLeader = r.Diagnose(r.Context()) })
+	}
+	s, err := web.PreferLeader(r, func(ctx context.Context, stale bool) (report.Status, error) {
+		return report.ReadStatus(ctx, r.Client, stale)
+	})
+	report.Complete(s.Found, r.Place)
+	diagnosing.Wait()
+	// A diagnosis that has missed the leader must not hide what the leader says.
+	if isFromLeader || len(diagnosed) > 0 && !s.IsFromLeader() {
+		s.Found = report.FindingsOf(diagnosed)
+	}
+	return s, err
 }
 
 // health is the summary of the cluster's health at the top of the overview page.

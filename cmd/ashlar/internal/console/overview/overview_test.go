@@ -2,15 +2,20 @@ package overview_test
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestOverview(t *testing.T) {
@@ -68,4 +73,18 @@ func TestOverviewWithoutAQuorum(t *testing.T) {
 	})
 	p.Expect(200, "needs immediate attention", "Only the leader knows")
 	t.Log(p.Text())
+}
+
+func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	cfg, key := c.Config, c.CreateKey("admin")
+	cfg.Diagnose = func(context.Context) ([]*pb.Finding, bool) {
+		f := advice.DiskFailed.New("", "a disk hangs", advice.CheckDisk("reconnect it", ""), advice.Run("forget it", "disk", "forget", "/<b>").Else())
+		f.Evidence = []string{"stat /<b>: timeout"}
+		return []*pb.Finding{f}, true
+	}
+	b := c.Serve(cfg, overview.Section(overview.NewHistory("", overview.NewTraffic("", time.Now()))))
+	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").
+		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'")
 }

@@ -11,9 +11,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
@@ -47,9 +49,11 @@ type Request struct {
 	Admin  *admin.Client
 	Who    Identity
 	S3     Gateway
-	// Invite and Blockservers are those of Config for operators, and nil for others.
+	// These four are those of Config for operators, and zero for others.
 	Invite       func(context.Context) (string, error)
 	Blockservers *rpc.Client
+	Place        advice.Place
+	Diagnose     func(context.Context) (found []*pb.Finding, isFromLeader bool)
 
 	server  *Server
 	pages   pages

@@ -16,9 +16,11 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
@@ -91,6 +93,10 @@ type Config struct {
 	Invite func(context.Context, access.Key) (string, error)
 	// Blockservers is a client with operator rights, used to list the blockservers' disks. It may be nil.
 	Blockservers *rpc.Client
+	// Place completes the commands of the cluster's findings. Diagnose replaces those findings by the ones of the
+	// server that runs the console, which also knows its own disks and links. It may be nil.
+	Place    advice.Place
+	Diagnose func(context.Context) (found []*pb.Finding, isFromLeader bool)
 	// Served is called after each request of an upload or download, as a gateway calls s3.Config.Served. It may be nil.
 	Served func(s3.Served)
 	// TrackLoad is that of the process's gateway, and shows the same requests in `ashlar top`. It may be nil.
@@ -263,7 +269,7 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
 		}
 		if r.Who.Operator && err == nil {
-			r.Blockservers = s.cfg.Blockservers
+			r.Blockservers, r.Place, r.Diagnose = s.cfg.Blockservers, s.cfg.Place, s.cfg.Diagnose
 		}
 		if r.Who.Operator && err == nil && s.cfg.Invite != nil { // Invite has the machine's rights
 			r.Invite = func(ctx context.Context) (string, error) {
