@@ -61,12 +61,12 @@ type pruner struct {
 	marks table[garbage]
 }
 
-// pruneBucket lists the bucket's folders only after a full comparison, or if a journal shows that a run was interrupted.
-// So the journal is deleted last.
+// pruneBucket lists the bucket's folders only for Prune, after a full comparison, or if a journal shows that a run was
+// interrupted. So the journal is deleted last.
 func (p *pruner) pruneBucket(ctx context.Context, journal []segment) (err error) {
 	p.marks = table[garbage]{newScratch(p.TempDir), "n"}
 	defer p.marks.close()
-	hasLeftovers := len(journal) > 0
+	hasLeftovers := len(journal) > 0 || p.run.Number == 0
 	if p.isUpdated {
 		hasLeftovers = len(p.journals[p.folder]) > 0 || p.catalog.Incremental == 0
 		if err := p.removeGarbage(ctx, p.garbageOf(p.bucket)); err != nil {

@@ -95,6 +95,9 @@ func (r *Reader) Catalogs() []string { return slices.Sorted(maps.Keys(r.manifest
 // Buckets returns the buckets of a run that have not expired, sorted by name.
 func (r *Reader) Buckets(ctx context.Context, run Run) (buckets []Bucket, err error) {
 	data, err := r.readRunFile(ctx, run, run.Buckets)
+	if isDamage(err) && run.Unreached != "" {
+		return r.bucketsOfCheckpoint(ctx, run, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func TestRebuildCatalog(t *testing.T) {
 	w.export()
 	w.delete("plain/deleted")
 	w.destroyPage(w.pages("plain")[0])
-	w.expectProblems(&faulty{}, 2)
+	w.expectProblems(&faulty{}, 1)
 	w.expectNotice("--rebuild-catalog")
 
 	for _, w.cfg.RebuildCatalog = range []bool{true, false} {

@@ -52,6 +52,25 @@ func (r *Reader) readRunFile(ctx context.Context, run Run, ref Ref) ([]byte, err
 	return data, err
 }
 
+// bucketsOfCheckpoint reconstructs the list of an unfinished run that has ended since, and has pruned that list.
+func (r *Reader) bucketsOfCheckpoint(ctx context.Context, run Run, damage error) ([]Bucket, error) {
+	now := r.newest().manifest.Runs
+	i := slices.IndexFunc(now, func(kept Run) bool { return kept.Number == run.Number })
+	if i < 0 || now[i].Buckets == run.Buckets {
+		return nil, damage
+	}
+	reached, err := r.Buckets(ctx, now[i])
+	reached = slices.DeleteFunc(reached, func(b Bucket) bool { return b.Name >= run.Unreached })
+	if err != nil || run.Number == 1 {
+		return reached, err
+	}
+	if i == 0 || now[i-1].Number != run.Number-1 || now[i-1].Expired {
+		return nil, r.expiredError()
+	}
+	previous, err := r.Buckets(ctx, now[i-1])
+	return append(reached, slices.DeleteFunc(previous, func(b Bucket) bool { return b.Name < run.Unreached })...), err
+}
+
 // followEntries is entries for a reader of these runs. If the catalog is replaced, it continues in the new one, which
 // has all entries of the kept runs in the same order. It also reports the catalog's gaps.
 func (r *Reader) followEntries(ctx context.Context, runs runList, bucket, prefix string) iter.Seq2[Entry, error] {
