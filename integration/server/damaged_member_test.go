@@ -110,7 +110,11 @@ func TestDamagedMembersAreRebuiltFromTheOtherDisks(t *testing.T) {
 }
 
 func TestADamagedMachineWaitsForAQuorumWithoutIt(t *testing.T) {
-	all := newMachines(t, "one", "two", "three")
+	names := []string{"one", "two", "three"}
+	all := newMachines(t, names...)
+	for i, m := range all {
+		m.Env = append(m.Env, "ASHLAR_SERVER_ZONE="+names[i])
+	}
 	t.Parallel()
 	one, two := all[0], all[1]
 	key := newRootKey(one)
