@@ -160,7 +160,11 @@ func (r row) test(t *testing.T) {
 // outlast ends the outage when the command says that it waits. A short --retry-for scales all pauses down.
 func (r row) outlast(s *scene, l *link) {
 	waits := regexp.MustCompile(r.side().name + " is unavailable; waiting|replication waiting|cannot list the buckets")
-	code, output := s.run(r.line+" --retry-for 30s", func(line string) {
+	limit := "30s"
+	if r.name == "replicate" {
+		limit = "5m" // Its first attempt alone takes 30 s.
+	}
+	code, output := s.run(r.line+" --retry-for "+limit, func(line string) {
 		if waits.MatchString(line) {
 			l.repair()
 		}

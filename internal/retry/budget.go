@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -193,5 +192,5 @@ func (s *step) describeFailures(last error) error {
 	if protocol.KindOf(last) != protocol.Internal {
 		return last
 	}
-	return protocol.Errorf(protocol.Unavailable, "%s has failed %s: %v", s.Side, text.Count(s.failures, "time"), last)
+	return protocol.Errorf(protocol.Unavailable, "%s has failed %d times: %v", s.Side, s.failures, last)
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,7 +33,7 @@ func (s *side) announceOutage(why error) <-chan struct{} {
 	defer s.mu.Unlock()
 	if s.back == nil {
 		s.back = make(chan struct{})
-		s.run.Notef("%s is unavailable; waiting for up to %s: %s", s.name, text.Duration(s.run.Limit), summarize(why))
+		s.run.Notef("%s is unavailable; waiting for up to %s: %s", s.name, s.run.Limit, summarize(why))
 	}
 	return s.back
 }
@@ -54,7 +53,7 @@ func (s *side) endOutage(back <-chan struct{}) {
 func (s *side) giveUp(why error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := protocol.Errorf(protocol.Unavailable, "%s has been unavailable for %s: %s", s.name, text.Duration(s.run.Limit), summarize(why))
+	err := protocol.Errorf(protocol.Unavailable, "%s has been unavailable for %s: %s", s.name, s.run.Limit, summarize(why))
 	s.gaveUp = cmp.Or(s.gaveUp, newGaveUp(err))
 	s.run.stop(s.gaveUp)
 	return s.gaveUp
