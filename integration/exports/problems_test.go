@@ -22,7 +22,8 @@ func TestPruningAFullDisk(t *testing.T) {
 				s.expect(8, night, "is full", "--prune-only")
 			}
 			s.run("ashlar doctor || true", "the latest export to .* has failed: .*is full")
-			s.run("ashlar export usb --prune-only --keep 0 --accept-shorter-keep; ashlar export verify usb")
+			s.run("ashlar export usb --prune-only --keep 0 --accept-shorter-keep", "2 files pruned")
+			s.run("ashlar export verify usb || test $? = 10", " 0 missing or damaged") // The kept run may be one that did not fit.
 			s.run("ashlar export usb; ashlar export verify usb", "retention 30d")
 			s.expect(1, "{ ashlar doctor || true; } | grep 'has failed'")
 		})
@@ -60,7 +61,7 @@ func TestFindingsOutlastTheNextRun(t *testing.T) {
 		s.check(s.put(fmt.Sprint("old/", i), 10))
 	}
 	s.check(s.put("sea.jpg", 10))
-	s.run("mkdir usb; ashlar export usb; ashlar rm -r photos/old/ --yes; rm usb/photos/sea.jpg")
+	s.run("mkdir usb; ashlar export usb; ashlar rm -r photos/old/; rm usb/photos/sea.jpg")
 	s.run("ashlar export usb --verify 100; ashlar export usb", "shrunk from 13 to 1 object")
 	s.run("ashlar doctor || true", "bucket photos has shrunk from 13 to 1 object since run 1", "found 1 damaged or missing file")
 	s.run("ashlar export forget usb --warnings; ashlar status", "export +to")

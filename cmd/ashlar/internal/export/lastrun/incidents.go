@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ func saveFailure(ctx context.Context, c *client.Client, name string, r Run) erro
 	if err != nil || isMistyped || errors.Is(r.Failure, target.ErrLocked) && !target.IsURL(name) { // A file lock has a live holder.
 		return err
 	}
-	e.Failure = strings.ReplaceAll(r.Failure.Error(), name, "TARGET")
+	e.Failure = strings.ReplaceAll(r.Failure.Error(), name, filepath.Base(name)) // A long path would crowd out the cause.
 	if len(e.Failure) > maxFailure {
 		e.Failure = e.Failure[:maxFailure] + "..."
 	}
