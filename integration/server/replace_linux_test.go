@@ -90,7 +90,7 @@ func TestOneOfTwoDisksHangsAndIsReplaced(t *testing.T) {
 	must(t, syscall.Unmount(drive.Dir, syscall.MNT_DETACH))
 	_, err := machines.NewDisk(drive.Dir, driveSize)
 	must(t, err)
-	awaitTwoCopies(m)
+	awaitStatus(m, "the new disk has all blocks", func(s status) bool { return s.hasCopies(2) })
 	must(t, drive.Resume())
 	load.AwaitMore(10)
 	load.Verify(c)

@@ -39,6 +39,10 @@ func TestACommandReachesTheServerBesideItsLogin(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+	Handle(&s, "/move", func(_ context.Context, to string) (string, error) { return to, s.Listen(to) })
+	if err := Call(t.Context(), login, "/move", login+"2", &login); err != nil {
+		t.Errorf("a command that moves the login: %v", err)
+	}
 	s.Close()
 	if err := Call(t.Context(), login, "/half", 8, &half); !errors.Is(err, ErrNoServer) {
 		t.Errorf("after Close: %v", err)

@@ -19,9 +19,10 @@ const maxAddress = 103
 type Server struct {
 	routes http.ServeMux
 
-	mu      sync.Mutex
-	socket  string
-	serving *http.Server
+	mu       sync.Mutex
+	socket   string
+	listener net.Listener
+	serving  *http.Server
 }
 
 // socketOf returns the socket beside a login file. It has a folder of its own, because the mode of a socket can be set
@@ -30,7 +31,7 @@ func socketOf(login string) string {
 	return filepath.Join(filepath.Dir(login), "."+filepath.Base(login)+".d", "socket")
 }
 
-// Listen moves the server beside a login file, whose lock the caller must hold.
+// Listen moves the server beside a login file, whose lock the caller must hold. Running commands go on.
 func (s *Server) Listen(login string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +39,7 @@ func (s *Server) Listen(login string) error {
 	if _, err := os.Lstat(socket); err == nil && socket == s.socket {
 		return nil
 	}
-	s.closeLocked()
+	s.stopListening()
 	if err := errors.Join(os.RemoveAll(filepath.Dir(socket)), os.Mkdir(filepath.Dir(socket), 0o700)); err != nil {
 		return err
 	}
@@ -49,8 +50,11 @@ func (s *Server) Listen(login string) error {
 		return err
 	}
 	listener.SetUnlinkOnClose(false) // its address may name a descriptor that is closed by then
-	serving := &http.Server{Handler: &s.routes, ReadHeaderTimeout: headerTimeout}
-	s.socket, s.serving = socket, serving
+	if s.serving == nil {
+		s.serving = &http.Server{Handler: &s.routes, ReadHeaderTimeout: headerTimeout}
+	}
+	s.socket, s.listener = socket, listener
+	serving := s.serving
 	go func() { _ = serving.Serve(listener) }()
 	return nil
 }
@@ -59,15 +63,19 @@ func (s *Server) Listen(login string) error {
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closeLocked()
-}
-
-func (s *Server) closeLocked() {
+	s.stopListening()
 	if s.serving != nil {
 		_ = s.serving.Close()
+		s.serving = nil
+	}
+}
+
+func (s *Server) stopListening() {
+	if s.listener != nil {
+		_ = s.listener.Close()
 		_ = os.RemoveAll(filepath.Dir(s.socket)) // the next Listen tries again
 	}
-	s.socket, s.serving = "", nil
+	s.socket, s.listener = "", nil
 }
 
 func dial(ctx context.Context, socket string) (net.Conn, error) {

@@ -354,7 +354,8 @@ func (m *Machine) replaceNow(ctx context.Context, named folder, lost entry) stri
 		m.awaitBlockservers(ctx)
 		return "The empty disk at " + lost.Path + " takes its place."
 	case find(known.hanging, lost.ID) != nil:
-		return lost.Path + " hangs, so its files stay open. Detach it with `umount -l`, and mount an empty disk in its place."
+		return lost.Path + " hangs, so its files stay open. Detach it with `umount -l`, disconnect it, and mount an empty disk in its place. " +
+			"That one gets a vote only when the old one no longer hangs."
 	case err != nil:
 		return "No new disk is used yet: " + protocol.AsError(err).Detail + ". The server keeps trying."
 	}

@@ -1,12 +1,12 @@
 package machine
 
 import (
-	"strings"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"

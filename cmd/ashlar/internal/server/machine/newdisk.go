@@ -161,6 +161,9 @@ func (m *Machine) addReplacement(guard *hung.Guard, f folder) error {
 		return err
 	}
 	m.log.Info("a new disk takes the place of a lost one", "disk", d.id, "folder", d.path)
+	if r := m.snapshot(); r.hasHangingMetaserver(d.path) {
+		m.log.Warn("the new disk gets no metadata while the old one hangs; disconnect that one, or restart this server", "folder", d.path)
+	}
 	err := m.save(true, func(*record) {})
 	if !d.metadataOnly {
 		m.keepBlockserver(d)

@@ -140,7 +140,7 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, l
 		switch {
 		case has && slices.Contains(replaceable, d.id):
 			count--
-		case m.troubleOf(d.id) != nil:
+		case m.troubleOf(d.id) != nil, r.hasHangingMetaserver(d.path):
 		case has:
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that should run several metaservers is the only one with voters, so wait until each is a voter.

@@ -111,6 +111,12 @@ func (m *Machine) closeReleased(d *disk) {
 	m.record.hanging = slices.DeleteFunc(slices.Clone(m.record.hanging), func(e entry) bool { return e.ID == d.id })
 }
 
+// hasHangingMetaserver reports whether the metaserver of a lost disk at path may still wake up. It opens and deletes
+// files by their paths, so no other one may use that folder until then.
+func (r *record) hasHangingMetaserver(path string) bool {
+	return slices.ContainsFunc(r.hanging, func(e entry) bool { return e.Path == path && e.Meta.Number != 0 })
+}
+
 // forgetRoles removes a released disk from what the machine counts and reports.
 func (m *Machine) forgetRoles(id string) {
 	m.mu.Lock()
