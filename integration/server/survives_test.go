@@ -63,7 +63,7 @@ func TestWhatOneMachineSurvives(t *testing.T) {
 		return strings.HasPrefix(text, "WRONG") && strings.Contains(text, "the loss of one disk (stops, loses no data)")
 	})
 	text, _ := m.Try("doctor")
-	if !strings.Contains(text, "`ashlar server") || strings.Contains(text, "`ashlar blockserver") || strings.Contains(text, "`ashlar metaserver") {
+	if !strings.Contains(text, "mount the disk at "+bays[2].dir) || strings.Contains(text, "ashlar blockserver") || strings.Contains(text, "ashlar metaserver") {
 		t.Errorf("the advice is not for `ashlar server`:\n%s", text)
 	}
 }

@@ -106,7 +106,7 @@ func (d Diagnosis) Complete(at advice.Place) Diagnosis {
 func (d Diagnosis) Merge(cluster []*pb.Finding) []*pb.Finding {
 	all := slices.Clone(d.Causes)
 	for _, f := range cluster {
-		if kind := d.findSymptom(f); kind != nil {
+		if kind := d.findSymptom(f, cluster); kind != nil {
 			short := kind.New(f.GetSubject(), f.GetWhat(), advice.Wait("this ends with its cause, which is listed first"))
 			short.Severity = f.GetSeverity()
 			f = short
@@ -125,10 +125,15 @@ func stopsWrites(f *pb.Finding) *advice.Kind {
 }
 
 // findSymptom returns the kind of f if a cause explains it, and otherwise nil.
-func (d Diagnosis) findSymptom(f *pb.Finding) *advice.Kind {
+func (d Diagnosis) findSymptom(f *pb.Finding, cluster []*pb.Finding) *advice.Kind {
+	isExplainedVoter := func(g *pb.Finding) bool {
+		return advice.MetaserverSilent.Is(g) && slices.Contains(d.explained, g.GetSubject())
+	}
 	switch {
 	case len(d.Causes) == 0:
 		return nil
+	case advice.NoSpareMetaserver.Is(f) && slices.ContainsFunc(cluster, isExplainedVoter):
+		return advice.NoSpareMetaserver
 	case slices.Contains(d.explained, f.GetSubject()):
 		return findKind(f, advice.BlockserverSilent, advice.MetaserverSilent, advice.DiskFailed)
 	case advice.NotServing.Is(f) && slices.ContainsFunc(d.Causes, advice.NeedsRebuild.Is):
