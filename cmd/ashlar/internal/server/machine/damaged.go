@@ -56,6 +56,25 @@ func (m *Machine) hasPeers(d *disk) bool {
 		len(m.otherMetaservers())+len(m.cfg.Join) > 0
 }
 
+// learnPeers adds to the login the other machines' metaservers that a damaged member's table names. The login lacks
+// those that have joined in the last seconds of the previous run.
+func (m *Machine) learnPeers(x *examined) {
+	for _, c := range x.metas {
+		if c.Damage == nil || !x.hasOtherMachines {
+			continue
+		}
+		_, login := m.findLogin()
+		known := login.Servers
+		for _, row := range c.Metaservers {
+			if row.GetMachine() != m.Name() {
+				known.Client = union(known.Client, []string{row.GetClientAddress()})
+				known.Admin = union(known.Admin, []string{row.GetAdminAddress()})
+			}
+		}
+		_ = m.spreadLogin(known) // --join names them too
+	}
+}
+
 // rebuildFromPeers returns the new metaserver, or nil and nil if the old one has left the group already.
 func (m *Machine) rebuildFromPeers(ctx context.Context, d *disk, damage error) (*metaserver.Server, error) {
 	// The files of a disk that was unmounted look damaged too.

@@ -42,6 +42,7 @@ func (m *Machine) repairAtStart() error {
 			})
 		}
 	}
+	m.learnPeers(x)
 	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore.
 	if !x.needsRebuild() || x.hasOtherMachines || len(m.cfg.Lost) > 0 || m.findMetaFolder() == nil || x.missesMetadata() {
 		return nil
@@ -82,8 +83,7 @@ func (m *Machine) stopForRebuild(d *disk, cause error) {
 	}
 	note := filepath.Join(d.file(metaFolder), damageNote)
 	err := d.write(diskTimeout, func() error { return durablefile.Replace(note, []byte(cause.Error()+"\n")) })
-	hasOthers := slices.ContainsFunc(m.snapshot().Disks, func(e entry) bool { return e.ID != d.id && e.Meta != metaEntry{} })
-	if err == nil && !hasOthers && len(m.otherMetaservers()) == 0 {
+	if err == nil && !m.hasPeers(d) {
 		m.fail(protocol.Errorf(protocol.Corrupt, "%w. The next start repairs it, or says what `ashlar rebuild` would lose", cause))
 	}
 }
