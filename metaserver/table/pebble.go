@@ -95,8 +95,11 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	guard := newDisk(encryptFS(cfg.FS, cfg.Key), cfg.Dir, p.health)
 	guard.makeRoom, guard.keepFree = cfg.MakeRoom, cfg.KeepFree
 	cfg.FS = guard
-	var err error
-	if p.db, err = pebble.Open(cfg.Dir, pebbleOptions(cfg, p.cache, p.health)); err != nil {
+	err := checkNoGap(cfg.FS, cfg.Dir)
+	if err == nil {
+		p.db, err = pebble.Open(cfg.Dir, pebbleOptions(cfg, p.cache, p.health))
+	}
+	if err != nil {
 		return nil, errors.Join(openError(cfg.Dir, err), p.releaseResources())
 	}
 	guard.runs.Store(true)
