@@ -3,6 +3,7 @@ package machine
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -56,11 +57,13 @@ func TestTheMarkerKeepsItsFormat(t *testing.T) {
 	if err := m.write(path, m.Disk); err != nil {
 		t.Fatal(err)
 	}
-	if text, _ := os.ReadFile(path); string(text) != firstFormat {
+	withChecksum := strings.TrimSuffix(firstFormat, "\n}\n") + ",\n  \"checksum\": \"c8510490\"\n}\n"
+	if text, _ := os.ReadFile(path); string(text) != withChecksum {
 		t.Errorf("it is written as %s", text)
 	}
 	for text, want := range map[string]protocol.Kind{
 		`{"format": 4, "disks": "another shape"}`: protocol.Unsupported, `{"format": 1}`: protocol.Corrupt, firstFormat[:100]: protocol.Corrupt,
+		strings.Replace(withChecksum, "host1", "host3", 1): protocol.Corrupt,
 	} {
 		if _, err := parseMarker([]byte(text)); protocol.KindOf(err) != want {
 			t.Errorf("%s: %v", text, err)
