@@ -46,7 +46,7 @@ func TestAdvisedCommands(t *testing.T) {
 	}
 }
 
-// advisedArguments returns the arguments of a call that makes a step, with a placeholder for each computed one.
+// advisedArguments returns the arguments of a call that makes a step, with "1" for each computed one.
 func advisedArguments(node ast.Node) (args []string) {
 	call, isCall := node.(*ast.CallExpr)
 	if !isCall || call.Ellipsis.IsValid() || !slices.Contains([]string{"advice.Run", "advice.RunOnFolders", "advice.Show"}, types.ExprString(call.Fun)) {
@@ -55,7 +55,7 @@ func advisedArguments(node ast.Node) (args []string) {
 	for _, arg := range call.Args[1:] {
 		word, err := strconv.Unquote(types.ExprString(arg))
 		if err != nil {
-			word = "VALUE"
+			word = "1"
 		}
 		args = append(args, word)
 	}
