@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -122,7 +123,8 @@ func TestADeadDiskIsGivenUpUnlessItHasALastCopy(t *testing.T) {
 	operator.Await("/cluster", "Every block is fully replicated")
 	page := func(i int) string { return fmt.Sprint("/cluster/nodes/", c.Cluster.NodeOf(i)) }
 	pages := []string{page(0), page(1), page(2)}
-	operator.Await(pages[0], "Works").ExpectNo("Replace the disk")
+	wait.Until(t, "the leader has heard from the node", func() bool { return operator.Post(pages[0]+"/replace").Status != 503 })
+	operator.Get(pages[0]).ExpectNo("Replace the disk")
 	operator.Post(pages[0]+"/replace").Expect(412, "responds")
 	for i, page := range pages {
 		must(t, c.Cluster.KillBlockserver(i))
@@ -133,7 +135,8 @@ func TestADeadDiskIsGivenUpUnlessItHasALastCopy(t *testing.T) {
 
 	must(t, c.Cluster.RestartBlockserver(ctx, 2))
 	operator.Await(pages[2], "Works")
-	operator.Post(pages[0]+"/replace").Expect(200, "was removed")
+	wait.Until(t, "the disk is given up", func() bool { return operator.Post(pages[0]+"/replace").Status == 200 })
+	operator.Get(pages[0]).Expect(200, "was removed")
 	operator.Post(pages[1] + "/replace-machine").Expect(200)
 	operator.Get(pages[1]).Expect(200, "was removed")
 }
