@@ -71,7 +71,9 @@ func (m *Machine) learnPeers(x *examined) {
 				known.Admin = union(known.Admin, []string{row.GetAdminAddress()})
 			}
 		}
-		_ = m.spreadLogin(known) // --join names them too
+		for _, d := range m.disks.all() {
+			_ = d.saveServers(known) // --join names them too
+		}
 	}
 }
 
