@@ -66,7 +66,7 @@ func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state",
-			"metaserver/schedule", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/pbversion", "internal/text",
+			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}

@@ -51,9 +51,9 @@ const serviceScript = `
 set -eu
 exec 3<"$0"
 ip link set lo up
-for folder in /var/lib /root /dev/shm /mnt; do mount -t tmpfs -o mode=1777,size=8g none $folder; done
+for folder in /var/lib ~root /dev/shm /mnt; do mount -t tmpfs -o mode=1777,size=8g none $folder; done
 cat <&3 >/mnt/ashlar; chmod 755 /mnt/ashlar
-export HOME=/root PATH=/mnt:$PATH
+export HOME=~root PATH=/mnt:$PATH
 cd /mnt
 install -d -m 700 -o 990 -g 990 /var/lib/ashlar
 service="env HOME=/var/lib/ashlar setpriv --reuid 990 --regid 990 --clear-groups"

@@ -39,6 +39,7 @@ type Error struct {
 	Err  error
 }
 
+// Error names the damaged part and the cause.
 func (e *Error) Error() string {
 	inner := protocol.AsError(e.Err)
 	cause := strings.Replace(e.Err.Error(), inner.Error(), inner.Detail, 1) // the kind is printed once, in front

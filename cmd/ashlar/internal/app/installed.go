@@ -2,6 +2,7 @@ package app
 
 import (
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,7 +22,11 @@ var imageMarkers = []string{"/data*/ashlar-server.json", "/data/*/ashlar-server.
 // standsForService reports whether this is root with its own home folder. Whoever sets another configuration folder
 // wants to keep clusters apart, and must not reach the service's by accident.
 func (a *App) standsForService() bool {
-	return os.Geteuid() == 0 && filepath.Dir(a.ConfigFile) == "/root/.config/ashlar"
+	if os.Geteuid() != 0 {
+		return false
+	}
+	root, err := user.LookupId("0")
+	return err == nil && filepath.Dir(a.ConfigFile) == filepath.Join(root.HomeDir, ".config", "ashlar")
 }
 
 // serviceLogins returns the logins of the systemd service that this user may use.
