@@ -68,6 +68,7 @@ func TestSightingTells(t *testing.T) {
 		return &pb.DiskStatus{UsedBytes: used, FreeBytes: free, Full: full}
 	}
 	broken := &pb.DiskStatus{UsedBytes: 5, FreeBytes: 50, Failure: "it burnt"}
+	failed := []*pb.DiskStatus{broken}
 	for _, tc := range []struct {
 		name  string
 		disks []*pb.DiskStatus
@@ -75,8 +76,8 @@ func TestSightingTells(t *testing.T) {
 	}{
 		{"one disk", []*pb.DiskStatus{works(10, 90, false)}, Sighting{Known: true, Used: 10, Free: 90}},
 		{"one of two is full", []*pb.DiskStatus{works(100, 1, true), works(10, 90, false)}, Sighting{Known: true, Used: 110, Free: 91, FullDisks: 1}},
-		{"the one that works is full", []*pb.DiskStatus{works(100, 1, true), broken}, Sighting{Known: true, Used: 105, Free: 1, Full: true, BadDisks: 1, FullDisks: 1}},
-		{"none works", []*pb.DiskStatus{broken}, Sighting{Known: true, Used: 5, Full: true, BadDisks: 1}},
+		{"the one that works is full", []*pb.DiskStatus{works(100, 1, true), broken}, Sighting{Known: true, Used: 105, Free: 1, Full: true, BadDisks: 1, FullDisks: 1, FailedDisks: failed}},
+		{"none works", []*pb.DiskStatus{broken}, Sighting{Known: true, Used: 5, Full: true, BadDisks: 1, FailedDisks: failed}},
 	} {
 		got := Sighting{Used: 1, Free: 1}
 		got.update(&pb.BlockserverStatus{Disks: tc.disks, MakesPieces: true})
