@@ -8,7 +8,6 @@ import (
 
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -39,7 +38,7 @@ func (b *bucketImport) admitEncrypted(algorithm string) error {
 func (b *bucketImport) readEncryption(ctx context.Context) ([]importedSetting, error) {
 	var c encryptionConfiguration
 	switch err := b.readDocument(ctx, remote.Version{Bucket: b.place.Bucket}, "encryption", &c); {
-	case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
+	case isInterrupted(ctx, err):
 		return nil, err
 	case err != nil:
 		b.leave("cannot read the bucket's ?encryption setting: %s", explainImport(err))

@@ -229,6 +229,11 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 	return b.bringUnlisted(ctx, unlisted)
 }
 
+// isInterrupted reports whether err comes from an outage or from the end of the run, and so says nothing about one setting.
+func isInterrupted(ctx context.Context, err error) bool {
+	return retry.IsTemporary(err) || err != nil && ctx.Err() != nil
+}
+
 // endsImport reports whether the next object of the bucket would fail too.
 func endsImport(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||

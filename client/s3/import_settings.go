@@ -106,7 +106,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
 		s, told, err := b.readSetting(ctx, p, lock)
 		switch {
-		case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
+		case isInterrupted(ctx, err):
 			return nil, err
 		case err != nil:
 			b.fail(remote.Version{}, "its %s: not imported: %s", p.Name, explainImport(err))
@@ -171,7 +171,7 @@ func (b *bucketImport) reportLeftBehind(ctx context.Context, whole remote.Versio
 	for _, l := range leftBehind {
 		var root element
 		switch err := b.readDocument(ctx, whole, l.subresource, &root); {
-		case retry.IsTemporary(err) || err != nil && ctx.Err() != nil:
+		case isInterrupted(ctx, err):
 			return err
 		case err != nil:
 			b.leave("whether the bucket has a setting ?%s is not known: %s", l.subresource, explainImport(err))
@@ -370,7 +370,7 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 		if s.followsObjects(b.before) != afterObjects {
 			continue
 		}
-		if err := b.bringSetting(ctx, s); retry.IsTemporary(err) || err != nil && ctx.Err() != nil {
+		if err := b.bringSetting(ctx, s); isInterrupted(ctx, err) {
 			return err
 		} else if err != nil {
 			b.fail(remote.Version{}, "its %s: not imported: %s", s.Name, explainImport(err))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -153,7 +152,7 @@ func (b *bucketImport) crossCheck(ctx context.Context) error {
 		b.warn(remote.Version{}, "no check can name the objects that MinIO hides: %s", hiddenByMinIO)
 	}
 	for _, check := range []func(context.Context) error{b.crossCheckBorders, b.crossCheckFolders} {
-		if err := check(ctx); retry.IsTemporary(err) || err != nil && ctx.Err() != nil {
+		if err := check(ctx); isInterrupted(ctx, err) {
 			return err
 		} else if err != nil {
 			b.warn(remote.Version{}, "its listing is not checked against another one: %s", explainImport(err))

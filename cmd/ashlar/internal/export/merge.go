@@ -164,7 +164,7 @@ func (b *bucketRun) mergeVersion(lines []Entry) []Entry {
 		}
 	}
 	if inSource {
-		if b.reportLostPartTable(now) || stored.Unreadable != "" || stored.Lost {
+		if b.reportLostPartTable(now) || stored.lacksContent() {
 			b.result.Incomplete++
 		}
 		if !unchanged {

@@ -40,9 +40,8 @@ type Examination struct {
 	// Faults describes each damaged or outdated part. Without NeedsRebuild, the other metaservers replace it.
 	Faults       []string
 	NeedsRebuild bool
-	// RolledBack means that the blocks are newer than the metadata. MayLose means that the files do not prove that a rebuild
-	// keeps every change.
-	RolledBack, MayLose bool
+	// MayLose means that the files do not prove that a rebuild keeps every change.
+	MayLose bool
 }
 
 // Arguments returns the words of the rebuild command, without the program and the flags for keys.
@@ -319,7 +318,7 @@ func (m *Machine) isBehindWitness(v protocol.Version, index uint64) bool {
 }
 
 func (x *examined) describe(folders []folder) Examination {
-	e := Examination{NeedsRebuild: x.needsRebuild() || len(x.repairs) > 0, RolledBack: x.isRolledBack}
+	e := Examination{NeedsRebuild: x.needsRebuild() || len(x.repairs) > 0}
 	for _, f := range folders {
 		e.Folders = append(e.Folders, f.path)
 	}

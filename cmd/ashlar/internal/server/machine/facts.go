@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -117,7 +114,7 @@ func checkWritable(path string, probe bool) error {
 func describeMachine(r record, s start) diagnosis.Machine {
 	facts := diagnosis.Machine{
 		Name: r.Name, Cluster: r.Cluster, Host: cmp.Or(s.Advertise, r.Host), FormerHost: r.Host,
-		BasePort: cmp.Or(s.BasePort, DefaultBasePort), Place: s.Place, User: fmt.Sprintf("%d:%d", s.UID, s.GID),
+		BasePort: cmp.Or(s.BasePort, DefaultBasePort), Place: s.Place, User: owner{s.UID, s.GID}.String(),
 	}
 	facts.S3Port = facts.BasePort + S3Port
 	facts.Place.Hosts = union(s.Place.Hosts, []string{r.Name, facts.Host})
@@ -130,8 +127,7 @@ func describeMachine(r record, s start) diagnosis.Machine {
 // listPeers returns the addresses that are not those of the machine at host. basePort is 0 if it is unknown.
 func listPeers(addresses []string, host string, basePort int) []string {
 	return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
-		at, digits, _ := net.SplitHostPort(address)
-		port, _ := strconv.Atoi(digits)
+		at, port := splitAddress(address)
 		return at == host && (basePort == 0 || port >= basePort+clientPorts && port < basePort+raftPorts)
 	})
 }

@@ -111,8 +111,6 @@ type crew struct {
 	running sync.WaitGroup
 }
 
-func (c *crew) start(work func(context.Context)) { c.running.Go(func() { work(c.life) }) }
-
 func (c *crew) stop() {
 	c.end()
 	c.running.Wait()
