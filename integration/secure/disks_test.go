@@ -90,12 +90,22 @@ func TestAFullMetadataDisk(t *testing.T) {
 	page := p.open("recover/disk")
 	kept := p.putMany("kept", 5)
 	// The reserve is a fifth of the disk.
-	p.must("host2#", fmt.Sprintf("fallocate -l $(( $(df --output=avail -B1 %s | tail -1) - %d )) %[1]s/other", metaDisk, diskSize/10))
+	fill := fmt.Sprintf("fallocate -l $(( $(df --output=avail -B1 %s | tail -1) - %d )) %[1]s/other", metaDisk, diskSize/10)
 	p.must("you$", "echo notes >notes.txt")
 	put := func() error {
 		_, err := p.try("you$", "ashlar put notes.txt docs/notes.txt")
 		return err
 	}
+	p.must("host2#", fill)
+	p.await("a warning", func() bool {
+		out, _ := p.try("you$", "ashlar doctor -o json")
+		return strings.Contains(out, "metaserver-full")
+	})
+	if err := put(); err != nil {
+		t.Fatalf("one full disk of three stops writes: %v", err)
+	}
+
+	p.must("host3#", fill)
 	p.await("new objects to be refused", func() bool { return put() != nil })
 	if out := page.follow("A metaserver's disk is full"); !strings.Contains(out, "ashlar_meta_disk_short 1") {
 		t.Errorf("the metrics: %s", out)
