@@ -99,6 +99,9 @@ func (s *server) copyPrefixes() {
 		s.propose(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: w.drawCopyPrefix(s.replica)}}, nil)
 	}
 	for _, j := range jobs {
+		if j.GetCopy().GetPending() > 0 && !w.calm && w.rates[FaultRot] > 0 && w.chance(0.2) {
+			w.rotOnlyCopy()
+		}
 		switch {
 		case j.Copy == nil, !w.calm && w.chance(0.2):
 		case !w.calm && w.chance(0.2):
@@ -108,6 +111,19 @@ func (s *server) copyPrefixes() {
 		default:
 			count := []uint32{1, 1, 1, 2, 3, 8}[w.intN(6)]
 			s.propose(&record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: count}}}, nil)
+		}
+	}
+}
+
+// rotOnlyCopy damages a block that has one copy and waits for a second, so that a job which waits for it must give up.
+func (w *world) rotOnlyCopy() {
+	for i, row := range w.facts.rows {
+		if len(row.GetCopies()) != 1 || w.facts.quorumOf(row) < 2 {
+			continue
+		}
+		if n := w.facts.hostOf(row.Copies[0].Node); n != nil && n.isUp() && n.files[i].good {
+			n.rotBlock(i)
+			return
 		}
 	}
 }
