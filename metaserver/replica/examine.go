@@ -129,7 +129,7 @@ func openStoppedLog(files logstore.Config) (*logstore.Store, error) {
 	} else if info.Size() == 0 {
 		return nil, protocol.Errorf(protocol.Corrupt, "%s is empty", logFile)
 	}
-	return logstore.OpenReadOnly(files)
+	return logstore.Inspect(files)
 }
 
 func (c *Condition) readTable(r state.Reader, readAll bool) (err error) {

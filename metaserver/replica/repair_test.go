@@ -287,3 +287,30 @@ func TestAMemberWithAnotherStateGetsNoVote(t *testing.T) {
 	wait.Until(t, "the leader has dropped the entries", func() bool { return m.Status().FirstLog != 1 })
 	g.join("m2")
 }
+
+func TestAMalformedConfigurationWithoutAChecksumIsDamage(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 1, func(cfg *Config) { cfg.LogInSegments = false })
+	m := g.members[0]
+	g.put("ledger", "value")
+	m.stop()
+	m.flip(t, "\xa8Suffrage", logFile) // the length of a field's name
+	c, err := Examine(Config{Dir: m.dir}, false)
+	if err != nil || metadamage.Of(c.Damage) == nil {
+		t.Fatalf("damage %v, error %v", c.Damage, err)
+	}
+	m.checkDamaged(t, metadamage.Log)
+}
+
+// Only Linux can compare a file with its page cache. Here a link that leads nowhere makes that comparison fail too.
+func TestExamineNeedsNoDirectIO(t *testing.T) {
+	t.Parallel()
+	g, _ := newCheckedGroup(t, 1, true)
+	m := g.members[0]
+	g.put("ledger", "value")
+	m.stop()
+	check(t, os.Symlink("nowhere", filepath.Join(m.dir, logFolder, "foreign.log")))
+	c, err := Examine(Config{Dir: m.dir}, false)
+	check(t, err)
+	check(t, c.Damage)
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
@@ -132,9 +133,22 @@ func (c *checksummed) GetLog(index uint64, out *raft.Log) error {
 		return protocol.Errorf(protocol.Corrupt, "entry %d is stored in its place", l.Index)
 	case !found && stored != nil && index >= stored.from:
 		return protocol.Errorf(protocol.Corrupt, "its checksum is missing")
+	case !found && c.cfg.Key == nil && !isWellFormed(&l):
+		return protocol.Errorf(protocol.Corrupt, "its type or its configuration is invalid")
 	}
 	*out = l
 	return nil
+}
+
+// isWellFormed reports whether raft can read an entry without a panic.
+func isWellFormed(l *raft.Log) bool {
+	switch l.Type {
+	case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
+		return true
+	case raft.LogConfiguration:
+		return codec.NewDecoderBytes(l.Data, &codec.MsgpackHandle{}).Decode(&raft.Configuration{}) == nil
+	}
+	return false
 }
 
 func (c *checksummed) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }

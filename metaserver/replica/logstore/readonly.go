@@ -18,6 +18,12 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 	if err := cfg.checkStored(); err != nil {
 		return nil, cfg.openError(err)
 	}
+	return Inspect(cfg)
+}
+
+// Inspect is OpenReadOnly for a caller that serves no reads, so that the last entries may be only in the page cache. It
+// works on every system.
+func Inspect(cfg Config) (*Store, error) {
 	bolt, err := cfg.openDatabaseReadOnly()
 	if err != nil {
 		return nil, cfg.openError(err)

@@ -58,7 +58,7 @@ func (s *Salvaged) GetLog(index uint64, out *raft.Log) error {
 }
 
 func (s *Salvaged) decode(e salvagedEntry, index uint64, out *raft.Log) error {
-	return encrypt(&checksummed{disk: e}, s.cfg.Key).GetLog(index, out)
+	return encrypt(&checksummed{disk: e, cfg: s.cfg}, s.cfg.Key).GetLog(index, out)
 }
 
 // add prefers the higher term, because a free page may have an entry that a later leader has replaced.

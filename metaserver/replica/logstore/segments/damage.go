@@ -25,7 +25,7 @@ func (l *Log) skipDamage(s *segment, content []byte, next uint64) error {
 	default:
 		// At the end of the log, the damage must not hide how many entries there were.
 		size = cmp.Or(s.sizeWithOtherLength(rest), entrySize(rest))
-		if size > 0 && size <= len(rest) && isZero(rest[size:]) {
+		if size > 0 && isZero(rest[size:]) {
 			following = index + 1
 		}
 	}

@@ -80,10 +80,11 @@ func entrySize(b []byte) int {
 		return 0
 	}
 	length := int(little.Uint32(b))
-	if length < fixedSize || length > maxBody || length > len(b)-frameSize {
+	size := (frameSize + length + alignment - 1) / alignment * alignment
+	if length < fixedSize || length > maxBody || size > len(b) {
 		return 0
 	}
-	return (frameSize + length + alignment - 1) / alignment * alignment
+	return size
 }
 
 // decodeEntry reads the entry at the beginning of b. It reports false if there is no whole

@@ -444,3 +444,21 @@ func TestLostFileAfterACompactionIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestTruncationWithinAnEntryIsNoticed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for index := range uint64(3) {
+		w.store([]*raft.Log{{Index: index + 1, Term: 1, Data: bytes.Repeat([]byte{1}, 601)}})
+	}
+	end, whole := w.log.newest().end, w.files()[nameOf(1)]
+	for size := end - 3*alignment; size < end; size++ {
+		if size%alignment == 0 {
+			continue // a power cut may leave that
+		}
+		w.setFiles(map[string][]byte{nameOf(1): whole[:size]})
+		if _, err := w.tryOpen(); protocol.KindOf(err) != protocol.Corrupt {
+			t.Errorf("%d of %d bytes: %v", size, end, err)
+		}
+	}
+}

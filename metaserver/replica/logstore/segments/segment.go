@@ -114,7 +114,9 @@ func (l *Log) load(first, next uint64) (_ *segment, err error) {
 	if next != 0 {
 		return s, nil
 	}
-	if rest := content[s.end:]; s.size < l.cfg.growBytes && (len(rest) < frameSize || !isZero(rest)) {
+	// No crash leaves a file of such a size.
+	isTruncated := s.size < l.cfg.growBytes || s.size%alignment != 0
+	if rest := content[s.end:]; isTruncated && (len(rest) < frameSize || !isZero(rest)) {
 		return nil, s.corrupt("it has only %d bytes: its end is lost", s.size)
 	}
 	if isZero(content[s.end:]) {
