@@ -178,20 +178,16 @@ func (l *loss) refuseIfRunning() error {
 	}
 	switch {
 	case l.original != "":
-		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: this folder %w of the metaserver that runs at %s. %s",
-			ErrCopy, l.original, running.Advice)
+		return running.NewRefusal(fmt.Errorf("this folder %w of the metaserver that runs at %s", ErrCopy, l.original), ". "+running.Advice)
 	case l.successor != "":
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: cluster %s has continued without this metaserver, in a later generation; move this folder away and start with --join %s. %s",
-			l.survivor.Cluster, l.successor, running.Advice)
+		return running.NewRefusal(fmt.Errorf("cluster %s has continued without this metaserver, in a later generation", l.survivor.Cluster),
+			"; move this folder away and start with --join "+l.successor+". "+running.Advice)
 	case l.running != "":
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: the metaserver at %s knows a leader, so the cluster has a quorum and nothing is lost; start this one without --recover-from-survivor. %s",
-			l.running, running.Advice)
+		return running.NewRefusal(fmt.Errorf("the metaserver at %s knows a leader, so the cluster has a quorum and nothing is lost", l.running),
+			"; start this one without --recover-from-survivor. "+running.Advice)
 	case here > voters/2 && (l.witness == "" || len(l.responding) > 0):
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: %d of %d metaservers are here or respond (%s), which is a majority, and nothing is lost; start this one without --recover-from-survivor",
-			here, voters, l.left())
+		return running.NewRefusal(fmt.Errorf("%d of %d metaservers are here or respond (%s), which is a majority, and nothing is lost", here, voters, l.left()),
+			"; start this one without --recover-from-survivor")
 	case l.witness != "":
 		return running.Refuse(l.survivor.Cluster, l.witness)
 	}

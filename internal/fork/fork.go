@@ -8,6 +8,7 @@ package fork
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -54,11 +55,19 @@ type Known struct {
 	OthersServe bool
 }
 
+// hasCopy must not change: leaders of earlier releases mark their refusal of a clone only by these words.
+const hasCopy = "has a copy of its disks"
+
+// IsClone reports whether err is a leader's refusal of a node that already runs elsewhere.
+func IsClone(err error) bool {
+	return protocol.KindOf(err) == protocol.InvalidArgument && strings.Contains(err.Error(), hasCopy)
+}
+
 // CheckRegister returns InvalidArgument for a process that runs on a copy of a node's disks. In every release, that
 // error kind makes a starting blockserver exit.
 func CheckRegister(q *pb.RegisterRequest, k Known) error {
 	if k.runsElsewhere(q) {
-		return protocol.Errorf(protocol.InvalidArgument, "node %s already runs at %s, and a second process at %s has a copy of its disks; "+
+		return protocol.Errorf(protocol.InvalidArgument, "node %s already runs at %s, and a second process at %s "+hasCopy+"; "+
 			"stop the copy. Try out a copy of a machine only on an isolated network, or use `ashlar cluster drill`", k.Node, k.Address, q.GetAddress())
 	}
 	if seen := pbversion.From(q.GetHighestSeen()); k.Version.Less(seen) && k.Node != 0 && k.Address != q.GetAddress() && k.OthersServe {

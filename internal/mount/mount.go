@@ -19,6 +19,8 @@ const (
 	Table = "/etc/fstab"
 	// Now lists what is mounted at the moment. Only Linux has it.
 	Now = "/proc/self/mountinfo"
+	// pointColumn has the mount point in a line of Now.
+	pointColumn = 4
 )
 
 // FindUnmounted returns a mount point above dir where table names a disk and none is mounted;
@@ -31,7 +33,7 @@ func FindUnmounted(dir, table, now string) (string, error) {
 	if err != nil {
 		return "", nil // for example on systems without such a table
 	}
-	mounted, _ := readPlaces(now, 4)
+	mounted, _ := readPlaces(now, pointColumn)
 	bound := readSelfBound(now)
 	dir, err = filepath.Abs(dir)
 	if err == nil {
@@ -63,6 +65,18 @@ func FindUnmounted(dir, table, now string) (string, error) {
 		return place, nil
 	}
 	return "", nil
+}
+
+// DescribeAbove returns a text that changes when a file system is mounted or unmounted at dir or above it. It touches
+// none of them. now is the file [Now], except in tests.
+func DescribeAbove(dir, now string) (mounts string) {
+	lines, _ := os.ReadFile(now)
+	for line := range strings.Lines(string(lines)) {
+		if fields := strings.Fields(line); len(fields) > pointColumn && isBelow(dir+"/", unescapePath(fields[pointColumn])) {
+			mounts += line
+		}
+	}
+	return mounts
 }
 
 // readPlaces reads the absolute paths in one column of a table of mounts.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -32,8 +33,25 @@ var ErrHasLeader = errors.New("is running and has a leader")
 
 // Refuse returns the error for a recovery that would replace a cluster. witness is the server that knows its leader.
 func Refuse(cluster protocol.ID, witness string) error {
-	return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: cluster %s %w, according to %s. %s", cluster, ErrHasLeader, witness, Advice)
+	return NewRefusal(fmt.Errorf("cluster %s %w, according to %s", cluster, ErrHasLeader, witness), ". "+Advice)
 }
+
+// Refusal keeps the cause of a refused recovery apart from the advice, which names flags that only a server has.
+type Refusal struct {
+	Cause  error
+	advice string
+}
+
+// NewRefusal returns a PreconditionFailed error that wraps a *Refusal. advice begins with its punctuation.
+func NewRefusal(cause error, advice string) error {
+	return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %w", &Refusal{cause, advice})
+}
+
+// Error returns the cause and the advice.
+func (r *Refusal) Error() string { return r.Cause.Error() + r.advice }
+
+// Unwrap returns the cause.
+func (r *Refusal) Unwrap() error { return r.Cause }
 
 // Check returns the error of Refuse if a metaserver of the cluster at one of these admin addresses knows a leader.
 func Check(ctx context.Context, cluster protocol.ID, addresses []string) error {

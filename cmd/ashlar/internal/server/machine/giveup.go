@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -261,13 +262,12 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 
 // explainRefusedRecovery removes the advice about the flags of `ashlar metaserver`.
 func explainRefusedRecovery(err error) error {
-	detail := protocol.AsError(err).Detail
-	switch protocol.KindOf(err) {
-	case protocol.PreconditionFailed:
-		cause, _, _ := strings.Cut(detail, "; ")
-		return protocol.Errorf(protocol.PreconditionFailed, "%s; `ashlar doctor` shows the next step", cause)
-	case protocol.InvalidArgument:
-		return protocol.Errorf(protocol.PreconditionFailed, "%s", detail)
+	var refusal *running.Refusal
+	switch {
+	case errors.As(err, &refusal):
+		return running.NewRefusal(refusal.Cause, "; `ashlar doctor` shows the next step")
+	case protocol.KindOf(err) == protocol.InvalidArgument:
+		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
 	}
 	return err
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -51,13 +51,9 @@ func makeAbsolute(names []string) (paths []string) {
 }
 
 func (s *start) setError(err error) {
-	s.Error, s.IsClone = protocol.AsError(err).Detail, isCloneError(err)
+	s.Error = protocol.AsError(err).Detail
+	s.IsClone = errors.Is(err, metaserver.ErrCopy) || fork.IsClone(err)
 	s.IsDamaged = metadamage.Of(err) != nil
-}
-
-// isCloneError also knows the refusal of fork.CheckRegister, which leaders of every release send only as a text.
-func isCloneError(err error) bool {
-	return errors.Is(err, metaserver.ErrCopy) || strings.Contains(err.Error(), "has a copy of its disks")
 }
 
 func (s start) save(dir string, machine protocol.ID) {

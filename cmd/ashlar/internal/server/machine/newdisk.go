@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/draw"
@@ -86,7 +85,7 @@ func (m *Machine) fillVacancies(ctx context.Context, vacancies map[string]*vacan
 			continue
 		}
 		v := vacancies[f.path]
-		if mounts := listMountsAbove(f.path); v == nil || v.mounts != mounts {
+		if mounts := mount.DescribeAbove(f.path, mount.Now); v == nil || v.mounts != mounts {
 			v = &vacancy{guard: &hung.Guard{}, mounts: mounts}
 			vacancies[f.path] = v
 		}
@@ -105,18 +104,6 @@ func (m *Machine) findVacated(named folder) *entry {
 		return nil
 	}
 	return former
-}
-
-// listMountsAbove describes the file systems that are mounted at path or above it, without touching them.
-func listMountsAbove(path string) (mounts string) {
-	const pointField = 4
-	table, _ := os.ReadFile(mount.Now) // only Linux has it
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > pointField && isWithin(path, strings.ReplaceAll(fields[pointField], `\040`, " ")) {
-			mounts += line
-		}
-	}
-	return mounts
 }
 
 func (m *Machine) fillVacancy(ctx context.Context, v *vacancy, named folder, former *entry) error {
