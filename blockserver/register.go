@@ -294,12 +294,12 @@ func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 	for _, start := range s.store.LastStarts() {
 		q.LastStarts = append(q.LastStarts, start[:])
 	}
+	if s.cfg.MayLackBlocks && s.Node() == 0 {
+		q.LastStarts = [][]byte{q.Start} // the log has another one, so the node becomes suspect
+	}
 	for _, d := range s.store.Disks() {
 		if d.Retired {
 			continue
-		}
-		if s.cfg.MayLackBlocks && s.Node() == 0 {
-			d.Acks = 0 // the leader takes that for a rollback
 		}
 		q.Disks = append(q.Disks, &pb.DiskInfo{Disk: d.ID[:], Acks: d.Acks, CapacityBytes: d.Capacity, UsedBytes: d.Used})
 	}
