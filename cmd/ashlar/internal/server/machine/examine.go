@@ -3,9 +3,11 @@ package machine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver"
@@ -21,8 +24,13 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// wholeTableTimeout bounds the wait for a disk whose whole table is read.
-const wholeTableTimeout = 12 * time.Hour
+const (
+	// logTimeout bounds the examination of a metaserver on a disk that responds, and wholeTableTimeout does so if its
+	// whole table is read.
+	logTimeout, wholeTableTimeout = 10 * time.Minute, 12 * time.Hour
+	// probesPerTimeout is how often a disk is probed within the time that it has for a response.
+	probesPerTimeout = 5
+)
 
 // Stopped names the folders of a machine whose server does not run.
 type Stopped struct {
@@ -191,16 +199,15 @@ func (m *Machine) examine(readAll bool) *examined {
 }
 
 func (m *Machine) examineDisk(d *disk, cluster protocol.ID, readAll bool) examined {
-	var guard hung.Guard
-	e, limit := m.entry(d), surveyTimeout
+	e, limit := m.entry(d), logTimeout
 	var isSuspect bool
-	blocks, err := hung.Call(&guard, limit, func() (x examined, _ error) {
+	blocks, err := d.awaitExamined(surveyTimeout, limit, func() (x examined) {
 		if e.Node != 0 {
 			x.seen, x.repairs, _ = m.examineBlocks(d, cluster) // the blockserver reports what cannot be repaired
 		}
 		x.repairs = append(x.repairs, m.examineCertificates(d)...)
 		isSuspect = d.isLiveCopy.Load() || d.metadataOnly && d.isCopy() || exists(filepath.Join(d.file(metaFolder), damageNote))
-		return x, nil
+		return x
 	})
 	if err != nil {
 		return examined{obstacle: errHung(d.path)}
@@ -209,19 +216,40 @@ func (m *Machine) examineDisk(d *disk, cluster protocol.ID, readAll bool) examin
 		m.log.Info("a disk is checked in full, because it is a copy or had damaged metadata; that can take long", "folder", d.path)
 		readAll, limit = true, wholeTableTimeout
 	}
-	x, err := hung.Call(&guard, limit, func() (examined, error) {
+	x, err := d.awaitExamined(surveyTimeout, limit, func() examined {
 		x := blocks
 		if hasMetaFolder(d) || e.Meta.ID != "" {
 			c, err := m.metaFolderOf(d).Examine(cluster, readAll)
 			c.ID = cmp.Or(c.ID, e.Meta.ID)
 			x.metas, x.obstacle = []examinedMeta{{d, c}}, err
 		}
-		return x, nil
+		return x
 	})
 	if err != nil {
 		return examined{obstacle: errHung(d.path)}
 	}
 	return x
+}
+
+// awaitExamined waits up to limit for read, as long as the disk responds to each probe within timeout. A slow disk must
+// not count as hung: the server would start without its checks, on files that read has locked.
+func (d *disk) awaitExamined(timeout, limit time.Duration, read func() examined) (examined, error) {
+	done := make(chan examined, 1)
+	go func() { done <- read() }()
+	for began, responds := time.Now(), true; responds && time.Since(began) < limit; {
+		select {
+		case x := <-done:
+			return x, nil
+		case <-time.After(timeout / probesPerTimeout):
+		}
+		responds = !isHung(d.writes.Do(timeout, d.touch)) || len(done) > 0
+	}
+	return examined{}, hung.ErrNoResponse
+}
+
+// touch reaches the device past the page cache. It changes only the folder's access time.
+func (d *disk) touch() error {
+	return errors.Join(os.Chtimes(d.path, time.Now(), time.Time{}), durablefile.SyncDir(d.path))
 }
 
 // otherAdminAddresses is for a machine with metaservers, whose base port may be unknown. Its login lists its own first.

@@ -101,6 +101,8 @@ type disk struct {
 	reads, writes, checks hung.Guard
 	// isLiveCopy means that the folder was copied from under a running server (origin.go).
 	isLiveCopy atomic.Bool
+	// tableDamage is what this start has found wrong with the table of the disk's metaserver (selfrepair.go).
+	tableDamage atomic.Pointer[error]
 	// revision is that of the last machine record that this process has written to the disk.
 	revision atomic.Uint64
 	// hasFailed is set once a role has failed. From then on the disk is locked only while it has users, because the open

@@ -98,7 +98,7 @@ func Rebuild(ctx context.Context, s Stopped, confirm func(*Rebuilt) error) (*Reb
 		return nil, protocol.Errorf(protocol.PreconditionFailed, "nothing was changed: metadata is missing with %s; mount it and name it, or run `ashlar doctor` if it is lost",
 			describeDisks(x.missing))
 	}
-	return out, nil
+	return out, x.noteDamagedTables()
 }
 
 // giveUpReplaced lets the next start take the empty disks in the place of these, and move the metadata there.
@@ -335,7 +335,7 @@ func (x *examined) describeLoss(chosen *replica.Source, isBehind bool, unread []
 		changes += " of " + chosen.Written.Local().Format(time.DateTime)
 	}
 	if !isBehind {
-		changes += ", if there were any: no file shows one, but the end of the log is not certain"
+		changes += ", if there were any: the end of the log is not certain"
 	}
 	losses := []string{changes}
 	if len(x.missing) > 0 {

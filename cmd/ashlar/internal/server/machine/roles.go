@@ -378,7 +378,11 @@ func (m *Machine) setMetaserver(d *disk, s *metaserver.Server) {
 }
 
 func (m *Machine) runMetaserver(ctx context.Context, d *disk, s *metaserver.Server) (err error) {
+	damage := d.refuseDamagedTable()
 	if s == nil {
+		if damage != nil {
+			return damage
+		}
 		s, err = m.startMember(ctx, d)
 	}
 	var held protocol.Version

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -45,6 +44,9 @@ func (m *Machine) repairAtStart() error {
 	m.learnPeers(x)
 	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore.
 	if !x.needsRebuild() || x.hasOtherMachines || len(m.cfg.Lost) > 0 || m.findMetaFolder() == nil || x.missesMetadata() {
+		if err := x.noteDamagedTables(); err != nil {
+			m.log.Error("a damaged metadata table may stay in use", "error", err)
+		}
 		return nil
 	}
 	found := x.describe(m.named)
@@ -75,14 +77,42 @@ func (m *Machine) repairAtStart() error {
 	return protocol.Errorf(protocol.KindOf(err), "%s. The rebuild has failed: %w", faults, err)
 }
 
+// noteDamagedTables keeps the metaservers with a damaged table from starting, so that the others replace them. Such a
+// table may open, and lack rows. A leader on it would hide objects, and delete their blocks.
+func (x *examined) noteDamagedTables() (failed error) {
+	for _, c := range x.metas {
+		if damage := metadamage.Of(c.Damage); damage == nil || damage.Part != metadamage.Table {
+			continue
+		}
+		c.disk.tableDamage.Store(&c.Damage)
+		if err := c.disk.writeDamageNote(c.Damage); err != nil {
+			failed = protocol.Errorf(protocol.Disk, "%s, and that cannot be recorded; make the disk writable, and try again: %w", protocol.AsError(c.Damage).Detail, err)
+		}
+	}
+	return failed
+}
+
+func (d *disk) writeDamageNote(cause error) error {
+	note := filepath.Join(d.file(metaFolder), damageNote)
+	return d.write(diskTimeout, func() error { return replaceAsOwner(d.path, note, []byte(cause.Error()+"\n")) })
+}
+
+// refuseDamagedTable returns what noteDamagedTables has recorded, until that folder is gone.
+func (d *disk) refuseDamagedTable() error {
+	if damage := d.tableDamage.Load(); damage != nil && exists(filepath.Join(d.file(metaFolder), damageNote)) {
+		return *damage
+	}
+	d.tableDamage.Store(nil)
+	return nil
+}
+
 // stopForRebuild notes damage that a running metaserver has met. It ends the machine if that has no other metaserver,
 // because only the next start can repair it.
 func (m *Machine) stopForRebuild(d *disk, cause error) {
 	if metadamage.Of(cause) == nil {
 		return
 	}
-	note := filepath.Join(d.file(metaFolder), damageNote)
-	err := d.write(diskTimeout, func() error { return durablefile.Replace(note, []byte(cause.Error()+"\n")) })
+	err := d.writeDamageNote(cause)
 	if err == nil && !m.hasPeers(d) {
 		m.fail(protocol.Errorf(protocol.Corrupt, "%w. The next start repairs it, or says what `ashlar rebuild` would lose", cause))
 	}
