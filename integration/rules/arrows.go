@@ -75,6 +75,7 @@ var rooms = []room{
 	{program + "server/control", []string{"protocol"}},
 	{program + "server/diagnosis", withSDK()},
 	{program + "server/gateway", withSDK()},
+	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},
 	{program + "server/lostlines", nil},

@@ -73,7 +73,7 @@ func commandGroups(a *app.App) []commandGroup {
 			rare: list{
 				cluster.DiskCommand(a), cluster.MemberCommand(a), cluster.Command(a), cluster.LayoutCommand(a),
 				cluster.JobCommand(a), cluster.GCCommand(a), cluster.ScrubCommand(a), cluster.VerifyCommand(a),
-				cluster.HealthCommand(a), cluster.TopCommand(a), cluster.TraceCommand(a),
+				cluster.HealthCommand(a), cluster.TopCommand(a), cluster.TraceCommand(a), serve.NotifyCommand(a),
 			},
 		},
 		{

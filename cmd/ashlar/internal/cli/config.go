@@ -22,7 +22,7 @@ func configCommand(a *app.App) *cobra.Command {
 		Short: "Print the configuration file, or every setting and its source",
 		Long: "view prints the configuration file. With --resolved it prints every setting of every command, with\n" +
 			"its value and the place where the value comes from. If several places have a value, the command\n" +
-			"line comes first, then the environment, then the file, and then the default.",
+			"line comes first, then the environment, then the file, and then the default. Secrets are hidden.",
 		Example: "  ashlar config view\n  ashlar config view --resolved",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,6 +44,10 @@ func viewFile(a *app.App) error {
 			"there is no configuration file; create %s, or see all settings with `ashlar config view --resolved`", a.ConfigFile)
 	}
 	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	text, err = config.HideSecrets(text)
 	if err != nil {
 		return err
 	}

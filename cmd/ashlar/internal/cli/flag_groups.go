@@ -26,7 +26,7 @@ var flagGroups = map[string][]flagGroup{
 		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "allow-http", "trusted-proxies"}},
 		{"Web console", []string{"console-listen", "console-url", "no-console"}},
 		{"Encryption", []string{"root-key-file", "root-key-command", "old-root-key-file", "disks-are-encrypted"}},
-		{"Monitoring", []string{"metrics-listen", "access-log"}},
+		{"Monitoring", []string{"notify", "notify-command", "metrics-listen", "access-log"}},
 		{"Memory and limits", []string{"cache", "metadata-cache", "max-memory", "max-connections", "max-connections-per-address", "stall-timeout"}},
 		{"New and lost disks", []string{"metadata-dir", "format", "raft-log", "lost", "accept-loss"}},
 		{

@@ -53,7 +53,7 @@ func Apply(cmd *cobra.Command, places Places) error {
 }
 
 // ResolveAll does the same as Apply for every command of cmd's tree. It returns all
-// settings, sorted by key. It hides join tokens, and key commands, whose arguments may be secret.
+// settings, sorted by key. It hides the values that may be secret.
 func ResolveAll(cmd *cobra.Command, places Places) ([]Setting, error) {
 	var out []Setting
 	seen := map[string]bool{}
@@ -63,8 +63,8 @@ func ResolveAll(cmd *cobra.Command, places Places) ([]Setting, error) {
 		for _, s := range settings {
 			if !seen[s.Key] {
 				seen[s.Key] = true
-				if (strings.HasSuffix(s.Key, "token") || strings.HasSuffix(s.Key, "root-key-command")) && s.Value != "" {
-					s.Value = "(hidden)"
+				if isSecret(s.Key) && s.Value != "" && s.Value != "[]" {
+					s.Value = hidden
 				}
 				out = append(out, s)
 			}

@@ -16,11 +16,23 @@ import (
 // findings returns the current findings, also without a quorum, and while the start waits for its disks. Unless
 // isComplete is set, no leader has responded, so a finding that is absent has not necessarily ended.
 func (s *runningServer) findings(ctx context.Context) (found []*pb.Finding, isComplete bool) {
+	found, facts := s.diagnose(ctx)
+	return found, facts.IsFromLeader()
+}
+
+func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, facts diagnosis.Facts) {
 	if m := s.opened.Load(); m != nil {
-		return m.Findings(ctx)
+		found, facts = m.Findings(ctx)
+	} else {
+		facts.Machine = s.installation.InspectStarting(ctx)
+		found = diagnosis.Diagnose(facts).Complete(facts.Place).Causes
 	}
-	facts := diagnosis.Facts{Machine: s.installation.InspectStarting(ctx)}
-	return diagnosis.Diagnose(facts).Complete(facts.Place).Causes, false
+	facts.Undelivered = s.cfg.Notifier.Failures()
+	for _, f := range facts.JudgeReceivers() {
+		found = append(found, facts.Place.Complete(f))
+	}
+	advice.Sort(found)
+	return found, facts
 }
 
 // Failure is the error of a server that has a store, and has ended by itself.
@@ -52,6 +64,7 @@ func (s *runningServer) explainFailure(ctx context.Context, err error) error {
 	}
 	facts := diagnosis.Facts{Machine: s.cfg.Machine.InspectFailed(ctx, err)}
 	if found := diagnosis.Diagnose(facts).Complete(facts.Place).Causes; len(found) > 0 {
+		s.reportExit(ctx, facts.Machine, found)
 		return &Failure{err, found}
 	}
 	return err

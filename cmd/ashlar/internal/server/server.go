@@ -9,6 +9,7 @@
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
 //   - diagnosis finds the causes of trouble on one machine.
+//   - notify tells the operator of findings.
 //   - gateway is the listener around the S3 gateway.
 //   - systemd sends readiness messages.
 //   - lostlines counts log lines that could not be written.
@@ -36,6 +37,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/atrest"
 )
 
@@ -54,6 +56,7 @@ type Config struct {
 	// Provisioner may be nil. If set, it provides the initial access key.
 	Provisioner Provisioner
 	Logins      Logins
+	Notifier    *notify.Notifier
 	// Interactive is true if Announce prints to a terminal. Any other output may be a log that others read for years,
 	// so it gets neither a recovery key nor a sign-in link.
 	Interactive bool
@@ -122,6 +125,8 @@ type runningServer struct {
 // serve runs the storage servers and the gateway. On shutdown it stops the gateway first, because its requests need the
 // storage servers.
 func (s *runningServer) serve(ctx context.Context) (err error) {
+	stopNotifier := s.startNotifier(ctx)
+	defer stopNotifier()
 	if err := s.checkListen(ctx); err != nil {
 		return err
 	}
@@ -138,8 +143,9 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.machine.Close()
+	defer stopNotifier() // It uses the machine.
 	s.opened.Store(s.machine)
-	control.Handle(&s.control, machine.PathFacts, s.machine.Facts)
+	s.handleCheckups()
 	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
 	place := gatewayPlace{
 		address: address, flag: "s3-listen",

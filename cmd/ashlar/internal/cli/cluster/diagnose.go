@@ -87,6 +87,7 @@ func diagnose[T any](
 			facts.ProbeLinks(ctx)
 		}
 		d.Add(diagnosis.Diagnose(facts).Complete(placeFor(c.app, m)))
+		d.Add(diagnosis.Diagnosis{Others: m.JudgeReceivers()})
 	}
 	if !isSilent {
 		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
@@ -111,7 +112,7 @@ func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
 }
 
 func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []report.Finding {
-	list, place := report.Sources(ofCluster), a.Place()
+	list, place := append(report.Sources(ofCluster), d.Others...), a.Place()
 	for i, f := range list {
 		list[i] = place.Complete(f)
 	}

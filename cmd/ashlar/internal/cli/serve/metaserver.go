@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -10,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -60,6 +62,7 @@ type metaserverFlags struct {
 	raftLog string
 	cache   string
 	rootKey atrest.Settings
+	notify  notify.Config
 	// recoveryKey is the file of the recovery key.
 	recoveryKey string
 }
@@ -95,6 +98,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery,
 		"back up the metadata into the cluster's own blocks this often, while this server leads; 0: never")
 	bindMetadataCache(f, &m.cache)
+	bindNotify(f, &m.notify)
 	bindEncryption(f, &m.rootKey, &m.cfg.DisksAreEncrypted)
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
@@ -153,8 +157,18 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	defer service.Close()
 	m.cfg.Logger, m.cfg.OnReady, m.cfg.RefuseEmpty = logger, service.Ready, !m.format
-	if m.cfg.BackupEvery > 0 {
-		m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, m.cfg.BackupEvery, logger) }
+	m.notify.Greets = true // `ashlar notify test` reaches only `ashlar server`.
+	notifier, err := newNotifier(a, m.notify, m.cfg.AdminListen, logger)
+	if err != nil {
+		return err
+	}
+	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
+		var backups sync.WaitGroup
+		defer backups.Wait()
+		if m.cfg.BackupEvery > 0 {
+			backups.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, logger) })
+		}
+		notifier.Run(ctx, func(ctx context.Context) notify.Observation { return server.ObserveMetaserver(ctx, s) })
 	}
 	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) (err error) {
 		if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), logger); err != nil {
@@ -162,6 +176,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		}
 		return metaserver.Run(ctx, m.cfg)
 	})
+	server.ReportMetaserverExit(cmd.Context(), notifier, err)
 	return server.ExplainPort(err, server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
 		server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }

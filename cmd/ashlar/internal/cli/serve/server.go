@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/advice"
@@ -62,6 +64,7 @@ type serverFlags struct {
 	console       server.ConsoleConfig
 	setup         apply.Sources
 	rootKey       atrest.Settings
+	notify        notify.Config
 	s3Listen      string
 	metadataDirs  []string
 	metadataCache string
@@ -107,6 +110,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	bindRaftLog(flags, &f.raftLog, "segments")
 	bindEncryption(flags, &f.rootKey, &f.cfg.DisksAreEncrypted)
 	f.gateway.bind(flags)
+	bindNotify(flags, &f.notify)
 	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
 	flags.StringVar(&f.console.URL, "console-url", "", consoleURLUsage)
 	flags.BoolVar(&f.console.Off, "no-console", false, "serve no console")
@@ -159,6 +163,10 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if err := f.gateway.check(cmd, logger, server.DivideMemory(gateway.FindResources(), &f.cfg)); err != nil {
 		return err
 	}
+	notifier, err := newNotifier(a, f.notify, f.cfg.Listen+":"+strconv.Itoa(f.cfg.BasePort), logger)
+	if err != nil {
+		return err
+	}
 	warnOfLiteralRanges(logger, f.cfg.Disks)
 	if !f.cfg.LogInSegments && len(f.cfg.Disks) > 1 {
 		logger.Warn("with --raft-log database, one disk that hangs can stop this whole server; leave that setting out")
@@ -171,7 +179,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),
-		S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a,
+		S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a, Notifier: notifier,
 		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
 		Announce: func(s server.Started) error { return printWelcome(a, out, s, f.gateway.region) },
 	}

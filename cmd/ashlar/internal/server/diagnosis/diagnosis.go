@@ -11,6 +11,8 @@ import (
 // Diagnosis is a list of causes, in the order in which to attend to them.
 type Diagnosis struct {
 	Causes []*pb.Finding
+	// Others are findings of the machine that cause nothing.
+	Others []*pb.Finding
 	// explained has the subjects of the cluster's findings that follow from the causes.
 	explained []string
 }
@@ -85,6 +87,7 @@ func (j *judge) explainMachine(name string) {
 // Add appends the causes of another server on the same machine.
 func (d *Diagnosis) Add(other Diagnosis) {
 	d.explained = append(d.explained, other.explained...)
+	d.Others = append(d.Others, other.Others...)
 	for _, f := range other.Causes {
 		if !slices.ContainsFunc(d.Causes, func(g *pb.Finding) bool { return g.GetCode() == f.GetCode() && g.GetSubject() == f.GetSubject() }) {
 			d.Causes = append(d.Causes, f)

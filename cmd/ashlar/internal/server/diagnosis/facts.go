@@ -60,6 +60,8 @@ type Machine struct {
 	ServesReads bool
 	// IsClockBehind means that the clock shows a time before the machine's certificate was issued.
 	IsClockBehind bool
+	// Undelivered describes the receivers that have not got their last notification.
+	Undelivered []string
 
 	// The rest is set only for a stopped server. LastError has ended its last run.
 	LastError string

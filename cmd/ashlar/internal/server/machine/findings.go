@@ -24,8 +24,8 @@ const (
 )
 
 // Findings returns what `ashlar doctor` would print on this machine, with commands for the reader of the server's log.
-// isComplete is false if no leader has responded. While one does, no disk is woken.
-func (m *Machine) Findings(ctx context.Context) (found []*pb.Finding, isComplete bool) {
+// It also returns the facts behind them. While a leader responds, no disk is woken.
+func (m *Machine) Findings(ctx context.Context) (found []*pb.Finding, facts diagnosis.Facts) {
 	facts, ofCluster := m.collectFacts(ctx, func(ctx context.Context, c *client.Client, stale bool) ([]*pb.Finding, error) {
 		answer, err := admin.New(c).Findings(ctx, stale)
 		return answer.GetFindings(), err
@@ -33,7 +33,7 @@ func (m *Machine) Findings(ctx context.Context) (found []*pb.Finding, isComplete
 	for _, f := range diagnosis.Diagnose(facts).Merge(ofCluster) {
 		found = append(found, facts.Place.Complete(f))
 	}
-	return found, facts.IsFromLeader()
+	return found, facts
 }
 
 type findingsReader = func(ctx context.Context, c *client.Client, stale bool) ([]*pb.Finding, error)

@@ -1,0 +1,76 @@
+package notify
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+const (
+	// fileTimeout bounds the wait for a disk, which may be the one to report.
+	fileTimeout = 3 * time.Second
+	// stampFile is an empty file on a data disk. Its date is that of the last report of a failed start.
+	stampFile = "ashlar-notified"
+	// failureEvery is the least time between such reports if no ledger survives.
+	failureEvery = time.Hour
+)
+
+// load leaves the ledger empty if its file is missing or damaged. At worst, that repeats a message.
+func (r *receiver) load() {
+	content, err := hung.Call(&r.disk, fileTimeout, func() ([]byte, error) { return os.ReadFile(r.file) })
+	saved := ledger{every: r.ledger.every}
+	if err == nil && json.Unmarshal(content, &saved) == nil && saved.Entries != nil {
+		maps.DeleteFunc(saved.Entries, func(_ string, e *entry) bool { return e == nil })
+		r.ledger = saved
+		r.wasLoaded = true
+	}
+}
+
+func (r *receiver) save() error {
+	if r.file == "" {
+		return errors.New("this user has no home folder")
+	}
+	content, err := json.Marshal(r.ledger)
+	if err != nil {
+		return err
+	}
+	_, err = hung.Call(&r.disk, fileTimeout, func() (struct{}, error) {
+		if err := durablefile.MakeDir(filepath.Dir(r.file)); err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, durablefile.Replace(r.file, content)
+	})
+	return err
+}
+
+// claimFailureReport limits the reports of a crash loop in which no ledger survives, as in a container. If no disk can
+// be written either, only a start that fails in the first minute of an hour reports, and it waits for that minute's end.
+func claimFailureReport(ctx context.Context, disks []string) bool {
+	for _, dir := range disks {
+		isClaimed, err := hung.Call(new(hung.Guard), fileTimeout, func() (bool, error) { return renewStamp(filepath.Join(dir, stampFile)) })
+		if err == nil {
+			return isClaimed
+		}
+	}
+	left := time.Until(time.Now().Truncate(failureEvery).Add(time.Minute))
+	return left > 0 && sleep.For(ctx, left)
+}
+
+func renewStamp(path string) (isRenewed bool, err error) {
+	now := time.Now()
+	if info, err := os.Stat(path); err == nil && now.Sub(info.ModTime()).Abs() < failureEvery {
+		return false, nil
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return false, err
+	}
+	return true, os.Chtimes(path, now, now)
+}
