@@ -14,9 +14,9 @@ const (
 	rankFactor = 12
 	// maxEndDelay bounds the delay of a flapping finding's end. Its returns are counted until it is gone for forgetAfter.
 	maxEndDelay, forgetAfter = 6 * time.Hour, 24 * time.Hour
-	// A receiver gets a burst of messages, and then one per messageEvery. New critical findings have a reserve.
+	// A receiver gets a burst of messages, and then one per messageEvery intervals. New critical findings have a reserve.
 	burst, criticalBurst = 6, 10
-	messageEvery         = time.Hour
+	messageEvery         = 120
 	maxRetryPause        = 15 * time.Minute
 	// maxEntries bounds a ledger. Warnings may fill half of it.
 	maxEntries = 2000
@@ -65,7 +65,7 @@ func startOnce(since *time.Time, now time.Time) time.Duration {
 
 func (l *ledger) observe(o Observation, now time.Time) {
 	present := map[string]bool{}
-	for _, f := range o.Findings {
+	for i, f := range o.Findings {
 		key, limit := f.GetCode()+" "+f.GetSubject(), maxEntries/2
 		if f.GetSeverity() == pb.Finding_CRITICAL {
 			limit = maxEntries
@@ -78,6 +78,7 @@ func (l *ledger) observe(o Observation, now time.Time) {
 		}
 		present[key] = true
 		l.markPresent(l.Entries[key], f, o, now)
+		l.Entries[key].Finding.position = i
 	}
 	for key, e := range l.Entries {
 		switch {
@@ -161,7 +162,7 @@ func (l *ledger) isDue(now time.Time) bool {
 			allowed = criticalBurst
 		}
 		isNews := f.Event != lasts || now.Sub(l.LastSent) >= reminders[f.Severity].Pause(l.Reminders)
-		if isNews && l.RefilledAt.Sub(now) <= (allowed-1)*messageEvery {
+		if isNews && l.RefilledAt.Sub(now) <= (allowed-1)*messageEvery*l.every {
 			return true
 		}
 	}
@@ -181,7 +182,7 @@ func (l *ledger) markAttempt(now time.Time) {
 func (l *ledger) markDelivered(now time.Time) {
 	l.Attempts = 0
 	l.LastSent = now
-	l.RefilledAt = now.Add(max(0, l.RefilledAt.Sub(now)) + messageEvery)
+	l.RefilledAt = now.Add(max(0, l.RefilledAt.Sub(now)) + messageEvery*l.every)
 	l.Reminders++
 	for _, e := range l.Entries {
 		if !e.EndedAt.IsZero() {

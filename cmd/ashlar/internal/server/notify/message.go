@@ -34,6 +34,9 @@ type finding struct {
 	What     string    `json:"what"`
 	Evidence []string  `json:"evidence,omitempty"`
 	Next     string    `json:"next,omitempty"`
+
+	// position is its place in the diagnosis, which lists causes before their symptoms.
+	position int
 }
 
 // summarize keeps only the first, harmless step, because a message may be read long after the state has changed.
@@ -81,20 +84,22 @@ func newMessage(machine string, all []finding) message {
 	m := message{Machine: clip(cmp.Or(machine, host), maxName), Severity: healthy, IsTest: len(all) == 0}
 	// The names of events and severities sort by urgency.
 	slices.SortFunc(all, func(a, b finding) int {
-		return cmp.Or(cmp.Compare(a.Event, b.Event), cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject))
+		return cmp.Or(cmp.Compare(a.Event, b.Event), cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.position, b.position), cmp.Compare(a.Code, b.Code))
 	})
 	// One finding of each kind comes first, so that a hundred silent disks do not hide another problem.
 	first, rest, counts := []finding{}, []finding{}, map[string]int{}
-	for i, f := range all {
+	seen := map[string]bool{}
+	for _, f := range all {
 		counts[f.Event]++
 		if f.Event != ended && m.Severity != critical {
 			m.Severity = f.Severity
 		}
-		if i > 0 && all[i-1].Code == f.Code && all[i-1].Event == f.Event {
+		if seen[f.Event+f.Code] {
 			rest = append(rest, f)
 		} else {
 			first = append(first, f)
 		}
+		seen[f.Event+f.Code] = true
 	}
 	m.Findings = append(first, rest...)[:min(len(all), maxListed)]
 	m.Omitted = len(all) - len(m.Findings)

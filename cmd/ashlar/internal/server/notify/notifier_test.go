@@ -121,6 +121,13 @@ func TestAWarningThatTurnsCriticalIsNews(t *testing.T) {
 	})
 }
 
+func TestCausesComeBeforeSymptoms(t *testing.T) {
+	inBed(t, func(b *bed) {
+		b.run(time.Hour, Observation{Findings: []*pb.Finding{advice.QuorumLost.New("", "the cause"), noLeader}})
+		b.expect("began quorum-lost, began no-leader")
+	})
+}
+
 func TestFlappingCalmsDown(t *testing.T) {
 	inBed(t, func(b *bed) {
 		for range 72 {
