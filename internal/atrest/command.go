@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
-	"strings"
 	"time"
-	"unicode"
 
+	"github.com/ashlar/ashlar/internal/argv"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -27,15 +26,11 @@ const (
 // fetchRootKey runs a command that prints the root key. It retries failures that may be an outage of the key service.
 // The arguments, the output and the error output may all have secrets, so none of them is logged.
 func fetchRootKey(ctx context.Context, command string, tries int, log *slog.Logger) (*RootKey, error) {
-	words, err := splitCommand(command)
+	words, err := argv.Split("--root-key-command", command)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := exec.LookPath(words[0]); err != nil {
-		if strings.Contains(words[0], "=") {
-			return nil, protocol.Errorf(protocol.InvalidArgument,
-				"--root-key-command runs without a shell, so it cannot begin with NAME=VALUE; set the variable for the server")
-		}
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--root-key-command: %w", err)
 	}
 	for try, pause := 1, minCommandPause; ; try, pause = try+1, min(2*pause, maxCommandPause) {
@@ -63,7 +58,7 @@ func fetchRootKey(ctx context.Context, command string, tries int, log *slog.Logg
 func runCommand(ctx context.Context, words []string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	var output head
+	output := argv.Head{Limit: maxRootKeyText}
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Stdout, cmd.WaitDelay = &output, outputTimeout
 	switch err := cmd.Run(); {
@@ -71,46 +66,8 @@ func runCommand(ctx context.Context, words []string) ([]byte, error) {
 		return nil, fmt.Errorf("it did not end within %s", commandTimeout)
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // An agent that the command has started may keep the pipe.
 		return nil, err
-	case len(bytes.TrimSpace(output)) == 0: // A pipeline in a script hides the failure of its first program.
+	case len(bytes.TrimSpace(output.Bytes)) == 0: // A pipeline in a script hides the failure of its first program.
 		return nil, errors.New("it printed nothing")
 	}
-	return output, nil
-}
-
-// head keeps the first maxRootKeyText bytes that are written to it.
-type head []byte
-
-func (h *head) Write(p []byte) (int, error) {
-	*h = append(*h, p[:min(len(p), maxRootKeyText-len(*h))]...)
-	return len(p), nil
-}
-
-// splitCommand splits at white space outside of single or double quotes. Nothing is expanded.
-func splitCommand(command string) (words []string, err error) {
-	var word strings.Builder
-	var quote rune
-	begun := false
-	for _, r := range command + " " {
-		switch {
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote != 0:
-			word.WriteRune(r)
-		case r == '\'' || r == '"':
-			quote, begun = r, true
-		case strings.ContainsRune("|<>;`", r):
-			return nil, protocol.Errorf(protocol.InvalidArgument,
-				"--root-key-command runs without a shell, so %q has no meaning; quote it, or use sh -c '...' or a script", r)
-		case !unicode.IsSpace(r):
-			word.WriteRune(r)
-			begun = true
-		case begun:
-			words, begun = append(words, word.String()), false
-			word.Reset()
-		}
-	}
-	if quote != 0 || len(words) == 0 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--root-key-command is empty, or has a quote that is not closed")
-	}
-	return words, nil
+	return output.Bytes, nil
 }

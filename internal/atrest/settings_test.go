@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/argv"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -121,7 +122,7 @@ func TestRootKeyCommandIsRetried(t *testing.T) {
 }
 
 func TestSplitCommand(t *testing.T) {
-	got, err := splitCommand(` vault  kv get -field="a b" '' '$HOME "|"' $HOME`)
+	got, err := argv.Split("--root-key-command", ` vault  kv get -field="a b" '' '$HOME "|"' $HOME`)
 	if want := []string{"vault", "kv", "get", "-field=a b", "", `$HOME "|"`, "$HOME"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -134,7 +135,7 @@ func FuzzSettings(f *testing.F) {
 		if k, err := ParseRootKey([]byte(text)); err == nil && k.Text() != strings.Join(strings.Fields(text), "") {
 			t.Errorf("%q is read as %q", text, k.Text())
 		}
-		if words, err := splitCommand(text); (err == nil) != (len(words) > 0) {
+		if words, err := argv.Split("--root-key-command", text); (err == nil) != (len(words) > 0) {
 			t.Errorf("%q, %v", words, err)
 		}
 	})
