@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -230,7 +229,7 @@ func TestACrashLoopDoesNotFlood(t *testing.T) {
 			for range 100 {
 				b.restart(c.dir)
 				b.ReportExit(b.t.Context(), "one", []*pb.Finding{noLeader}, []string{c.disk})
-				sleep.For(b.t.Context(), 40*time.Second)
+				b.run(40*time.Second, Observation{})
 			}
 			if len(b.got) != c.want {
 				b.t.Errorf("%s: %d messages, want %d", name, len(b.got), c.want)
