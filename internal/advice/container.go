@@ -1,6 +1,12 @@
 package advice
 
-const kubectl = "kubectl"
+import "strings"
+
+const (
+	kubectl = "kubectl"
+	// toolsImage has chown and mv, which Ashlar's image lacks.
+	toolsImage = "busybox"
+)
 
 // Container is the container of a server, as an operator outside it reaches it.
 type Container struct {
@@ -38,6 +44,18 @@ func (c *Container) runOnVolumes(words []string) string {
 	}
 	image := c.call("inspect", "-f", "{{.Image}}", c.Name)
 	return c.call("run", "--rm", "--volumes-from", c.Name, "--user", c.User, "--entrypoint", words[0]) + ` "$(` + image + `)" ` + Join(words[1:]...)
+}
+
+// confine moves a step of [RunProgram] to the container's volumes. On the host, its paths lead to other files.
+func (c *Container) confine(s Step) Step {
+	switch {
+	case c.Tool == kubectl:
+		s.Text += ", in a pod that mounts the volumes of " + c.Name + " at the same paths (" + s.Command + ")"
+		s.Action, s.Command = ActionRead, ""
+	case !strings.HasPrefix(s.Command, c.call("run")):
+		s.Command = c.call("run", "--rm", "--volumes-from", c.Name, toolsImage) + " " + s.Command
+	}
+	return s
 }
 
 func (c *Container) control(verb string) string {

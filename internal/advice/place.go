@@ -45,6 +45,9 @@ func (p Place) CompleteSteps(steps ...Step) []Step {
 	for i, s := range out {
 		if s.Host == "" || slices.Contains(p.Hosts, s.Host) {
 			out[i].Command = cmp.Or(p.commandOf(s), s.Command)
+			if p.Container != nil && s.Action == ActionRun && len(s.args) == 0 {
+				out[i] = p.Container.confine(s)
+			}
 		}
 	}
 	return out

@@ -3,6 +3,7 @@
 package advice
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -153,5 +154,27 @@ func TestExplainSilence(t *testing.T) {
 		if got := ExplainSilence(err); got != want {
 			t.Errorf("%v: %q", err, got)
 		}
+	}
+}
+
+func TestPathsOfAContainerAreNotChangedOnItsHost(t *testing.T) {
+	for tool, want := range map[string]string{"docker": "docker run --rm --volumes-from c busybox chown -R 7:7 /data", kubectl: ""} {
+		p := Place{Container: &Container{Tool: tool, Name: "c"}}
+		f := p.Complete(p.Complete(WrongOwner.New("", "", RunProgram("", "chown", "-R", "7:7", "/data"))))
+		if f.Steps[0].Command != want || strings.Count(f.Next, "chown -R 7:7 /data") != 1 {
+			t.Errorf("%s: %s", tool, f.Next)
+		}
+	}
+}
+
+// Doctor gets the server's place as JSON.
+func TestNoVariableIsAdvisedForAFlagOfTheUnit(t *testing.T) {
+	u := &Unit{Name: "store.service", EnvironmentFile: "/etc/store.env"}
+	u.set("ExecStart", "ashlar server /d --listen=old --token secret")
+	text, _ := json.Marshal(u)
+	var read Unit
+	err := json.Unmarshal(text, &read)
+	if err != nil || strings.Contains(string(text), "secret") || read.takes([]string{"--listen", "new"}) || !read.takes([]string{"--join", "new"}) {
+		t.Errorf("%s: %v", text, err)
 	}
 }

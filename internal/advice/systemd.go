@@ -28,6 +28,8 @@ type Unit struct {
 	User            string `json:"user,omitempty"`
 	ExecStart       string `json:"-"`
 	EnvironmentFile string `json:"environment_file,omitempty"`
+	// Flags are the names of the flags in ExecStart, whose values may be secret.
+	Flags []string `json:"flags,omitempty"`
 	// Credentials are settings such as "LoadCredential=root.key:/etc/ashlar/root.key". The files that they make exist
 	// only while the unit runs.
 	Credentials []string `json:"credentials,omitempty"`
@@ -70,7 +72,12 @@ func (u *Unit) set(key, value string) {
 	case "User":
 		u.User = value
 	case "ExecStart":
-		u.ExecStart = value
+		u.ExecStart, u.Flags = value, nil
+		for word := range strings.FieldsSeq(value) {
+			if name, _, _ := strings.Cut(strings.Trim(word, `"'`), "="); isFlag(name) {
+				u.Flags = append(u.Flags, name)
+			}
+		}
 	case "EnvironmentFile":
 		u.EnvironmentFile = strings.TrimPrefix(value, "-")
 	// SetCredential is left out, because its value is the secret itself.
@@ -113,7 +120,7 @@ func (u *Unit) runWithCredentials(owner string, words []string) string {
 // confirmations, which have no value, are never read from the environment.
 func (u *Unit) takes(flags []string) bool {
 	for pair := range slices.Chunk(flags, 2) {
-		if len(pair) < 2 || !isFlag(pair[0]) || isFlag(pair[1]) || !plainWord.MatchString(pair[1]) || strings.Contains(u.ExecStart, pair[0]) {
+		if len(pair) < 2 || !isFlag(pair[0]) || isFlag(pair[1]) || !plainWord.MatchString(pair[1]) || slices.Contains(u.Flags, pair[0]) {
 			return false
 		}
 	}

@@ -21,8 +21,9 @@ func (m *Machine) warnOfOtherOwner() {
 	for _, d := range m.disks.all() {
 		info, err := hung.Call(&d.reads, diskTimeout, func() (os.FileInfo, error) { return os.Stat(d.file(lockFile)) })
 		if err == nil && ownerOf(info).uid != 0 {
-			m.log.Warn("this server runs as root, on a disk of another user", "code", advice.WrongOwner.Code(), "next", advice.Line(
-				advice.RunProgram("before that user starts it again, give the new files back", "chown", "-R", ownerOf(info).String(), d.path)))
+			chown := advice.RunProgram("before that user starts it again, give the new files back", "chown", "-R", ownerOf(info).String(), d.path)
+			m.log.Warn("this server runs as root, on a disk of another user", "code", advice.WrongOwner.Code(),
+				"next", advice.Line(m.cfg.Place.CompleteSteps(chown)...))
 		}
 	}
 }
