@@ -67,6 +67,7 @@ func (e Examination) Arguments() []string {
 // Examine reads the folders, and changes nothing. It fails while a server uses them.
 func Examine(ctx context.Context, s Stopped) (Examination, error) {
 	m := s.machine()
+	m.survey.isBrief = true
 	defer m.Close()
 	folders, err := m.inspectNamed()
 	if err != nil {

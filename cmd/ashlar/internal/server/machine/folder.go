@@ -119,6 +119,9 @@ type disk struct {
 	lock io.Closer
 	// locked identifies the lock file. The file's identity changes when the disk is remounted.
 	locked fs.FileInfo
+	// isBrief makes others wait for the lock, until endTurn is called (awaitTurn).
+	isBrief bool
+	endTurn func()
 }
 
 func (d *disk) file(name string) string { return filepath.Join(d.path, name) }
@@ -142,7 +145,7 @@ func (d *disk) acquire() error {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	defer root.Close()
-	lock, err := root.Lock(lockFile)
+	lock, err := d.lockInTurn(root.Lock)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return refuse("%s is in use by another `ashlar server`; %w", d.path, errInUse)
 	}
@@ -152,6 +155,23 @@ func (d *disk) acquire() error {
 	d.lock = lock
 	d.locked, _ = os.Stat(d.file(lockFile)) // without it, the next call locks again
 	return nil
+}
+
+// lockInTurn waits for `ashlar doctor`, but not for another server. The caller holds d.mu.
+func (d *disk) lockInTurn(take func(name string) (io.Closer, error)) (io.Closer, error) {
+	if !d.isBrief {
+		if lock, err := take(lockFile); !errors.Is(err, syscall.EWOULDBLOCK) {
+			return lock, err
+		}
+	}
+	endTurn := awaitTurn(d.path)
+	lock, err := take(lockFile)
+	if err == nil && d.isBrief {
+		d.endTurn = endTurn
+	} else {
+		endTurn()
+	}
+	return lock, err
 }
 
 // use calls fn if the disk is still mounted at its folder, and keeps it locked meanwhile.
@@ -200,6 +220,10 @@ func (d *disk) releaseLocked() {
 	if d.lock != nil {
 		_ = d.lock.Close()
 		d.lock = nil
+	}
+	if d.endTurn != nil {
+		d.endTurn()
+		d.endTurn = nil
 	}
 }
 

@@ -226,7 +226,7 @@ func (s start) lookAt(e entry, checksLock bool) (seen stoppedSight, err error) {
 }
 
 func isLocked(path string) bool {
-	d := &disk{path: path}
+	d := &disk{path: path, isBrief: true}
 	if _, err := os.Stat(d.file(lockFile)); err != nil {
 		return false
 	}

@@ -24,6 +24,8 @@ type survey struct {
 	guards map[string]*hung.Guard
 	// late has the paths that have not responded in time.
 	late []string
+	// isBrief is passed on to the disks.
+	isBrief bool
 }
 
 func newSurvey(limit time.Duration) *survey {
@@ -67,7 +69,7 @@ func (s *survey) lock(folders []folder, keys atrest.Keys) map[string]*disk {
 	locked := map[string]*disk{}
 	for _, f := range folders {
 		if f.marker != nil {
-			locked[f.path] = &disk{id: f.marker.Disk, path: f.path, capacity: f.capacity, metadataOnly: f.metadataOnly}
+			locked[f.path] = &disk{id: f.marker.Disk, path: f.path, capacity: f.capacity, metadataOnly: f.metadataOnly, isBrief: s.isBrief}
 		}
 	}
 	s.visit(folders, func(f folder) folder {
