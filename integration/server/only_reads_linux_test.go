@@ -60,13 +60,17 @@ func fillStore(m *Machine, line []string) *filledStore {
 	return s
 }
 
-func (s *filledStore) expectOnlyReads(cause string) {
+// expectOnlyReads takes the cause as the operator sees it, with the disk's folder, and as clients do.
+func (s *filledStore) expectOnlyReads(finding, cause string) {
 	t := s.t
 	t.Helper()
-	wait.Until(t, "status says that the store serves only reads", func() bool {
-		out, _ := s.Try("status")
-		return strings.Contains(out, "serves only reads") && strings.Contains(out, cause)
-	})
+	var out string
+	if !wait.For(func() bool {
+		out, _ = s.Try("status")
+		return strings.Contains(out, "serves only reads") && strings.Contains(out, finding)
+	}) {
+		t.Fatalf("status does not say that the store serves only reads, and %q:\n%s", finding, out)
+	}
 	s.load.Verify(s.c)
 	list := s3test.Request{Method: http.MethodGet, Path: "/big"}
 	names, err := send(t.Context(), s.c, list)
@@ -100,14 +104,14 @@ func TestEitherOfTwoDisksServesReads(t *testing.T) {
 	line := []string{bays[0].dir, bays[1].dir}
 	s := fillStore(NewMachine(t, ashlar, nil), line)
 	bays[0].pull()
-	s.expectOnlyReads("has failed or is missing")
+	s.expectOnlyReads(bays[0].dir+") is missing", "has failed or is missing")
 	bays[0].putBack()
 	s.awaitWrites()
 
 	s.Kill()
 	bays[1].pull()
 	s.Start(line...)
-	s.expectOnlyReads("has failed or is missing")
+	s.expectOnlyReads(bays[1].dir+") is missing", "has failed or is missing")
 	bays[1].putBack()
 	s.awaitWrites()
 }
@@ -146,14 +150,14 @@ func TestASingleReadOnlyDiskServesReads(t *testing.T) {
 	line := []string{dir, "--root-key-file", newRootKey(m)}
 	s := fillStore(m, line)
 	must(t, os.WriteFile("/sys/fs/ext4/"+filepath.Base(device)+"/trigger_fs_error", []byte("test"), 0))
-	s.expectOnlyReads("is read-only")
+	s.expectOnlyReads(dir+") is read-only", "is read-only")
 
 	// The new mount lacks all that was not synced: the end of the table, and the files of small blocks.
 	s.Kill()
 	must(t, exec.Command("umount", dir).Run())
 	must(t, exec.Command("mount", "-o", "ro", device, dir).Run())
 	s.Start(line...)
-	s.expectOnlyReads("is read-only")
+	s.expectOnlyReads(dir+") is read-only", "is read-only")
 	must(t, exec.Command("mount", "-o", "remount,rw", dir).Run())
 	s.awaitWrites()
 }

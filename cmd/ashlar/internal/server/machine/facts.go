@@ -48,9 +48,15 @@ func (m *Machine) describeDisk(out *diagnosis.Disk, probe bool) (issued time.Tim
 	m.mu.Lock()
 	trouble := m.troubleOf(out.ID)
 	_, out.HasMetadata = m.metas[d]
+	hasRoles := out.HasMetadata == (out.Member != "") && (m.blocks[d] != nil || out.MetadataOnly && out.HasMetadata)
+	isWell := hasRoles && trouble == nil && !m.readOnly[part{disk: out.ID}]
 	m.mu.Unlock()
 	if isHung(trouble) || d != nil && d.stalled() > surveyTimeout {
 		out.SetError(errHung(out.Path))
+		return issued
+	}
+	// Its roles check it anyway. Files that are read only now and then leave the page cache, and would wake the disk.
+	if isWell && !probe {
 		return issued
 	}
 	path, id := out.Path, out.ID
