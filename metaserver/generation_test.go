@@ -134,7 +134,6 @@ func testStartGeneration(t *testing.T, g *group) {
 	c := admin.NewClient(g.leader().Cluster())
 	defer c.Close()
 	at := func(q admin.StartGeneration) (a admin.Generation, err error) {
-		q.AcceptLoss = true // the registered nodes have no blockservers
 		wait.Until(g.t, "a leader answers", func() bool {
 			a, err = c.StartGeneration(g.context(), g.leader().AdminAddr(), q)
 			return protocol.KindOf(err) != protocol.Unavailable && protocol.KindOf(err) != protocol.NotLeader
@@ -159,6 +158,18 @@ func testStartGeneration(t *testing.T, g *group) {
 	}
 	if _, err := c.StartGeneration(g.context(), g.followers()[0].AdminAddr(), admin.StartGeneration{}); protocol.KindOf(err) != protocol.NotLeader {
 		t.Errorf("a follower: %v", err)
+	}
+}
+
+func TestAGenerationStartsBeforeTheBlockservers(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 1, nil)
+	_ = g.registerNode().health.Shutdown(g.context())
+	c := admin.NewClient(g.leader().Cluster())
+	defer c.Close()
+	started, err := c.StartGeneration(g.context(), g.leader().AdminAddr(), admin.StartGeneration{})
+	if err != nil || started.UncheckedNodes != 1 {
+		t.Errorf("started %+v, %v", started, err)
 	}
 }
 

@@ -3,6 +3,7 @@ package metaserver
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -23,12 +24,12 @@ const (
 	manifestsAtOnce = 32
 )
 
-// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata, or if none can tell. Each
-// blockserver gets the manifest of each backup.
-func (s *Server) refuseNewerBackup(ctx context.Context) error {
+// FindNewestBackup returns the newest manifest on the blockservers, each of which gets that of each backup. It needs no
+// leader. It does not ask the nodes for which skip is true. silent has the others whose manifests it could not read.
+func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, zone string) bool) (newest protocol.Manifest, silent []uint32, err error) {
 	nodes, err := readStale(s.replica, state.Nodes)
 	if err != nil {
-		return err
+		return newest, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
@@ -36,20 +37,21 @@ func (s *Server) refuseNewerBackup(ctx context.Context) error {
 		Cluster: s.Cluster(), MaxConnsPerHost: 1, MaxAnswer: protocol.MaxManifest, Timeout: manifestTimeout, Trust: s.cfg.trust, Servers: trust.Block,
 	})
 	defer c.Close()
-	var (
-		mu          sync.Mutex
-		newest      protocol.Manifest
-		hasResponse bool
-		failed      error
-		asking      errgroup.Group
-	)
+	var mu sync.Mutex
+	var asking errgroup.Group
 	asking.SetLimit(manifestsAtOnce)
-	for _, addr := range addressesOf(nodes) {
+	for i, n := range nodes {
+		id := uint32(i + 1)
+		if !state.IsMember(n) || skip(id, n.GetZone()) {
+			continue
+		}
 		asking.Go(func() error {
-			m, err := askNewestBackup(ctx, c, addr)
+			m, err := askNewestBackup(ctx, c, n.GetAddress())
 			mu.Lock()
 			defer mu.Unlock()
-			hasResponse, failed = hasResponse || err == nil, cmp.Or(failed, err)
+			if err != nil {
+				silent = append(silent, id)
+			}
 			if newest.Version.Less(m.Version) {
 				newest = m
 			}
@@ -57,17 +59,22 @@ func (s *Server) refuseNewerBackup(ctx context.Context) error {
 		})
 	}
 	_ = asking.Wait()
-	switch own := s.replica.Version(); {
-	case own.Less(newest.Version):
-		return protocol.Errorf(protocol.PreconditionFailed,
+	slices.Sort(silent)
+	return newest, silent, nil
+}
+
+// refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata. It returns the nodes that
+// could not tell. They are no reason to refuse, because operators start the generation before the blockservers, and
+// nothing is deleted until they resume garbage collection.
+func (s *Server) refuseNewerBackup(ctx context.Context) (unchecked []uint32, err error) {
+	newest, unchecked, err := s.FindNewestBackup(ctx, func(uint32, string) bool { return false })
+	if own := s.replica.Version(); own.Less(newest.Version) {
+		return nil, protocol.Errorf(protocol.PreconditionFailed,
 			"nothing was changed: this metadata is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
 				"Restore that with `ashlar rebuild` (docs/recover/restore.md). To lose what only the backup has, add --accept-loss",
 			own, newest.Version, newest.Time.UTC().Format(time.DateTime))
-	case !hasResponse && failed != nil:
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was changed: the blockservers may have a newer backup of the metadata, and none responds (%v). Start them, or add --accept-loss", failed)
 	}
-	return nil
+	return unchecked, err
 }
 
 // askNewestBackup returns the newest manifest that it could read, also with an error.

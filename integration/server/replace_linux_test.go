@@ -150,3 +150,46 @@ func TestADrainedDiskIsReleasedWithItsNode(t *testing.T) {
 	bays[0].insertNew()
 	awaitTwoCopies(m)
 }
+
+func TestNoQuorumIsRecoveredBesideANewerBackup(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	b, two, three := newStoreBed(t, "a --zone=one"), NewMachine(t, ashlar, nil), NewMachine(t, ashlar, nil)
+	two.Start(append(b.JoinWords(), "a", "--zone=two")...)
+	three.Start(append(b.JoinWords(), "a", "--zone=three")...)
+	awaitWholeCluster(b.Machine, 3)
+	b.Stop()
+	b.shell("cp -a a/meta old")
+	b.Start(b.line...)
+	b.load.Write(b.client, 4)
+	awaitWholeCluster(b.Machine, 3)
+	b.Run("cluster", "backup", "--into-blocks")
+	two.Kill()
+	three.Kill()
+	b.Kill()
+	b.shell("rm -r a/meta; mv old a/meta")
+	b.Launch(b.line...)
+	awaitRefusal(b.Machine, "newer backup, of version", "node", "remove", "--machine", "two,three", "--accept-loss")
+}
+
+func TestOneOfTwoVotersIsKeptWhileItMayHaveTheLastCopy(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	b, other := newStoreBed(t, "a b --zone=one"), NewMachine(t, ashlar, nil)
+	b.Run("cluster", "set", "--copies", "2")
+	other.Start(append(b.JoinWords(), "a", "--zone=two")...)
+	awaitStatus(b.Machine, "the other machine takes copies", func(s status) bool { return len(s.Blockservers) == 3 && s.voters() == 2 })
+	b.Run("bucket", "create", "spread", "--block-size", "128KiB")
+	b.shell("head -c 8000000 /dev/urandom >large")
+	b.Run("put", "large", "spread/large")
+	other.Kill()
+	b.Kill()
+	b.shell("mv b away")
+	b.Launch(b.line...)
+	awaitRefusal(b.Machine, "If they are lost too", "disk", "forget", "b")
+
+	other.Launch("a", "--zone=two")
+	expect(t, b.AwaitSuccess("disk", "forget", "b"), "damages no object", "quorum again")
+	b.AwaitSuccess("get", "spread/large", "back")
+	b.shell("cmp large back")
+}

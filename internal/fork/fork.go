@@ -73,7 +73,7 @@ func CheckRegister(q *pb.RegisterRequest, k Known) error {
 	if seen := pbversion.From(q.GetHighestSeen()); k.Version.Less(seen) && k.Node != 0 && k.Address != q.GetAddress() && k.OthersServe {
 		return protocol.Errorf(protocol.InvalidArgument,
 			"the blockserver at %s has seen version %s, but this cluster is at %s, so it has run in a copy of the cluster; "+
-				"stop it. If instead this cluster's metadata was rolled back, run `ashlar cluster start-generation`", q.GetAddress(), seen, k.Version)
+				"stop it. If instead this cluster's metadata was rolled back, see \"After a restore from VM snapshots\" in docs/recover/restore.md", q.GetAddress(), seen, k.Version)
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func rolledBackError(c *record.Cluster) error {
 			VersionFromPB(c.Met), PresentVersion(c), highest)
 	}
 	return protocol.Errorf(protocol.Unavailable,
-		"a node has seen version %s and this metadata is at %s: it was rolled back, or the cluster has continued without these metaservers, and nothing is served. If it was recovered into generation %d on purpose, use its new metaservers; otherwise end any trial restore, and start a generation above %d (ashlar cluster start-generation)",
+		"a node has seen version %s and this metadata is at %s: it was rolled back, or the cluster has continued without these metaservers, and nothing is served. If it was recovered into generation %d on purpose, use its new metaservers; otherwise end any trial restore, and run `ashlar doctor`. Only if no disk has newer metadata or a newer backup, start a generation above %d (ashlar cluster start-generation)",
 		VersionFromPB(c.Met), PresentVersion(c), c.Met.GetGeneration(), highest)
 }
 

@@ -117,6 +117,8 @@ type Generation struct {
 	// Generation is the recovery generation (epoch) that was started. Met is the highest one seen before the request.
 	Generation uint32 `json:"generation"`
 	Met        uint32 `json:"met"`
+	// UncheckedNodes is how many blockservers could not be asked whether they have a newer backup.
+	UncheckedNodes int `json:"unchecked_nodes,omitempty"`
 }
 
 // NewAuthority has the CA that replaces the current one, with its key.

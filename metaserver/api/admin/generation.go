@@ -25,17 +25,20 @@ func (s *server) startGeneration(ctx context.Context, q StartGeneration) (Genera
 	if a.Generation == 0 {
 		a.Generation = met + 1
 	}
-	return a, s.cfg.GuardGeneration(ctx, q.ReplaceRunningCluster, func() error {
+	err = s.cfg.GuardGeneration(ctx, q.ReplaceRunningCluster, func() error {
 		if s.cfg.RefuseNewerBackup != nil && !q.AcceptLoss {
-			if err := s.cfg.RefuseNewerBackup(ctx); err != nil {
+			unchecked, err := s.cfg.RefuseNewerBackup(ctx)
+			if err != nil {
 				return err
 			}
+			a.UncheckedNodes = len(unchecked)
 		}
 		_, err := s.propose(ctx, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{
 			Generation: a.Generation, PausedClasses: state.HeldByRestore,
 		}}})
 		return err
 	})
+	return a, err
 }
 
 // highestGeneration returns the highest recovery generation (the epoch that a restore raises) recorded in the metadata.

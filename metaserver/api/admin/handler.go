@@ -100,8 +100,9 @@ type Config struct {
 	// GuardGeneration calls start to begin a new recovery generation (epoch), unless another leader of this cluster is
 	// running and replace is false. It may be nil.
 	GuardGeneration func(ctx context.Context, replace bool, start func() error) error
-	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata. It may be nil.
-	RefuseNewerBackup func(context.Context) error
+	// RefuseNewerBackup fails if a blockserver has a backup that is newer than the metadata. It returns the nodes that
+	// could not tell. It may be nil.
+	RefuseNewerBackup func(context.Context) ([]uint32, error)
 	// Backup writes a backup to w. Only the leader can.
 	Backup func(ctx context.Context, w io.Writer) error
 	// CheckRecoveryKey returns the name of the recovery key with this public half, or why backups cannot use it.

@@ -246,7 +246,11 @@ func either(alternatives ...steps) (all steps) {
 
 func (j *judge) judgeService() {
 	if why := j.Status.GetNotServing(); why != "" {
-		next := steps{advice.Show("find out which disks have the newest metadata, on a machine with a metaserver", "doctor").See("docs/recover/restore.md")}
+		next := steps{
+			advice.Read("end any trial restore, and start all blockservers, and any metaserver that has newer metadata"),
+			advice.Show("if all metadata was rolled back, read how to continue from it; that is refused while a blockserver has a newer backup, "+
+				"which `ashlar rebuild` restores", "cluster", "start-generation", "--help").See("docs/recover/restore.md").Else(),
+		}
 		j.add(advice.NotServing, "", next, "NOT SERVING: %s", why)
 	}
 	switch who := shortID(j.Status.GetAnsweredBy()); {

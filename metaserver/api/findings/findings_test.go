@@ -95,7 +95,7 @@ func TestList(t *testing.T) {
 		severity   pb.Finding_Severity
 		what, next string
 	}{
-		{"not-serving", func(f *Facts) { f.Status.NotServing = "it was put back" }, critical, "it was put back", ""},
+		{"not-serving", func(f *Facts) { f.Status.NotServing = "it was put back" }, critical, "it was put back", "newer backup"},
 		{"no-leader", func(f *Facts) { f.Status.AnsweredBy, f.Status.Members[0].Leader = "b", false }, critical, "there is no leader", "--recover-from-survivor"},
 		{"metadata-full", func(f *Facts) { f.Refused = "metaserver b: 5 of 400 MiB are left" }, critical, "new objects are refused: metaserver b: 5 of", "free space on that disk"},
 		{"metaserver-full", func(f *Facts) { f.WithoutRoom = map[string]string{"b": "0 of 400 MiB are left"} }, warning, "metaserver b () has almost no space left, and may stay behind: 0 of", "catches up"},

@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -77,6 +78,10 @@ func startGeneration(ctx context.Context, a *app.App, named string, q admin.Star
 	g, err := c.StartGeneration(ctx, addr, q)
 	if err != nil {
 		return err
+	}
+	if g.UncheckedNodes > 0 {
+		a.Screen.Notef("ashlar: warning: %s did not respond, and may have a newer backup of the metadata. New backups replace it, "+
+			"so fetch it before you start them: `ashlar rebuild found --data FOLDER` (docs/recover/restore.md)", text.Count(uint64(g.UncheckedNodes), "blockserver"))
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(g)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -18,6 +19,9 @@ import (
 
 // leaderTimeout is how long startup with --lost looks for a leader before falling back to the local metadata.
 const leaderTimeout = 3 * time.Second
+
+// costPage is how many rows of a stopped metaserver are read at a time.
+const costPage = 10_000
 
 // cost describes the effect of giving up disks and machines.
 type cost struct {
@@ -29,6 +33,8 @@ type cost struct {
 	members []string
 	// live is a node that would be removed as lost, although it responds to a leader.
 	live *pb.BlockNode
+	// version is that of the stopped metaserver from which the cost was read.
+	version protocol.Version
 }
 
 // mayCostData reports whether Config.Lost names anything whose cost must be counted. Before a restore there is no
@@ -210,9 +216,16 @@ func (m *Machine) readCost(lost recovery, r state.Reader) (c cost, err error) {
 			c.members = append(c.members, member.GetId())
 		}
 	}
+	c.version = pbversion.From(status.GetVersion())
 	c.nodes = m.listLostNodes(lost, status)
 	if len(c.nodes) > 0 {
-		c.Count, err = damage.CountAll(damage.Pages(state.DamageWithout(r, c.nodes)).Objects())
+		var outage state.Outage
+		for _, node := range lost.silent {
+			outage.Note(node, false, false)
+		}
+		c.Count, err = damage.CountAll(damage.Pages(func(after []byte) (*pb.DamagedAnswer, error) {
+			return state.FindDamage(r, &pb.DamagedRequest{After: after, Without: c.nodes}, outage, costPage)
+		}).Objects())
 	}
 	return c, err
 }

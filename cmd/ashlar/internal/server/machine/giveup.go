@@ -180,17 +180,23 @@ func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, e
 		})
 		return result, err
 	}
-	result, err := check()
-	if err != nil {
-		return result, err
+	// A blockserver that runs may take the only copy of a new block, so the count that decides is made without it. If it
+	// still serves, as on a read-only disk, an earlier count spares its readers an outage that would end in a refusal.
+	if !r.acceptLoss && slices.ContainsFunc(m.findDisks(r.disks), m.servesBlocks) {
+		if result, err := check(); err != nil {
+			return result, err
+		}
 	}
 	m.changing.Lock()
+	paused := m.findDisks(r.disks)
+	resume := m.pauseRoles(paused, roleBlock)
+	m.changing.Unlock()
+	// The count may read all objects, and the machine must be able to replace a voter meanwhile.
+	result, err := check()
+	m.changing.Lock()
 	defer m.changing.Unlock()
-	disks := m.findDisks(r.disks)
-	resume := m.pauseRoles(disks, roleBlock)
-	// A blockserver that ran during the count may have taken the only copy of a new block.
-	if !r.acceptLoss && len(disks) > 0 {
-		result, err = check()
+	if err == nil && slices.ContainsFunc(m.findDisks(r.disks), func(d *disk) bool { return !slices.Contains(paused, d) }) {
+		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s has come back; run `ashlar doctor`", m.describeLost(r))
 	}
 	if err == nil {
 		err = m.removeVotes(ctx, r.disks)
@@ -202,6 +208,12 @@ func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, e
 		resume()
 	}
 	return result, err
+}
+
+func (m *Machine) servesBlocks(d *disk) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.blocks[d] != nil && m.troubles[part{d.id, roleBlock}] == nil && d.stalled() <= hungAfter
 }
 
 // removeVotes takes the metaservers of disks out of the Raft group before they are stopped, because the quorum for that
@@ -235,6 +247,9 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 	case len(r.machines) == 0 && !takesQuorum(gone, voters):
 		return result, errQuorumIsPossible(m.describeLost(r))
 	}
+	if err := m.askRemainingNodes(ctx, &r); err != nil {
+		return result, err
+	}
 	// The last entries of a log without a leader are not applied, so only the folder shows what a recovery keeps.
 	resumeSurvivor, resumeLost := m.pauseRoles([]*disk{r.survivor}, roleMeta), func() {}
 	defer func() {
@@ -258,6 +273,25 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 	}
 	result.NewGroup = true
 	return result, m.releaseDisks(r.disks)
+}
+
+// askRemainingNodes sets r.backup and r.silent, which no leader can tell.
+func (m *Machine) askRemainingNodes(ctx context.Context, r *recovery) (err error) {
+	m.mu.Lock()
+	s := m.metas[r.survivor]
+	m.mu.Unlock()
+	if s == nil {
+		return protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", r.survivor.path)
+	}
+	disks := m.snapshot().Disks
+	r.backup, r.silent, err = s.FindNewestBackup(ctx, func(node uint32, zone string) bool {
+		return slices.Contains(r.machines, zone) || slices.ContainsFunc(disks, func(e entry) bool { return e.Node == node && slices.Contains(r.disks, e.ID) })
+	})
+	// The blockserver of a disk that works may still be starting.
+	r.silent = slices.DeleteFunc(r.silent, func(node uint32) bool {
+		return slices.ContainsFunc(disks, func(e entry) bool { return e.Node == node && !m.hasFailed(e) })
+	})
+	return err
 }
 
 // explainRefusedRecovery removes the advice about the flags of `ashlar metaserver`.
@@ -291,7 +325,12 @@ func (m *Machine) checkRecovery(r recovery, gone []entry, voters []string) (give
 	case err != nil:
 	case !takesQuorum(gone, voters):
 		err = errQuorumIsPossible(m.describeLost(r))
-	case !r.acceptLoss && (result.DamagedObjects > 0 || r.mayLoseChanges(len(voters))):
+	case c.version.Less(r.backup.Version):
+		err = protocol.Errorf(protocol.PreconditionFailed,
+			"nothing was done: the metadata on this machine is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
+				"If no other metaserver can be brought back, restore that with `ashlar rebuild` (docs/recover/quorum.md)",
+			c.version, r.backup.Version, r.backup.Time.UTC().Format(time.DateTime))
+	case !r.acceptLoss && (result.DamagedObjects+result.UnreachableObjects > 0 || r.mayLoseChanges(len(voters))):
 		err = giveup.Refuse(result.Cost + m.describeRisk(r, c, len(voters)))
 	}
 	return result, err

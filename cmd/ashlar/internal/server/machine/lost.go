@@ -33,6 +33,9 @@ type recovery struct {
 	survivor *disk
 	// acceptLoss and replacesRunning are as Config.AcceptLoss and Config.ReplaceRunningCluster.
 	acceptLoss, replacesRunning bool
+	// silent has the other nodes that do not respond, and backup is the newest on the rest. Only a command sets them.
+	silent []uint32
+	backup protocol.Manifest
 }
 
 // mayLoseChanges reports whether acknowledged changes may be lost, in a group with this many voters.
@@ -107,8 +110,8 @@ func (m *Machine) chooseSurvivor() (int, error) {
 		// The disk may appear, or `ashlar disk forget` may give it up.
 		m.log.Error("this server waits, because the metadata has no quorum without " + describeDisks(missing) + "." + m.explainMissingWitness(voters))
 	default:
-		return 0, refuse("the metadata has no quorum without %s.%s If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
-			describeDisks(missing), m.explainMissingWitness(voters), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
+		return 0, refuse("the metadata has no quorum without %s.%s Mount and name the disks that you have, start without --lost, and run `ashlar doctor`",
+			describeDisks(missing), m.explainMissingWitness(voters))
 	}
 	return len(voters), nil
 }
@@ -352,17 +355,6 @@ func (m *Machine) lostCommand(disks, machines []string, mayLose bool) string {
 		line += " --accept-loss"
 	}
 	return line
-}
-
-const previewAdvice = "Run it first without --accept-loss: then it only counts the objects that would be damaged"
-
-// describeLoss describes what a recovery from a single voter may lose. In a group of two voters, each has all committed
-// entries.
-func describeLoss(voters int) string {
-	if voters <= 2 {
-		return ", with all that was acknowledged"
-	}
-	return ", but the last changes may be lost. " + previewAdvice
 }
 
 func describeDisks(disks []entry) string {

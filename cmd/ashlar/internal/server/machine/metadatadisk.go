@@ -57,15 +57,15 @@ func (m *Machine) checkMetadataDirs(p plan) error {
 	switch absent := metadataDisks(p.missing(), m.cfg.Lost); {
 	case len(absent) == 0:
 	case m.cfg.LeaveMetadataDirs:
-		return refuse("--metadata-dir none must read the metadata from %s; mount it there. If it is lost permanently, add --lost %s",
-			describeDisks(absent), strings.Join(idsOf(absent), ","))
+		return refuse("--metadata-dir none must read the metadata from %s; mount it there. If it is lost, start with the former --metadata-dir, and run `ashlar doctor`",
+			describeDisks(absent))
 	case len(m.cfg.MetadataDirs) == 0:
 		var paths []string
 		for _, e := range absent {
 			paths = append(paths, e.Path)
 		}
 		return refuse("this machine keeps its metadata on %s; add --metadata-dir %s. To move the metadata back to the data disks, add --metadata-dir none. "+
-			"If that disk is lost permanently, add --lost %s", describeDisks(absent), strings.Join(paths, ","), strings.Join(idsOf(absent), ","))
+			"If that disk is lost, name its folder anyway, and run `ashlar doctor`", describeDisks(absent), strings.Join(paths, ","))
 	case m.cfg.Restore.From != "":
 		return refuse("%s is missing, and may have newer metadata than the backup. Mount it; or add --lost %s, if it is lost permanently",
 			describeDisks(absent), strings.Join(idsOf(absent), ","))
