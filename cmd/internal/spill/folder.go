@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -13,6 +14,10 @@ import (
 // lockName is the file that marks a Folder. Its process locks it, and only then writes the folder's name into it. So
 // whoever can lock a file with that content has the kernel's proof that the process has ended.
 const lockName = "ashlar-scratch.lock"
+
+// nameMark is in the name of each Folder, and in that of no bucket. Otherwise whoever can add a file to some folder, as a
+// client can to its bucket's folder in an export, could have that folder deleted.
+const nameMark = "scratch~"
 
 // ErrFolder is in the chain of errors that another folder for temporary files would avoid.
 var ErrFolder = errors.New("that folder must be writable and have free space")
@@ -26,7 +31,8 @@ type Folder struct {
 // MakeFolder is like os.MkdirTemp. The caller must call Remove.
 func MakeFolder(parent, pattern string) (*Folder, error) {
 	removeAbandoned(parent)
-	path, err := os.MkdirTemp(parent, pattern)
+	before, after, _ := strings.Cut(pattern, "*")
+	path, err := os.MkdirTemp(parent, before+nameMark+"*"+after)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +74,7 @@ func Explain(parent string, err error) error {
 func removeAbandoned(parent string) {
 	entries, _ := os.ReadDir(parent) // MkdirTemp reports a wrong parent.
 	for _, entry := range entries {
-		if path := filepath.Join(parent, entry.Name()); entry.IsDir() && isAbandoned(path) {
+		if path := filepath.Join(parent, entry.Name()); entry.IsDir() && strings.Contains(entry.Name(), nameMark) && isAbandoned(path) {
 			_ = os.RemoveAll(path) // The next command tries again.
 		}
 	}

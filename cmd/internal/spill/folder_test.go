@@ -30,6 +30,15 @@ func TestOnlyAbandonedFoldersAreRemoved(t *testing.T) {
 	}
 }
 
+func TestAPlantedLockFileDeletesNothing(t *testing.T) {
+	parent := t.TempDir()
+	planted := filepath.Join(parent, "photos", lockName)
+	err := errors.Join(os.Mkdir(filepath.Dir(planted), 0o700), os.WriteFile(planted, []byte("photos"), 0o600), CheckParent(parent))
+	if _, gone := os.Stat(planted); err != nil || gone != nil {
+		t.Fatal(err, gone)
+	}
+}
+
 func TestATableNeedsItsFolderOnlyWhenItGrows(t *testing.T) {
 	rows := New(filepath.Join(t.TempDir(), "missing"))
 	rows.Put([]byte("small"), []byte("row"))
