@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +18,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
@@ -116,31 +117,14 @@ func openRespondingNodes(ctx context.Context, a *app.App, c *client.Client) ([]i
 		return nil, err
 	}
 	last := error(protocol.Errorf(protocol.Unavailable, "the cluster has none"))
-	certificate, err := a.Trust()
-	if err != nil {
-		return nil, err
-	}
-	var nodes []inventory.Source
-	for _, n := range status.GetNodes() {
-		err := retry.ForCluster(c).Do(ctx, func() error {
-			s, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
-			switch {
-			case err == nil:
-				nodes = append(nodes, s)
-			case n.GetReachable() && retry.IsTemporary(err):
-				return retry.Mark(err, retry.Transient)
-			}
-			return retry.Mark(err, retry.Permanent)
-		})
-		if err != nil && ctx.Err() == nil {
-			a.Screen.Notef("node %d is left out, so its files count as lost: %v", n.GetNode(), err)
-		}
-		last = cmp.Or(err, last)
-	}
-	if len(nodes) == 0 {
+	nodes, err := openNodes(ctx, a, c, status, func(node uint32, err error) {
+		a.Screen.Notef("node %d is left out, so its files count as lost: %v", node, err)
+		last = err
+	})
+	if err == nil && len(nodes) == 0 {
 		err = protocol.Errorf(protocol.KindOf(last), "no blockserver can be read; a drill needs running blockservers and an operator's login: %w", last)
 	}
-	return nodes, err
+	return slices.Collect(maps.Values(nodes)), err
 }
 
 // drillRedraw is the minimum interval between redraws of the progress counter.

@@ -73,7 +73,7 @@ func withGaps(
 	ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus,
 	leftOut func(uint32, error), use func(*inventory.Gaps) error,
 ) (err error) {
-	nodes, err := openNodes(ctx, a, status, leftOut)
+	nodes, err := openNodes(ctx, a, c, status, leftOut)
 	if err != nil {
 		return err
 	}

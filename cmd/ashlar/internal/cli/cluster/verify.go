@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/retry"
 	adminport "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -68,7 +69,7 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 		progress.Clear()
 		a.Screen.Notef("node %d is left out: %v", node, err)
 	}
-	nodes, err := openNodes(ctx, a, status, leftOut)
+	nodes, err := openNodes(ctx, a, c, status, leftOut)
 	if err != nil {
 		return err
 	}
@@ -133,9 +134,10 @@ func reportMismatchedShards(ctx context.Context, a *app.App, c *client.Client, f
 	}
 }
 
-// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not respond.
+// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not respond. A command with
+// --retry-for first retries those that the leader can reach.
 func openNodes(
-	ctx context.Context, a *app.App, status *pb.ClusterStatus, leftOut func(node uint32, err error),
+	ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(node uint32, err error),
 ) (map[protocol.NodeID]inventory.Source, error) {
 	certificate, err := a.Trust()
 	if err != nil {
@@ -143,12 +145,23 @@ func openNodes(
 	}
 	nodes := map[protocol.NodeID]inventory.Source{}
 	for _, n := range status.GetNodes() {
-		s, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
-		if err != nil {
+		id := protocol.NodeID(n.GetNode())
+		err := retry.ForCluster(c).Do(ctx, func() error {
+			s, err := inventory.OpenNode(ctx, n.GetAddress(), id, certificate)
+			switch {
+			case err == nil:
+				nodes[id] = s
+			case retry.Limit(ctx) > 0 && n.GetReachable() && retry.IsTemporary(err):
+				return retry.Mark(err, retry.Transient)
+			}
+			return retry.Mark(err, retry.Permanent)
+		})
+		if ctx.Err() != nil {
+			closeNodes(nodes)
+			return nil, context.Cause(ctx)
+		} else if err != nil {
 			leftOut(n.GetNode(), err)
-			continue
 		}
-		nodes[protocol.NodeID(n.GetNode())] = s
 	}
 	return nodes, nil
 }
