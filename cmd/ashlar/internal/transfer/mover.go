@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"sync"
 	"sync/atomic"
@@ -112,6 +113,9 @@ type mover struct {
 	hasExtra bool
 	trashDue time.Time
 
+	// unavailable is the first failure of that kind.
+	unavailable atomic.Pointer[error]
+
 	mu sync.Mutex
 }
 
@@ -167,7 +171,8 @@ func runWorkers[T any](ctx context.Context, m *mover, produce func(emit func(T) 
 	return err
 }
 
-// summarize returns the counts. If single items failed, the error is app.Partial.
+// summarize returns the counts. If single items failed, the error is app.Partial. If one of them was unavailable, the
+// error has that kind instead, because scripts repeat the command after its exit code.
 func (m *mover) summarize(err error) (Summary, error) {
 	s := Summary{
 		Files: m.files.Load(), Links: m.links.Load(), Folders: m.folders.Load(), Bytes: m.bytes.Load(),
@@ -176,6 +181,9 @@ func (m *mover) summarize(err error) (Summary, error) {
 	}
 	if err == nil && s.Failed > 0 {
 		err = &app.Partial{Failed: int(s.Failed), All: int(s.Failed + s.Files + s.Links + s.Folders + s.Skipped + s.Deleted)}
+		if cause := m.unavailable.Load(); cause != nil {
+			err = fmt.Errorf("%v: %w", err, *cause)
+		}
 	}
 	return s, err
 }
@@ -211,6 +219,9 @@ func countDone(n *atomic.Int64, err error) error {
 
 func (m *mover) noteFailure(name string, err error) {
 	m.failed.Add(1)
+	if protocol.KindOf(err) == protocol.Unavailable {
+		m.unavailable.CompareAndSwap(nil, &err)
+	}
 	if m.Failed != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()

@@ -24,8 +24,10 @@ func storeOnce(
 	}, func() (bool, error) {
 		found, err := c.Stat(ctx, bucket, name)
 		switch {
-		case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrUnauthorized): // A key may be allowed only to write.
+		case errors.Is(err, client.ErrNotFound):
 			return false, nil
+		case errors.Is(err, client.ErrUnauthorized): // A key may be allowed only to write.
+			return false, checkRepeatable(ctx, c, bucket, name)
 		case err != nil || !before.Less(cmp.Or(found.First, found.Version)) || !isOurs(found):
 			return false, err
 		}
@@ -33,6 +35,16 @@ func storeOnce(
 		return true, nil
 	})
 	return o, err
+}
+
+// checkRepeatable returns nil if a second write would only replace the first.
+func checkRepeatable(ctx context.Context, c *client.Client, bucket, name string) error {
+	b, err := c.Bucket(ctx, bucket)
+	if errors.Is(err, client.ErrUnauthorized) || err == nil && b.Versioning == client.VersioningEnabled {
+		return protocol.Errorf(protocol.UnknownOutcome, "the response to the write of %s was lost, and this key may not read whether it has taken effect; "+
+			"check with another key, or repeat the command, which may add a second version", protocol.Quote(bucket+"/"+name))
+	}
+	return err
 }
 
 // CopyContent writes the whole object of r to w, through outages. It continues where it was, so w may be a pipe. opts

@@ -21,7 +21,7 @@ func TestRunGoesOnUnlessAllWouldFail(t *testing.T) {
 	for _, c := range []struct {
 		kind protocol.Kind
 		ends bool
-	}{{protocol.InvalidArgument, false}, {protocol.DataLost, false}, {protocol.Full, true}, {protocol.WrongCluster, true}} {
+	}{{protocol.InvalidArgument, false}, {protocol.DataLost, false}, {protocol.Unavailable, false}, {protocol.Full, true}, {protocol.WrongCluster, true}} {
 		var names []string
 		m, err := newMover(Config{Parallel: 1, Failed: func(name string, _ error) { names = append(names, name) }}, "upload")
 		if err != nil {
@@ -45,7 +45,11 @@ func TestRunGoesOnUnlessAllWouldFail(t *testing.T) {
 		if c.ends != (protocol.KindOf(err) == c.kind) || c.ends != (done.Load() < 100) || len(names) != 1 {
 			t.Errorf("%s: %v after %d, failed %q", c.kind, err, done.Load(), names)
 		}
-		if _, err := m.summarize(nil); app.ExitCode(err) != app.ExitPartial {
+		want := app.ExitPartial
+		if c.kind == protocol.Unavailable {
+			want = app.ExitUnavailable
+		}
+		if _, err := m.summarize(nil); app.ExitCode(err) != want {
 			t.Errorf("%s: finish says %v", c.kind, err)
 		}
 	}
