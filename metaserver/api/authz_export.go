@@ -29,9 +29,12 @@ func (d *decider) isExemptExport(bucket string) (bool, error) {
 	}
 	cfg := &d.api.cfg
 	if cfg.WhyReadOnly() == nil && cfg.Group().Refused == "" {
-		return false, nil
+		// A tenant can use up the spare snapshots, by naming its own like an export's.
+		if isRefused, err := state.RefusesExportSnapshot(d.view, bucket); !isRefused || err != nil {
+			return false, err
+		}
 	}
-	d.api.unauditedExports.Log(cfg.Logger, bucket, slog.LevelWarn, "an export ignores a bucket's policy while the audit log cannot be written",
+	d.api.unauditedExports.Log(cfg.Logger, bucket, slog.LevelWarn, "an export ignores a bucket's policy without an audit record, because no snapshot can be taken",
 		"bucket", bucket, "key", d.caller.Key, "certificate", rpc.CertificateOf(d), "from", rpc.Caller(d))
 	return true, nil
 }

@@ -20,6 +20,12 @@ const rowsOfSnapshot = 5
 // maxExportSnapshots may exceed protocol.MaxSnapshots, so that a bucket at its limit can be exported.
 const maxExportSnapshots = 8
 
+// RefusesExportSnapshot reports whether a bucket has so many snapshots that an export cannot add its own.
+func RefusesExportSnapshot(r Reader, bucket string) (bool, error) {
+	t, err := readTimeline(r, bucket)
+	return t.GetSnapshots() >= protocol.MaxSnapshots+maxExportSnapshots, err
+}
+
 func keySnapshot(bucket, name string) []byte { return keyOfName(tableSnapshots, bucket, name) }
 
 // keyPins returns the key prefix, in the index of snapshots by log version, of a bucket's snapshots at this version.
