@@ -88,6 +88,10 @@ var commands = []command{
 			s.restores("URL/backup/x --from-env")
 		},
 	},
+	{
+		name: "export ls", line: "export ls URL/backup/x --from-env", prepare: prepareExport, verify: func(*scene) {},
+		other: side{name: exportInS3.name, isS3: true, planning: `GET /backup/x/\.ashlar/catalog/`},
+	},
 	{name: "export verify", line: "export verify URL/backup/x --from-env", other: exportInS3, prepare: prepareExport, verify: func(*scene) {}},
 	{
 		name: "import of an export", line: "import URL/backup/x --from-env", own: importing, other: exportInS3,

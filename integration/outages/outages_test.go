@@ -205,12 +205,28 @@ func TestOneBadObjectIsNoOutage(t *testing.T) {
 	s.equal(s.versions(s.own, "docs"), slices.DeleteFunc(s.versions(s.other, "docs"), func(v string) bool { return v[0] == 'c' }))
 }
 
+func TestOneBadFileOfAnExportCostsOnlyItsObject(t *testing.T) {
+	t.Parallel()
+	c := commandNamed("import of an export")
+	s := newScene(t, c)
+	s.other.link.failAt(badObject, c.other.copying)
+	code, output := s.run(commandNamed("export verify").line+" --parallel 1 --retry-for 30s", nil)
+	if code != 7 || !strings.Contains(output, "problem: docs/c") || !strings.Contains(output, "intact, 1 missing or damaged") {
+		t.Fatalf("verify has the exit code %d\n%s", code, output)
+	}
+	code, output = s.run(c.line+" --ignore-failed --retry-for 30s", nil)
+	if code != 10 || !strings.Contains(output, "problem: docs/c") {
+		t.Fatalf("import has the exit code %d\n%s", code, output)
+	}
+	s.equal(s.versions(s.own, "docs"), slices.DeleteFunc(s.versions(s.other, "docs"), func(v string) bool { return v[0] == 'c' }))
+}
+
 func TestBandwidthLimit(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
 	var group sync.WaitGroup
 	for _, c := range commands {
-		if c.name == "drill" || c.name == "sync within" {
+		if c.name == "drill" || c.name == "sync within" || c.name == "export ls" {
 			continue
 		}
 		group.Go(func() {

@@ -124,6 +124,7 @@ func (w *writer) noteFailure(ctx context.Context, name string, err error) error 
 	case errors.Is(err, target.ErrFull): // The next bucket may need less space.
 		w.targetFull = cmp.Or(w.targetFull, err)
 	case errors.Is(err, target.ErrReadOnly), errors.Is(err, target.ErrBadName): // If that concerns the whole target, the commit fails.
+	case !ofSource && isUnavailable(err):
 	case !ofSource:
 		return err
 	default:

@@ -81,10 +81,10 @@ func (b *bucketRun) isUserFile(ctx context.Context, file string) (bool, error) {
 		return exists, nil
 	}
 	_, err := b.files.Stat(ctx, file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, target.ErrBadName) {
+	if err != nil && !isUnavailable(err) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, target.ErrBadName) {
 		return false, err
 	}
-	exists = err == nil || errors.Is(err, target.ErrSpecialFile)
+	exists = err == nil || isUnavailable(err) || errors.Is(err, target.ErrSpecialFile)
 	b.probed.put(file, exists)
 	return exists, nil
 }

@@ -76,6 +76,26 @@ func (s *source) findChanges(ctx context.Context) (changes []string, unchecked b
 	return changes, false, err
 }
 
+// notePurged counts a version that has been permanently deleted since it was listed.
+func (b *bucketRun) notePurged(ctx context.Context, e Entry) {
+	b.purged.Add(1)
+	if !e.Latest {
+		return
+	}
+	if _, err := b.Client.Stat(ctx, b.name, e.Name); !errors.Is(err, client.ErrNotFound) {
+		b.replaced.put(e.Name, e)
+	}
+}
+
+// reportReplaced makes the run incomplete, because it lacks objects that have existed all the time.
+func (b *bucketRun) reportReplaced() error {
+	return b.replaced.scan(func(e Entry) error {
+		b.run.Problems++
+		b.problemf(b.name, "the run lacks %s, which was overwritten while it was read without a snapshot; export again", e.describe())
+		return nil
+	})
+}
+
 func describePurged(count int64) string {
 	return fmt.Sprintf("it lacks %s that a client or a lifecycle rule has permanently deleted meanwhile", text.Count(count, "noncurrent version"))
 }

@@ -19,11 +19,15 @@ func isDamage(err error) bool {
 	return protocol.KindOf(err) == protocol.Corrupt || protocol.KindOf(err) == protocol.NotFound || errors.Is(err, syscall.EIO)
 }
 
-// isDamagedRead reports whether a read has failed because of the file's content. A store that detects bit rot itself, as
-// MinIO does, keeps failing for that file while it serves others.
+// isUnavailable reports whether the target keeps failing for one file while it serves others. MinIO does so for bit rot,
+// but also while a disk is away. So the file may be intact.
+func isUnavailable(err error) bool {
+	return protocol.KindOf(err) == protocol.Unavailable && !errors.Is(err, retry.ErrGaveUp)
+}
+
+// isDamagedRead reports whether a read may have failed because of the file's content.
 func isDamagedRead(err error) bool {
-	failsAlone := protocol.KindOf(err) == protocol.Unavailable && !errors.Is(err, retry.ErrGaveUp)
-	return isUndecryptable(err) || errors.Is(err, syscall.EIO) || failsAlone
+	return isUndecryptable(err) || errors.Is(err, syscall.EIO) || isUnavailable(err)
 }
 
 // isUnreadable reports whether an error may concern only one file, so that another copy is worth trying.
@@ -37,7 +41,7 @@ type hashBuffer [128 << 10]byte
 
 var hashBuffers = sync.Pool{New: func() any { return new(hashBuffer) }}
 
-// hashFile returns "" for a file that is too damaged to be read.
+// hashFile returns "" for a file that cannot be read. That does not prove that its content is wrong.
 func (r *Reader) hashFile(ctx context.Context, file string) (string, error) {
 	hash := sha256.New()
 	f, err := r.files.Open(ctx, file)

@@ -16,6 +16,7 @@
 //     counted time say so, and the latest run never does.
 //   - A file on which several objects depend is stored twice.
 //   - A file is missing only if the target says so of its name. A listing proves nothing.
+//   - A file that cannot be read may be intact. While a kept run needs it, only the same content replaces it.
 //   - The journal has an object's name before its files change.
 //   - The journal names a plain file before it is written. A file outside .ashlar that neither the catalog nor the
 //     journal names belongs to the user, and is never changed. Only Config.RebuildCatalog moves it.

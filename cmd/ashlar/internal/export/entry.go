@@ -43,16 +43,19 @@ type Entry struct {
 
 // Stored says how the target holds the content of a version. All entries with the same File agree in it.
 type Stored struct {
-	// Path is the plain file of a current object.
+	// Path is the plain file of a current object. Another version has one only while the target cannot read that file.
 	Path   string `json:"path,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
 	// Unreadable says why no run could copy the content.
 	Unreadable string `json:"unreadable,omitempty"`
-	// Lost means that a run has found and reported that the file is missing or damaged.
+	// Lost means that a run has found and reported that the file is missing, damaged or unreadable.
 	Lost bool `json:"lost,omitempty"`
 }
 
 func (s Stored) lacksContent() bool { return s.Unreadable != "" || s.Lost }
+
+// mayBeAtFile is false if the last run has found the content at Path.
+func (s Stored) mayBeAtFile() bool { return s.Path == "" || s.Lost }
 
 // Object returns the version as Stat described it in the source cluster.
 func (e Entry) Object() client.Object {

@@ -36,7 +36,7 @@ func (w *writer) checkOutsideDataFolders(cluster []byte, buckets []string) error
 	}
 	for i, folder := range folders {
 		// A client may have stored a copy of a marker in a bucket that is exported already.
-		if i > 0 && i <= len(buckets) && w.hasCatalog(buckets[i-1]) {
+		if i > 0 && i <= len(buckets) && w.hasWrittenTo(buckets[i-1]) {
 			continue
 		}
 		if isDataFolder(folder, cluster) {
@@ -47,8 +47,13 @@ func (w *writer) checkOutsideDataFolders(cluster []byte, buckets []string) error
 	return nil
 }
 
-func (w *writer) hasCatalog(bucket string) bool {
-	return w.Reader != nil && w.manifest.Catalogs[bucket].Run > 0
+// hasWrittenTo includes a bucket whose first copy was interrupted.
+func (w *writer) hasWrittenTo(bucket string) bool {
+	if w.Reader == nil {
+		return false
+	}
+	_, err := os.Stat(filepath.Join(w.Target.Name(), journalFolder, w.folderOf(bucket)))
+	return err == nil || w.manifest.Catalogs[bucket].Run > 0
 }
 
 func isDataFolder(folder string, cluster []byte) bool {

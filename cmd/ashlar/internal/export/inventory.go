@@ -11,8 +11,8 @@ import (
 // A listing only saves requests. A file counts as missing when the target says so of its name, because listings omit
 // files: a versioned MinIO lists nothing below "a/" once "a" has been an object.
 
-// damagedSize marks a file in bucketRun.versionFiles whose content is wrong.
-const damagedSize = -1
+// These mark a file in bucketRun.versionFiles whose content is wrong, or cannot be read.
+const damagedSize, unreadableSize = -1, -2
 
 func (b *bucketRun) findOwned(file string) (f ownedFile, found bool) {
 	if f, found = b.owned.get(b.namer.fold(file)); f.Journaled && b.journalDamaged {
@@ -93,9 +93,12 @@ func (b *bucketRun) findOwnedFiles(ctx context.Context) error {
 			return b.findVersionFile(ctx, file)
 		}
 		found, err := b.files.Stat(ctx, file)
-		if err == nil {
+		if err == nil || isUnavailable(err) {
 			f, _ = b.findOwned(file)
 			f.Size, f.Modified = found.Size, found.Modified
+			if err != nil {
+				f.Size, f.Unavailable = f.Record.Size, true
+			}
 			b.plainFiles.put(b.namer.fold(file), f)
 		} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, target.ErrBadName) {
 			return err
@@ -125,7 +128,9 @@ func (b *bucketRun) findContents(ctx context.Context) error {
 			return err
 		}
 		sum, err := b.hashFile(ctx, r.File)
-		if sum != r.SHA256 {
+		if sum == "" {
+			b.versionFiles.put(r.File, unreadableSize)
+		} else if sum != r.SHA256 {
 			b.versionFiles.put(r.File, damagedSize)
 		}
 		return err
@@ -143,6 +148,8 @@ func (b *bucketRun) findVersionFile(ctx context.Context, file string) error {
 	found, err := b.files.Stat(ctx, file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if isUnavailable(err) {
+		found.Size = unreadableSize
 	} else if err != nil {
 		return err
 	}

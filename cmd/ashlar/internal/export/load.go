@@ -39,6 +39,8 @@ type bucketRun struct {
 	unavailable    atomic.Int64
 	purged         atomic.Int64
 	newGaps        []gap
+	// replaced has the current objects that were overwritten before a run without a snapshot could read them.
+	replaced table[Entry]
 
 	// Unless full is set, the run covers only the names in changed, and the pages in touched. unchanged counts the other versions.
 	full      bool
@@ -60,6 +62,7 @@ type bucketRun struct {
 	objects        table[Entry]
 	outcomes       table[outcome]
 	lostPartTables table[string]
+	held           table[record]
 	// These are keyed by namer.fold of a path. owned has what the catalog and the journal say about files.
 	owned      table[ownedFile]
 	plainFiles table[ownedFile]
@@ -88,6 +91,8 @@ type ownedFile struct {
 	// Size and Modified come from the target.
 	Size     int64     `json:",omitempty"`
 	Modified time.Time `json:",omitzero"`
+	// Unavailable means that the target has failed to return those.
+	Unavailable bool `json:",omitempty"`
 }
 
 // outcome is what this run has done about the content of a version.
@@ -111,13 +116,14 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 		owned: table[ownedFile]{s, "k"}, plainFiles: table[ownedFile]{s, "p"}, unverified: table[ownedFile]{s, "u"},
 		transfers: table[transfer]{s, "t"}, versionFiles: table[int64]{s, "v"}, lostPartTables: table[string]{s, "x"},
 		changed: table[difference]{s, "a"}, touched: table[bool]{s, "b"}, claimed: table[bool]{s, "e"}, probed: table[bool]{s, "f"},
-		loadedPages: table[Ref]{s, "g"}, expiredFiles: table[string]{s, "j"}, identities: table[knownVersion]{s, "i"},
+		loadedPages: table[Ref]{s, "g"}, expiredFiles: table[string]{s, "j"}, identities: table[knownVersion]{s, "i"}, held: table[record]{s, "w"},
+		replaced: table[Entry]{s, "y"},
 	}
 	// The source comes as early as it can, so that little changes between the snapshot and the reading of tags and locks.
 	for _, step := range []func(context.Context) error{
 		b.loadJournal, b.chooseNames, b.loadCatalog, b.loadSource, b.checkConsistency, b.displaceUnlisted,
 		b.loadListings, b.findOwnedFiles, b.findContents, b.findExpiredFiles, b.probeNewPaths,
-		b.retirePlainFiles, b.planTransfers, b.searchLaterBuckets, b.prepareTransfers, b.runTransfers, b.writeCatalog,
+		b.retirePlainFiles, b.planTransfers, b.searchLaterBuckets, b.prepareTransfers, b.runTransfers, b.releaseHeldFiles, b.writeCatalog,
 	} {
 		err := step(ctx)
 		if err == nil {
@@ -130,7 +136,7 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 	if n := b.purged.Load(); n > 0 {
 		b.warnInexact(describePurged(n))
 	}
-	return b.result, b.catalog, nil
+	return b.result, b.catalog, b.reportReplaced()
 }
 
 func (b *bucketRun) putLine(e Entry) {
@@ -170,7 +176,7 @@ func (b *bucketRun) loadVersion(ctx context.Context, e Entry) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.describe(), err)
 		} else if purged {
-			b.purged.Add(1)
+			b.notePurged(ctx, e)
 			return nil
 		}
 		e.File = b.chooseFile(e)
@@ -238,13 +244,16 @@ func (b *bucketRun) loadEntry(e Entry) {
 		if !b.full && e.File != "" {
 			b.expiredFiles.put(e.File, e.File)
 		}
+		if e.Lost { // Its plain file may have been held.
+			b.ownPlainFile(e)
+		}
 		return
 	}
 	b.putLine(e)
 	if e.SHA256 == "" {
 		return
 	}
-	c := content{Record: recordOf(e), Modified: e.Modified, Suspect: e.Lost || b.verified.suspects > 0 && b.suspectsOf(b.name).has(e.contentKey())}
+	c := content{Record: recordOf(e), Modified: e.Modified, Suspect: e.Lost || b.hasSuspects && b.suspectsOf(b.name).has(e.contentKey())}
 	if e.isCurrent() {
 		c.Hint = hintOf(e)
 	} else if b.contents.has(e.contentKey()) {
@@ -252,7 +261,11 @@ func (b *bucketRun) loadEntry(e Entry) {
 	}
 	b.contents.put(e.contentKey(), c)
 	b.identities.put(identityOf(e), knownVersion{File: e.File, Digest: e.Digest})
+	b.ownPlainFile(e)
+}
+
+func (b *bucketRun) ownPlainFile(e Entry) {
 	if key := b.namer.fold(e.Path); e.Path != "" && (b.journal.last == 0 || !b.owned.has(key)) { // The journal is newer.
-		b.owned.put(key, ownedFile{Record: c.Record})
+		b.owned.put(key, ownedFile{Record: recordOf(e)})
 	}
 }

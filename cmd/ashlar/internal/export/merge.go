@@ -82,7 +82,7 @@ func (b *bucketRun) mergeCatalog(ctx context.Context, out *catalogWriter) error 
 	merged, failed, more := next()
 	addThrough := func(last string) error {
 		for ; more && failed == nil && (last == "" || merged.Name <= last); merged, failed, more = next() {
-			if merged.Path == "" && b.garbageOf(b.name).has(merged.File) {
+			if merged.mayBeAtFile() && b.garbageOf(b.name).has(merged.File) {
 				b.garbageOf(b.name).put(merged.File, garbage{})
 			}
 			if err := out.add(merged); err != nil {
@@ -212,8 +212,9 @@ func (b *bucketRun) storedAfter(old Entry, done outcome) Stored {
 	lost := !b.hasVersionFile(old.File, old.Size)
 	if lost && !old.Lost {
 		b.countDamage()
-		b.problemf(b.name, "the file %q is missing or damaged in the target, and the cluster cannot replace it; %s cannot be restored from earlier runs",
-			old.Location(), old.describe())
+		b.problemf(b.name, "the file %q is %s in the target, and the cluster cannot replace it; %s cannot be restored from earlier runs until it is back",
+			old.Location(), b.describeFault(old), old.describe())
 	}
-	return Stored{SHA256: old.SHA256, Lost: lost}
+	held, _ := b.held.get(old.contentKey())
+	return Stored{Path: held.Path, SHA256: old.SHA256, Lost: lost}
 }

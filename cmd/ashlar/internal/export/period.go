@@ -28,12 +28,15 @@ var (
 	ambiguousMinutes = regexp.MustCompile(`^(?:\d+y)?(\d+)m(?:\d+[wd])*$`)
 )
 
+// ErrAmbiguous is the error of ParseKeep for minutes that may be meant as months.
+var ErrAmbiguous = errors.New("ambiguous")
+
 // ParseKeep reads a retention period, which may begin with years and months. They count as 366 and 31 days, so that no
 // calendar period is longer.
 func ParseKeep(input string) (time.Duration, error) {
 	if m := ambiguousMinutes.FindStringSubmatch(input); m != nil {
 		if n, _ := strconv.Atoi(m[1]); n > 0 && n <= maxLikelyMonths {
-			return 0, fmt.Errorf("%dm is ambiguous; write %[1]dmo for months, or 0h%[1]dm for minutes", n)
+			return 0, fmt.Errorf("%dm is %w; write %[1]dmo for months, or 0h%[1]dm for minutes", n, ErrAmbiguous)
 		}
 	}
 	plain := input
@@ -67,6 +70,10 @@ func (w *writer) choosePeriod(status *pb.ClusterStatus, once bool) (refusal erro
 	runs, asked := w.manifest.Runs, w.Config.Keep
 	w.keep = remembered
 	switch {
+	case w.KeepDoubt != nil:
+		w.keep = forever
+		w.warnf("", "no run expires, because --keep %v", w.KeepDoubt)
+		return nil
 	case w.KeepUnstated && known:
 		return nil
 	case w.KeepUnstated && len(runs) > 0:

@@ -57,22 +57,10 @@ func (b *bucketRun) retirePlainFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return immovable.scan(b.giveUpPlainFile)
-}
-
-// giveUpPlainFile lets only the same content replace an unreadable file, because the target may yet recover it.
-func (b *bucketRun) giveUpPlainFile(f ownedFile) error {
-	r := f.Record
-	b.outcomes.put(r.contentKey(), outcome{})
-	if e, _ := b.objects.get(r.contentKey()); b.wantsPlainFile(e) {
-		b.unverified.put(b.namer.fold(r.Path), f)
-		b.countDamage()
-		b.warnf(b.name, "the target cannot read the file %q, so it is sent again", r.Path)
+	return immovable.scan(func(f ownedFile) error {
+		b.holdPlainFile(f.Record)
 		return nil
-	}
-	b.namer.reserve(r.Path)
-	b.warnf(b.name, "the target cannot read the file %q, which is no longer part of the export; if it recovers, move it to %q", r.Path, r.File)
-	return nil
+	})
 }
 
 // placePlainFile decides about one plain file, and returns the path to which it must move, if any.
@@ -87,10 +75,14 @@ func (b *bucketRun) placePlainFile(ctx context.Context, f ownedFile) (to string,
 		return "", nil
 	}
 	intact := f.Size == r.Size
-	if intact && (c.Suspect || b.mayBeEdited(f, c)) {
+	if intact && (c.Suspect || f.Unavailable || b.mayBeEdited(f, c)) {
 		sum, err := b.hashFile(ctx, r.Path)
 		if err != nil {
 			return "", err
+		}
+		if sum == "" {
+			b.holdPlainFile(r)
+			return "", nil
 		}
 		intact = sum == r.SHA256
 	}
@@ -139,7 +131,10 @@ func (b *bucketRun) planTransfers(ctx context.Context) error {
 		if done, _ := b.outcomes.get(e.contentKey()); done.SHA256 != "" {
 			return ctx.Err()
 		}
-		if b.wantsPlainFile(e) {
+		held, isHeld := b.held.get(e.contentKey())
+		if isHeld && b.wantsPlainFile(e) {
+			e.Path = held.Path
+		} else if b.wantsPlainFile(e) {
 			if e.Path = b.namer.assign(e.Name); e.Path != b.name+"/"+e.Name {
 				b.count(func(p *Progress) { p.Mapped++ })
 			}
@@ -161,7 +156,7 @@ func (b *bucketRun) planTransfers(ctx context.Context) error {
 		}
 		if b.contents.has(e.contentKey()) && !t.Exists && !b.hasVersionFile(e.File, e.Size) {
 			b.countDamage()
-			b.warnf(b.name, "the file of %s is missing or damaged in the target, so it is sent again", e.describe())
+			b.warnf(b.name, "the file of %s is %s in the target, so it is sent again", e.describe(), b.describeFault(e))
 		}
 		b.transfers.put(key, t)
 		b.count(func(p *Progress) { p.Pending++; p.PendingBytes += e.Size })
@@ -188,13 +183,16 @@ func (b *bucketRun) prepareTransfers(ctx context.Context) error {
 			}
 			return submit(f.Record.Path)
 		})
-	}, b.files.Remove)
+	}, b.removePlainFile)
 	if err != nil {
 		return err
 	}
 	err = b.transfers.scan(func(t transfer) error {
 		if err := b.beginJournal(ctx); err != nil {
 			return err
+		}
+		if t.Entry.Path != "" && b.held.has(t.Entry.contentKey()) { // An intent would let the next run delete the file.
+			return nil
 		}
 		intent := record{Bucket: b.name, Path: t.Entry.Location()}
 		if f, _ := b.owned.get(b.namer.fold(intent.Path)); f.Record == intent {

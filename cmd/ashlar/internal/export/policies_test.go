@@ -1,10 +1,13 @@
 package export
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -57,4 +60,54 @@ func TestPoliciesDoNotStopAnOperator(t *testing.T) {
 	tenant := w.cluster.Open(client.Config{TLS: ca.Issue(trust.Client)})
 	denied(tenant.Stat(marked, "versioned", "a"))
 	denied(tenant.DeleteSnapshot(marked, "versioned", snapshot))
+
+	w.useUpSnapshots(marked, "versioned")
+	w.states[w.expectProblems(&faulty{}, 0).Run] = w.states[1]
+	w.expectNotice("without a snapshot")
+	w.checkRuns()
+	denied(tenant.Stat(marked, "versioned", "a"))
+}
+
+func (w *world) useUpSnapshots(ctx context.Context, bucket string) {
+	const workers = 64
+	var group sync.WaitGroup
+	for worker := range workers {
+		group.Go(func() {
+			for i := range protocol.MaxSnapshots/workers + 2 {
+				_, err := w.c.CreateSnapshot(ctx, bucket, fmt.Sprintf("export-%08x-%08x", worker, i))
+				if protocol.KindOf(err) != protocol.LimitExceeded {
+					check(err)
+				}
+			}
+		})
+	}
+	group.Wait()
+}
+
+func TestOverwriteWithoutASnapshotIsAProblem(t *testing.T) {
+	w := newWorld(t)
+	w.useUpSnapshots(w.Context(), "plain")
+	w.put("plain/deleted", "1")
+	w.put("plain/overwritten", "1")
+	change := sync.OnceFunc(func() {
+		w.delete("plain/deleted")
+		w.put("plain/overwritten", "2")
+	})
+	w.expectProblems(&faulty{refuse: func(name string) error {
+		if strings.HasPrefix(name, journalFolder) {
+			change()
+		}
+		return nil
+	}}, 1)
+	w.expectNotice(`lacks "plain/overwritten"`)
+	w.equal("the run's problems", int64(1), w.open().Runs()[0].Problems)
+}
+
+func TestAnObjectDoesNotMakeTheTargetADataFolder(t *testing.T) {
+	w := newWorld(t)
+	w.put("plain/ashlar-server.json", fmt.Sprintf("%x", must(w.c.Status(w.Context())).GetCluster()))
+	if _, err := w.call(Write, refusing(catalogFolder, errInjected)); !errors.Is(err, errInjected) {
+		t.Fatal(err)
+	}
+	w.export()
 }

@@ -41,6 +41,8 @@ func (w *writer) prune(ctx context.Context) error {
 		p.isUpdated = w.updated[folder] && (bucket == "" || p.catalog.Run == w.run.Number)
 		if err := p.pruneBucket(ctx, journals[folder]); isDamage(err) {
 			w.problemf(bucket, "nothing is pruned: %v", err)
+		} else if isUnavailable(err) {
+			w.problemf(bucket, "not all expired files are deleted: %v", err)
 		} else if err != nil {
 			return err
 		}
@@ -147,7 +149,7 @@ func (p *pruner) removeGarbage(ctx context.Context, files table[garbage]) error 
 		f, err := p.files.Stat(ctx, g.File)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
-		} else if err != nil {
+		} else if err != nil && !isUnavailable(err) {
 			return err
 		}
 		p.countPruned(f)
@@ -167,7 +169,7 @@ func (p *pruner) sweep(ctx context.Context, isResumable bool) error {
 			return nil
 		},
 		entry: func(e Entry) error {
-			if !e.DeleteMarker && (e.Path == "" || !trustsPlainFiles) {
+			if !e.DeleteMarker && (e.mayBeAtFile() || !trustsPlainFiles) {
 				p.mark(e.File, p.runs.need(e))
 			}
 			return nil

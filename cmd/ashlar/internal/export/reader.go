@@ -27,6 +27,9 @@ const maxMetadataFile = 256 << 20
 // ErrNoExport means that a target has no manifest.
 var ErrNoExport = errors.New("there is no export")
 
+// ErrUnavailable means that the target keeps failing for the content of one version.
+var ErrUnavailable = errors.New("the store serves other files, so try again later, or check its disks")
+
 var errChecksum = errors.New("its SHA-256 checksum does not match")
 
 // Reader reads an export as it was when it was opened. It takes no lock, writes nothing and is safe for concurrent use.
@@ -191,7 +194,7 @@ func (r *Reader) openContent(ctx context.Context, e Entry) (io.ReadCloser, error
 		_ = plain.Close()
 	}
 	if err != nil {
-		return nil, r.fileError(file, err)
+		return nil, r.contentError(file, err)
 	}
 	damaged := func(cause error) error {
 		_, err := r.refreshEntry(ctx, e) // If e has expired, its path may have other content now.
@@ -232,7 +235,7 @@ func (v *verifier) Read(p []byte) (int, error) {
 		v.err = err
 		return n, err
 	default:
-		v.err = v.export.fileError(v.file, err)
+		v.err = v.export.contentError(v.file, err)
 	}
 	return 0, v.err
 }
@@ -273,6 +276,13 @@ func (r *Reader) fileError(file string, err error) error {
 		return r.damaged(file, err)
 	}
 	return fmt.Errorf("cannot read the file %q: %w", file, err)
+}
+
+func (r *Reader) contentError(file string, err error) error {
+	if isUnavailable(err) {
+		err = fmt.Errorf("%w; %w", err, ErrUnavailable)
+	}
+	return r.fileError(file, err)
 }
 
 // isUndecryptable reports damage to an encrypted file. The identity is right, because it has opened the manifest.

@@ -93,16 +93,17 @@ func (r *Reader) findRetained(ctx context.Context, oldest Run) (map[int64][]stri
 }
 
 // findLastReadable returns, for the objects whose current version is unreadable in the run oldest, the last of the
-// earlier runs in which they are readable.
+// earlier runs in which they are readable. A lost file may come back, so a later run with one stays too.
 func (r *Reader) findLastReadable(ctx context.Context, bucket string, earlier runList, oldest int64) (map[int64]bool, error) {
 	needed := map[int64]bool{}
 	var readable []Entry
 	name, isUnreadable := "", false
 	endName := func() {
 		for i := len(earlier) - 1; isUnreadable && i >= 0; i-- {
-			if slices.ContainsFunc(readable, func(e Entry) bool { return e.isValidIn(earlier[i].Number) }) {
+			if j := slices.IndexFunc(readable, func(e Entry) bool { return e.isValidIn(earlier[i].Number) }); j >= 0 {
 				needed[earlier[i].Number] = true
-				break
+				isUnreadable = readable[j].Lost
+				readable = slices.Delete(readable, j, j+1)
 			}
 		}
 		readable, isUnreadable = readable[:0], false
@@ -117,10 +118,10 @@ func (r *Reader) findLastReadable(ctx context.Context, bucket string, earlier ru
 		}
 		switch {
 		case !e.Latest || e.DeleteMarker:
-		case e.Unreadable == "" && !e.Lost:
-			readable = append(readable, e)
-		case e.isValidIn(oldest):
+		case e.lacksContent() && e.isValidIn(oldest):
 			isUnreadable = true
+		case e.Unreadable == "":
+			readable = append(readable, e)
 		}
 	}
 	endName()

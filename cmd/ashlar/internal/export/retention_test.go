@@ -95,6 +95,25 @@ func TestRememberedPeriod(t *testing.T) {
 	w.checkRuns()
 }
 
+func TestAmbiguousPeriodExpiresNothing(t *testing.T) {
+	w := newWorld(t)
+	exportInDoubt := func() {
+		w.cfg.Keep, w.cfg.KeepDoubt = ParseKeep("30m")
+		w.export()
+		w.expectNotice("30m is ambiguous; write 30mo for months, or 0h30m for minutes")
+	}
+	exportInDoubt()
+	_, known := w.open().Keep()
+	w.equal("a new export has a period", false, known)
+	w.cfg.Keep, w.cfg.KeepDoubt = oneDay, nil
+	w.export()
+	w.backdate(100 * oneDay)
+	exportInDoubt()
+	keep, _ := w.open().Keep()
+	w.equal("the period", oneDay, keep)
+	w.equal("kept runs", 3, len(w.open().Runs()))
+}
+
 func TestUnreadableObjectRetainsOnlyItsLastRun(t *testing.T) {
 	w := newWorld(t)
 	w.cfg.Keep = 0

@@ -42,3 +42,22 @@ func TestRotDoesNotFollowAMove(t *testing.T) {
 	w.put("plain/b", "content")
 	w.equal("sent", []string{"plain/b"}, w.export())
 }
+
+func TestRotInAHardLinkIsRepairedForBothNames(t *testing.T) {
+	inBothScopes(t, func(w *world) {
+		w.cfg.VerifyPercent = nil
+		for from, to := range map[string]string{"plain/a": "plain/b", "plain/c": "versioned/d", "plain/e": "earlier/f"} {
+			w.put(from, from)
+			w.export()
+			w.delete(from)
+			w.put(to, from)
+			w.export()
+			bucket, name, _ := strings.Cut(to, "/")
+			w.rot(w.latestEntry(bucket, name).Location())
+			w.equal("damaged files", 2, len(w.unreadable()))
+			w.equal("files sent again", 2, len(w.export()))
+			w.expectNotice(from + `" is missing or damaged`)
+			w.expectNotice(to + `" is missing or damaged`)
+		}
+	})
+}

@@ -75,6 +75,7 @@ func (w *writer) verifyShare(ctx context.Context, bucket string) error {
 	}
 	var suspects atomic.Int64
 	var warning sync.Once
+	var search twinSearch
 	produce := func(submit func(Entry) error) error { return w.chooseShare(ctx, bucket, budget, submit) }
 	err := inParallel(ctx, w.Parallel, produce, func(ctx context.Context, e Entry) error {
 		switch agrees, err := w.verifyContent(ctx, e); {
@@ -88,11 +89,16 @@ func (w *writer) verifyShare(ctx context.Context, bucket string) error {
 		case !agrees:
 			suspects.Add(1)
 			w.suspectsOf(bucket).put(e.contentKey(), e.Name)
+			search.add(e)
 		}
 		return nil
 	})
 	w.verified.suspects = suspects.Load()
-	return err
+	w.hasSuspects = w.hasSuspects || w.verified.suspects > 0
+	if err != nil {
+		return err
+	}
+	return w.repairFromTwins(ctx, &search)
 }
 
 // chooseShare submits the entries after the cursor, and then those up to it, until their weight reaches budget.

@@ -50,7 +50,9 @@ type faulty struct {
 	refuse            func(name string) error
 	// unlisted is the prefix of the files that listings omit, and rotten a file that fails as in MinIO.
 	unlisted, rotten string
-	afterSnapshot    func()
+	// hidesRotten fails Stat and Put of that file too.
+	hidesRotten   bool
+	afterSnapshot func()
 
 	mu       sync.Mutex
 	count    int
@@ -84,6 +86,9 @@ func (f *faulty) step() error { return f.do(func(bool) error { return nil }) }
 
 func (f *faulty) Put(ctx context.Context, file target.File, r io.Reader) error {
 	return f.do(func(bool) (err error) {
+		if f.hidesRotten && file.Name == f.rotten {
+			return errRotten
+		}
 		durable := file.Durable
 		if file.Durable = false; f.refuse != nil {
 			err = f.refuse(file.Name)
@@ -151,6 +156,9 @@ func (f *faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 func (f *faulty) Stat(ctx context.Context, name string) (target.File, error) {
 	if err := f.step(); err != nil {
 		return target.File{}, err
+	}
+	if f.hidesRotten && name == f.rotten {
+		return target.File{}, errRotten
 	}
 	return f.Target.Stat(ctx, name)
 }

@@ -62,7 +62,8 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 		return b.journal.add(ctx, recordOf(e))
 	}
 	read, unreadable := errors.AsType[readError](err)
-	if ctx.Err() != nil || !unreadable && !errors.Is(err, target.ErrFileTooLarge) {
+	isFailedRepair := isUnavailable(err) && b.contents.has(e.contentKey())
+	if ctx.Err() != nil || !unreadable && !isFailedRepair && !errors.Is(err, target.ErrFileTooLarge) {
 		return err
 	}
 	if t.Exists && e.Path != "" { // No catalog will name this file.
@@ -75,7 +76,7 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 		case failed != nil:
 			return bucketError{failed}
 		case purged:
-			b.purged.Add(1)
+			b.notePurged(ctx, e)
 			b.outcomes.put(e.contentKey(), outcome{Purged: true})
 			return nil
 		case protocol.KindOf(read.error) != protocol.DataLost && b.unavailable.Add(1) > maxUnavailable:
@@ -105,7 +106,7 @@ func (b *bucketRun) send(ctx context.Context, e Entry, exists bool) (string, err
 	}
 	sum, err := b.readContent(ctx, e, func(r *contentReader) error {
 		r.progress = func(n int64) { b.count(func(p *Progress) { p.PendingBytes -= n }) }
-		return b.files.Put(ctx, target.File{Name: e.Location(), Size: e.Size, Modified: e.Modified}, r)
+		return b.files.Put(ctx, target.File{Name: e.Location(), Size: e.Size, Modified: e.Modified, Durable: b.held.has(e.contentKey())}, r)
 	})
 	if err == nil {
 		b.count(func(p *Progress) { p.Sent++; p.SentBytes += e.Size })

@@ -38,6 +38,8 @@ type Config struct {
 	Keep time.Duration
 	// KeepUnstated replaces Keep with the period that the export remembers.
 	KeepUnstated bool
+	// KeepDoubt is an ErrAmbiguous, or nil. With it, no run expires, and the remembered period stays.
+	KeepDoubt error
 	// AcceptShorterKeep lets Keep be shorter than that period.
 	AcceptShorterKeep bool
 	// Identities, if set, returns the cluster's identities with their secrets, and warnings.
@@ -97,6 +99,8 @@ type writer struct {
 	// size is the result of measureExport, and verified that of verifyShare for the current bucket.
 	size     *summary
 	verified scrubResult
+	// hasSuspects spares a lookup for each entry while suspectsOf is empty for all buckets.
+	hasSuspects bool
 
 	mu           sync.Mutex
 	progress     Progress
@@ -270,7 +274,7 @@ func (w *writer) openChecked(ctx context.Context) (err error) {
 func (w *writer) create(ctx context.Context, status *pb.ClusterStatus) (err error) {
 	w.Reader = newReader(w.Target, w.Keys)
 	m := manifest{ID: hex.EncodeToString(draw.Bytes(idBytes)), Cluster: hex.EncodeToString(status.GetCluster())}
-	if !w.KeepUnstated { // The run that resumes this one may lack the flag.
+	if !w.KeepUnstated && w.KeepDoubt == nil { // The run that resumes this one may lack the flag.
 		m.KeepMs = new(w.Config.Keep.Milliseconds())
 	}
 	if w.encrypted {

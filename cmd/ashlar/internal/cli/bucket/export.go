@@ -65,6 +65,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 			}
 			cfg.KeepUnstated = !keep.isSet
 			cfg.Keep = keep.period
+			cfg.KeepDoubt = keep.doubt
 			if keys {
 				cfg.Identities = replicate.CollectIdentities
 			}
@@ -112,6 +113,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 type keepFlag struct {
 	period time.Duration
 	isSet  bool
+	doubt  error
 }
 
 func (*keepFlag) Type() string { return "period" }
@@ -126,6 +128,11 @@ func (k *keepFlag) String() string {
 func (k *keepFlag) Set(input string) (err error) {
 	k.period, err = export.ParseKeep(input)
 	k.isSet = true
+	k.doubt = nil
+	if errors.Is(err, export.ErrAmbiguous) { // Release 0.5 accepts it, and a timer that has it must still make its backup.
+		k.doubt = err
+		return nil
+	}
 	return err
 }
 

@@ -63,6 +63,7 @@ func exportListCommand(a *app.App) *cobra.Command {
 		},
 	}
 	from.Bind(cmd, "target")
+	cmdutil.BindRetry(cmd, a)
 	cmd.Flags().StringVar(&at, "at", "", "list this `run`: its number, a time, or a time ago such as 2d (default: the latest)")
 	return cmd
 }

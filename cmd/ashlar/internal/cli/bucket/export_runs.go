@@ -57,6 +57,7 @@ func exportRunsCommand(a *app.App) *cobra.Command {
 		},
 	}
 	from.Bind(cmd, "target")
+	cmdutil.BindRetry(cmd, a)
 	return cmd
 }
 

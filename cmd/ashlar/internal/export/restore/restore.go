@@ -239,5 +239,6 @@ func isRefusal(err error) bool {
 // isDamage reports whether an error means that one file of the export is missing, corrupt or unreadable.
 func isDamage(err error) bool {
 	kind := protocol.KindOf(err)
-	return kind == protocol.NotFound || kind == protocol.Corrupt || kind == protocol.DataLost || errors.Is(err, syscall.EIO)
+	return kind == protocol.NotFound || kind == protocol.Corrupt || kind == protocol.DataLost || errors.Is(err, syscall.EIO) ||
+		errors.Is(err, export.ErrUnavailable)
 }
