@@ -152,7 +152,7 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 	$(RELEASE) -timeout 3h ./integration/sites ./cmd/ashlar/internal/replicate
 	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/server/gateway
 	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/backup
-	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone' ./cmd/ashlar/internal/export ./integration/exports
+	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone|TestYear' ./cmd/ashlar/internal/export ./integration/exports
 
 codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts
 	$(RELEASE) -timeout 3h -run 'TestAnyThreeNodes|TestCodeCosts|TestCutByContent|TestPowerCutWhileCoding' ./integration -powercut.cuts 20

@@ -21,7 +21,7 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
-	os.Exit(cluster.LongMain(func(built string) int {
+	os.Exit(cluster.Main(func(built string) int {
 		binary = built
 		return m.Run()
 	}))
@@ -40,13 +40,18 @@ func newShell(t *testing.T) *shell {
 	cluster.SkipRaced(t)
 	tier.NeedProgram(t, "rclone")
 	c := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	s := newShellBeside(t, c)
+	s.run("touch .rclone.conf; ashlar bucket create photos --versioning enabled")
+	return s
+}
+
+func newShellBeside(t *testing.T, c *ashlartest.Cluster) *shell {
 	s := &shell{T: t, client: c.Client(), dir: t.TempDir()}
 	s.check(os.Symlink(binary, filepath.Join(s.dir, "ashlar")))
 	s.env = []string{
 		"HOME=" + s.dir, "TMPDIR=" + t.TempDir(), "PATH=" + s.dir + ":" + os.Getenv("PATH"), "ASHLAR_ENDPOINTS=" + strings.Join(c.Endpoints(), ","),
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + otherstores.KeyID, "AWS_SECRET_ACCESS_KEY=" + otherstores.Secret,
 	}
-	s.run("touch .rclone.conf; ashlar bucket create photos --versioning enabled")
 	return s
 }
 
