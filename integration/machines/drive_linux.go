@@ -66,7 +66,10 @@ func (d *Drive) format(size int64) error {
 	if err != nil {
 		return err
 	}
-	fuse := exec.Command("mergerfs", "-f", "-o", "threads=1,minfreespace=0,cache.files=off,xattr=nosys", stored, served)
+	// Each loop mount on this system stats the images of all loop devices. Without cached attributes, it waits for a hung one.
+	// The default fsname is the path, in which a comma would begin another option.
+	const options = "fsname=drive,threads=1,minfreespace=0,cache.files=off,cache.attr=86400,cache.entry=86400,xattr=nosys"
+	fuse := exec.Command("mergerfs", "-f", "-o", options, stored, served)
 	fuse.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := fuse.Start(); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -26,14 +27,16 @@ var (
 	threeDisks = Layout{Machines: 1, Disks: 3}
 	// These keep three copies after the loss of one machine, and of two.
 	fourSmall, fiveSmall = Layout{Machines: 4, Disks: 1}, Layout{Machines: 5, Disks: 1}
+	// The code of the first needs each disk. The second has a machine to spare.
+	codedDisks, codedMachines = Layout{Machines: 1, Disks: 4, Code: "2+2"}, Layout{Machines: 4, Disks: 1, Code: "2+1"}
 )
 
 // incident is one accident, or two at different voters.
 type incident struct {
 	layout    Layout
 	accidents []Accident
-	// finding is a code whose steps the operator must come to follow, or is empty.
-	finding string
+	// finding has steps that the operator must come to follow, or is nil.
+	finding *advice.Kind
 }
 
 func (in incident) name() string {
@@ -41,23 +44,34 @@ func (in incident) name() string {
 	for _, a := range in.accidents {
 		names = append(names, a.Name)
 	}
-	return in.layout.String() + "/" + strings.Join(names, ",")
+	layout := in.layout.String()
+	if in.layout.Code != "" {
+		layout += "-coded"
+	}
+	return layout + "/" + strings.Join(names, ",")
 }
 
 func after(l Layout, accidents ...Accident) incident {
 	return incident{layout: l, accidents: accidents}
 }
 
+func (in incident) leadingTo(finding *advice.Kind) incident {
+	in.finding = finding
+	return in
+}
+
 // someIncidents is the full tier, the longest first.
 var someIncidents = []incident{
-	after(fiveSmall, MachineDestroyed, MachineDestroyed),
+	after(fiveSmall, MachineDestroyed, MachineDestroyed).leadingTo(advice.QuorumLost),
+	after(codedDisks, DiskDestroyed),
+	after(codedDisks, LiveCopy),
 	after(ThreeMachines, Renamed),
 	after(ThreeMachines, Firewall),
 	after(TwoDisks, DiskDestroyed),
 	after(threeDisks, DiskDestroyed),
 	after(threeDisks, DamagedVotes),
-	after(withSSD, SSDRolledBack),
-	after(withSSD, SSDDestroyed),
+	after(withSSD, SSDRolledBack).leadingTo(advice.NeedsRebuild),
+	after(withSSD, SSDDestroyed).leadingTo(advice.MetadataMissing),
 	after(OneDisk, HungDisk),
 	after(OneDisk, ReadOnlyDisk),
 	after(OneDisk, DamagedTable),
@@ -66,7 +80,10 @@ var someIncidents = []incident{
 
 // drawIncident returns an incident after which some disk still holds each object that the ledger asks for.
 func drawIncident(r *rand.Rand) incident {
-	layouts := []Layout{OneDisk, OneDisk, withSSD, TwoDisks, TwoDisks, threeDisks, FourDisks, TwoMachines, ThreeMachines, ThreeMachines, fourSmall}
+	layouts := []Layout{
+		OneDisk, OneDisk, withSSD, TwoDisks, TwoDisks, threeDisks, FourDisks, codedDisks,
+		TwoMachines, ThreeMachines, ThreeMachines, fourSmall, codedMachines,
+	}
 	l := layouts[r.IntN(len(layouts))]
 	mendable := []Accident{LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk, Stopped}
 	final := []Accident{Renamed}
@@ -83,11 +100,19 @@ func drawIncident(r *rand.Rand) incident {
 	if l.Machines*l.Disks > 1 {
 		final = append(final, DamagedBlock, DiskDestroyed, DiskDestroyed, DiskRolledBack)
 	}
-	if l == fourSmall {
+	if l.Machines > seats {
 		final = append(final, MachineDestroyed, MachineDestroyed)
 	}
 	pair := []Accident{final[r.IntN(len(final))], mendable[r.IntN(len(mendable))]}
 	return after(l, [][]Accident{pair[:1], pair[:1], pair[1:], pair, pair}[r.IntN(5)]...)
+}
+
+func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
+	for _, kind := range advice.Kinds() {
+		if kind.LosesData() && !slices.ContainsFunc(someIncidents, func(in incident) bool { return in.finding == kind }) {
+			t.Errorf("a step of %s can lose data, but none of someIncidents leads to it", kind.Code())
+		}
+	}
 }
 
 func TestOperator(t *testing.T) {
@@ -139,6 +164,9 @@ func (in incident) run(t *testing.T, o *Operator) {
 	_, err := s.Command("cluster", "backup", "--into-blocks")
 	must(t, err)
 	must(t, s.WriteObjects(batch))
+	for _, size := range []int{inlineSize, largeSize, largeSize} {
+		must(t, s.Await("a write", func() error { return s.Ledger.Put(s.ctx, s.Hosts[0].S3, s.newName(), size) }))
+	}
 	must(t, s.Ledger.Delete(s.ctx, s.Hosts[0].S3, s.Ledger.Name(0)))
 	st, err := s.AwaitProtection()
 	must(t, err)
@@ -160,7 +188,7 @@ func (in incident) run(t *testing.T, o *Operator) {
 	must(t, o.Attend())
 	stopWriting()
 	must(t, s.Verify(s.listReachable()[0], 0))
-	if in.finding != "" && !slices.Contains(o.Followed, in.finding) {
-		t.Errorf("the operator has not met %s", in.finding)
+	if in.finding != nil && !slices.Contains(o.Followed, in.finding.Code()) {
+		t.Errorf("the operator has not met %s", in.finding.Code())
 	}
 }

@@ -142,8 +142,11 @@ func (s *Scene) endCause(h *Host, step Step) error {
 	return end()
 }
 
-// insertDisk throws the old disk away, whatever it holds.
+// insertDisk throws the old disk away, whatever it holds. No machine has a bay for a further one.
 func (s *Scene) insertDisk(h *Host, path string) error {
+	if path == "" {
+		return errNothingToDo
+	}
 	drives := h.listDrives()
 	i := slices.IndexFunc(drives, func(d *machines.Drive) bool { return isOnDrive(path, d) })
 	if i < 0 {
