@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -118,13 +119,21 @@ func (v *Verbs) compareImport(q *pb.KeyImportRequest, key access.Key, k state.Cl
 		!slices.Equal(state.GrantsFromPB(cmd.Grants), state.GrantsFromPB(k.Grants))
 	switch {
 	case q.GetReplace():
-	case len(cmd.Sealed) > 0:
+	case len(cmd.Sealed) > 0 && !v.hasLostFirstSecret(k):
 		err = protocol.Errorf(protocol.PreconditionFailed, "the key %s exists with another secret", k.ID)
 	case otherRights && !q.GetUpdate():
 		err = protocol.Errorf(protocol.PreconditionFailed,
 			"the key %s exists with this secret, but with another name, owner, policy or state, other grants or no expiry", k.ID)
 	}
 	return otherRights || len(cmd.Sealed) > 0, err
+}
+
+// hasLostFirstSecret reports whether k is as an import has made it, but its secret cannot be decrypted, as after a restore
+// without the recovery key. A rotated key does not count, because a server's settings may still have its leaked secret.
+func (v *Verbs) hasLostFirstSecret(k state.ClientKey) bool {
+	sealer, err := v.cfg.Sealer()
+	isUnchanged := state.VersionFromPB(k.Version) == state.VersionFromPB(k.Created)
+	return err == nil && !sealer.HasSealed(k.Sealed) && isUnchanged && bytes.HasPrefix(k.Sealed, []byte{sealImported})
 }
 
 // keepUnnamed copies into cmd the fields of the existing access key k that the import request leaves unchanged.

@@ -63,6 +63,31 @@ func TestImport(t *testing.T) {
 	step("revived", &pb.KeyImportRequest{Secret: "first", Grants: all, Replace: true}, "changed", "first")
 }
 
+func TestImportRestoresALostSecretUnlessItWasRotated(t *testing.T) {
+	for _, isRotated := range []bool{false, true} {
+		l := newLog(t)
+		q := &pb.KeyImportRequest{Id: "minioadmin", Secret: "first", Grants: grantOf(access.Read), Update: true}
+		_, err := newVerbs(l).Import(t.Context(), q)
+		if err == nil && isRotated {
+			_, err = newVerbs(l).Rotate(t.Context(), &pb.KeyRotateRequest{Id: q.Id})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		restored := keys.New(keys.Config{
+			View: l.view, Propose: l.propose, Now: func() time.Time { return l.now },
+			Applied: func(ctx context.Context) (state.View, error) { return l.view(ctx, pb.Level_LEVEL_STALE) },
+			Sealer:  func() (*keys.Sealer, error) { return keys.NewSealer(bytes.Repeat([]byte{1}, keys.MinFile)) },
+		})
+		_, err = restored.Import(t.Context(), q)
+		key, _ := access.NewKey(q.Id, q.Secret)
+		_, refusal := restored.CheckProof(t.Context(), key.Authorize([]byte("binding")), []byte("binding"))
+		if (err != nil) != isRotated || (refusal != nil) != isRotated {
+			t.Errorf("rotated: %v; the import: %v; the proof: %v", isRotated, err, refusal)
+		}
+	}
+}
+
 // TestImportOvertaken: another machine imports the same id between the check and the command. The log has no secret.
 func TestImportOvertaken(t *testing.T) {
 	const mine = "the secret of this machine"
