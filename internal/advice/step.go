@@ -20,6 +20,7 @@ const (
 	ActionOpenLink      Action = "open-link"
 	ActionFixDNS        Action = "fix-dns"
 	ActionSetClock      Action = "set-clock"
+	ActionStoreAgain    Action = "store-again"
 	ActionRead          Action = "read"
 )
 
@@ -108,6 +109,13 @@ func FixDNS(text, address string) Step {
 
 // SetClock corrects a machine's clock.
 func SetClock(text string) Step { return Step{Action: ActionSetClock, Text: text} }
+
+// StoreAgain has the clients upload the objects again that a call of ashlar with args lists.
+func StoreAgain(text string, args ...string) Step {
+	s := Run(text, args...)
+	s.Action = ActionStoreAgain
+	return s
+}
 
 // On names the machine on which the step is done.
 func (s Step) On(host string) Step {

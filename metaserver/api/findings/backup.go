@@ -1,15 +1,23 @@
 package findings
 
 import (
+	"time"
+
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// firstBackupTime is how long a new leader may take to replace an unusable backup before the operator is asked to.
+const firstBackupTime = time.Minute
 
 // judgeUnusableBackup reports whether the cluster is waiting for a backup that can be found and decrypted.
 func (j *judge) judgeUnusableBackup() bool {
 	next := steps{j.makeBackup()}
 	switch {
 	case j.BackupUnusable != "":
+		if j.BackupEvery > 0 && j.Led < firstBackupTime {
+			next = either(steps{advice.Wait("the leader makes a new one by itself")}, next)
+		}
 		f := j.add(advice.BackupUnusable, "", next, "the last backup of the metadata %s", j.BackupUnusable)
 		if j.BackupEvery <= 0 {
 			f.Severity = pb.Finding_NOTE

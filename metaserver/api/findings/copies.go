@@ -18,7 +18,9 @@ func (j *judge) judgeUnreadable() {
 			atLeast = "at least "
 		}
 		others := advice.Read("`ashlar heal` repairs them from a second site, a disk that was given up, or the original files").See("docs/recover/heal.md")
-		next := either(j.healFromExports(""), steps{advice.Show("keep all old disks, and list the damaged objects", "scrub", "damaged"), others})
+		next := either(j.healFromExports(""), steps{advice.Show("keep all old disks, and list the damaged objects", "scrub", "damaged"), others},
+			steps{advice.StoreAgain("or have your programs upload those objects again", "scrub", "damaged")},
+			steps{advice.Read("if nobody has their content, this finding stays until you delete them")})
 		j.add(advice.BlocksLost, "", next,
 			"%s%s no copy left: objects that need them are damaged", atLeast, countThatHave(lost, "block"))
 	}

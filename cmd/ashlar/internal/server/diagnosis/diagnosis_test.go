@@ -112,6 +112,10 @@ func TestTheFirstCause(t *testing.T) {
 		"no DNS":              {with(site(3, 1), link(2, NoDNS), link(3, NoDNS), noLeader), "name-unresolved: fix-dns"},
 		"the clock here":      {with(site(3, 1), link(2, Open), link(3, Open), otherTime, noLeader), "clock-wrong: set-clock"},
 		"after a clone":       {with(site(3, 1), afterClone), "metaserver-left-behind: (member remove m3)"},
+		"damage on a nearly full disk": {
+			with(site(1, 1), fault(1, DamagedMetadata), stopped, func(f *Facts) { f.Disks[0].LacksSpace = true }),
+			strings.Replace(rebuild, "stop-server", "free-space stop-server", 1),
+		},
 		"renamed": {
 			with(site(3, 1), link(2, UnknownName), link(3, UnknownName), noLeader, func(f *Facts) { f.Host = "new" }),
 			"address-changed: restart-server --join new restart-server --join new | read",

@@ -84,6 +84,8 @@ type Disk struct {
 	Error                     string
 	// IsUnnamed means that Path must not be used, because it may lead to the original of which the others are copies.
 	IsUnnamed bool
+	// LacksSpace means that a copy of its metadata may not fit on it. It is set only for a stopped server.
+	LacksSpace bool
 }
 
 // Fault is the way in which a disk fails; "" if it works.

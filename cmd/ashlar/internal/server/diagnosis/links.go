@@ -34,7 +34,7 @@ func (j *judge) judgeClocks() {
 		if l.Ahead < 0 {
 			way = "behind"
 		}
-		evidence = append(evidence, fmt.Sprintf("the clock of %s is %s %s this machine's", l.Machine, text.Age(l.Ahead.Abs()), way))
+		evidence = append(evidence, fmt.Sprintf("the clock of %s is %s %s this machine's", l.Machine, text.Age(l.Ahead.Abs().Round(time.Minute)), way))
 	}
 	here := advice.SetClock(fmt.Sprintf(step, "this machine"))
 	if j.IsClockBehind && !j.IsCurrent || len(off) > 1 && len(off) == len(timed) && !j.IsCurrent {
@@ -43,7 +43,7 @@ func (j *judge) judgeClocks() {
 	}
 	for i, l := range off {
 		steps := []advice.Step{advice.SetClock(fmt.Sprintf(step, l.Machine)).On(l.Machine)}
-		if !j.IsCurrent && len(timed) == 1 {
+		if len(timed) == 1 {
 			steps = append(steps, advice.SetClock("if that one is right, set the clock of this machine").Else())
 		}
 		j.explainMachine(l.Machine)

@@ -43,7 +43,11 @@ func (j *judge) judgeMetadata() {
 	if !j.needsRebuild() || slices.ContainsFunc(j.Causes, advice.MetadataMissing.Is) {
 		return
 	}
-	steps := j.rebuild()
+	var steps []advice.Step
+	for _, d := range filter(j.Disks, func(d Disk) bool { return d.LacksSpace }) {
+		steps = append(steps, advice.FreeSpace("if you can, free space for a copy of the metadata on "+d.Path+"; delete none of Ashlar's files", d.Path))
+	}
+	steps = append(steps, j.rebuild()...)
 	// A disk that does not work now may have newer metadata.
 	if !slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.IsFaulty() && !d.isDamaged() && !d.mayBeDead() }) {
 		steps = appendAlternative(steps, j.rebuildWithLoss("if it reports a loss, and no other disk or newer backup can be brought back, accept that")...)

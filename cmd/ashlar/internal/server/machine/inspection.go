@@ -20,6 +20,8 @@ import (
 const (
 	// leastFree is the free space, in bytes, below which a stopped server's disk counts as full.
 	leastFree = 1 << 20
+	// rebuildMargin is the space, in bytes, that a rebuild needs beyond the size of the metadata.
+	rebuildMargin = 64 << 20
 	// maxOwnerChecks bounds the files of each role whose owner is checked.
 	maxOwnerChecks = 200
 	// examineTimeout bounds the look at the metadata.
@@ -144,7 +146,7 @@ func (in *Installation) inspect(ctx context.Context, checksLocks bool) (diagnosi
 		if isHung(result.Err) {
 			result.Err = errHung(d.Path)
 		}
-		d.HasMetadata = seen.hasMetadata
+		d.HasMetadata, d.LacksSpace = seen.hasMetadata, seen.lacksSpace
 		// Without a record, an empty folder may never have had a disk.
 		if d.ID != "" || !errors.Is(result.Err, diagnosis.ErrMissing) {
 			d.SetError(result.Err)
@@ -206,7 +208,7 @@ func (in *Installation) findRecord() (r record, hasMoved bool) {
 
 type stoppedSight struct {
 	sight
-	isLocked bool
+	isLocked, lacksSpace bool
 	// user runs the server.
 	user owner
 }
@@ -222,7 +224,19 @@ func (s start) lookAt(e entry, checksLock bool) (seen stoppedSight, err error) {
 	if err != nil || seen.isLocked {
 		return seen, err
 	}
-	return seen, cmp.Or(checkOwners(e.Path, seen.user), checkFreeSpace(e.Path))
+	seen.lacksSpace = seen.hasMetadata && protocol.KindOf(checkFreeSpace(e.Path, measureMetadata(e.Path)+rebuildMargin)) == protocol.Full
+	return seen, cmp.Or(checkOwners(e.Path, seen.user), checkFreeSpace(e.Path, leastFree))
+}
+
+// measureMetadata returns the bytes in the metaserver's folder on a disk, as far as it can be read.
+func measureMetadata(path string) (size uint64) {
+	_ = filepath.Walk(filepath.Join(path, metaFolder), func(_ string, info fs.FileInfo, _ error) error {
+		if info != nil {
+			size += uint64(info.Size())
+		}
+		return nil
+	})
+	return size
 }
 
 func isLocked(path string) bool {
@@ -234,13 +248,13 @@ func isLocked(path string) bool {
 	return errors.Is(d.acquire(), errInUse)
 }
 
-func checkFreeSpace(path string) error {
+func checkFreeSpace(path string, least uint64) error {
 	root, err := durable.OpenReal(path)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	if space, err := root.Space(); err == nil && space.Total > 0 && space.Free < leastFree {
+	if space, err := root.Space(); err == nil && space.Total > 0 && space.Free < least {
 		return protocol.Errorf(protocol.Full, "%s has %d bytes free", path, space.Free)
 	}
 	return nil
