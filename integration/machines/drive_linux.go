@@ -32,7 +32,9 @@ type Drive struct {
 	Dir string
 
 	memory *Disk
-	fuse   *exec.Cmd
+	device *os.File
+	// fuse is nil if the drive cannot hang.
+	fuse *exec.Cmd
 }
 
 // MissingDrives returns why NewDrive fails on this system, or nil.
@@ -45,28 +47,44 @@ func MissingDrives() error {
 }
 
 // NewDrive creates dir and mounts an empty drive there. Only what is written takes memory.
-func NewDrive(dir string, size int64) (*Drive, error) {
+func NewDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, size, true) }
+
+// NewQuickDrive is NewDrive without FUSE. The drive takes less CPU, but cannot hang.
+func NewQuickDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, size, false) }
+
+func newDrive(dir string, size int64, canHang bool) (*Drive, error) {
 	memory, err := NewDisk(dir+".device", 2*size)
 	if err != nil {
 		return nil, err
 	}
 	d := &Drive{Dir: dir, memory: memory}
-	if err := d.format(size); err != nil {
+	if err := d.format(size, canHang); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
-func (d *Drive) image() string { return filepath.Join(d.memory.Dir, "served", "image") }
-
-func (d *Drive) format(size int64) error {
-	stored, served := filepath.Join(d.memory.Dir, "stored"), filepath.Dir(d.image())
+func (d *Drive) format(size int64, canHang bool) error {
+	stored, served := filepath.Join(d.memory.Dir, "stored"), filepath.Join(d.memory.Dir, "served")
 	err := errors.Join(os.MkdirAll(d.Dir, 0o700), os.Mkdir(stored, 0o700), os.Mkdir(served, 0o700),
 		runCommand(fmt.Sprintf("mkfs.ext4 -q -m 0 -b 4096 -E lazy_itable_init=1,lazy_journal_init=1 %s/image %dk", stored, size>>10)))
 	if err != nil {
 		return err
 	}
-	// Each loop mount on this system stats the images of all loop devices. Without cached attributes, it waits for a hung one.
+	if canHang {
+		if err := d.serve(stored, served); err != nil {
+			return err
+		}
+		stored = served
+	}
+	if d.device, err = attachLoop(filepath.Join(stored, "image")); err != nil {
+		return err
+	}
+	return d.Mount()
+}
+
+func (d *Drive) serve(stored, served string) (err error) {
+	// Each `mount -o loop` on this system stats the images of all loop devices. Without cached attributes, it waits for a hung one.
 	// The default fsname is the path, in which a comma would begin another option.
 	const options = "fsname=drive,threads=1,minfreespace=0,cache.files=off,cache.attr=86400,cache.entry=86400,xattr=nosys"
 	fuse := exec.Command("mergerfs", "-f", "-o", options, stored, served)
@@ -78,8 +96,8 @@ func (d *Drive) format(size int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), fuseTimeout)
 	defer cancel()
 	for sleep.For(ctx, 20*time.Millisecond) {
-		if _, err = os.Stat(d.image()); err == nil {
-			return d.Mount()
+		if _, err = os.Stat(filepath.Join(served, "image")); err == nil {
+			return nil
 		}
 	}
 	return fmt.Errorf("mergerfs has not mounted %s: %w", served, err)
@@ -87,17 +105,27 @@ func (d *Drive) format(size int64) error {
 
 // Mount mounts the drive at Dir.
 func (d *Drive) Mount() error {
-	return runCommand("mount -t ext4 -o loop,noatime,noinit_itable,errors=remount-ro " + d.image() + " " + d.Dir)
+	return runCommand("mount -t ext4 -o noatime,noinit_itable,errors=remount-ro " + d.device.Name() + " " + d.Dir)
 }
 
 // Unmount fails while a process has a file of the drive open.
 func (d *Drive) Unmount() error { return runCommand("umount " + d.Dir) }
 
 // Hang makes each request to the device wait until Resume. What the kernel has cached can still be read.
-func (d *Drive) Hang() error { return d.fuse.Process.Signal(syscall.SIGSTOP) }
+func (d *Drive) Hang() error {
+	if d.fuse == nil {
+		return errors.New("a quick drive cannot hang")
+	}
+	return d.fuse.Process.Signal(syscall.SIGSTOP)
+}
 
 // Resume ends Hang.
-func (d *Drive) Resume() error { return d.fuse.Process.Signal(syscall.SIGCONT) }
+func (d *Drive) Resume() error {
+	if d.fuse == nil {
+		return nil
+	}
+	return d.fuse.Process.Signal(syscall.SIGCONT)
+}
 
 // TurnReadOnly reports an error to ext4, which then refuses writes, also to open files, until it is mounted again.
 func (d *Drive) TurnReadOnly() error {
@@ -213,10 +241,11 @@ func (d *Drive) pageOut(pid int) error {
 
 // Replace pulls the drive out, even if it is in use, and mounts an empty one in its place.
 func (d *Drive) Replace(size int64) error {
+	_ = errors.Join(d.Resume(), d.Die()) // it may be dead or unmounted
 	if err := d.Close(); err != nil {
 		return err
 	}
-	empty, err := NewDrive(d.Dir, size)
+	empty, err := newDrive(d.Dir, size, d.fuse != nil)
 	if err == nil {
 		*d = *empty
 	}
@@ -225,9 +254,12 @@ func (d *Drive) Replace(size int64) error {
 
 // Close discards the drive. No process may use it.
 func (d *Drive) Close() error {
-	if d.fuse != nil {
+	if d.device != nil {
 		_ = d.Resume()
 		_ = unix.Unmount(d.Dir, unix.MNT_DETACH) // it need not be mounted
+		_ = d.device.Close()
+	}
+	if d.fuse != nil {
 		_ = d.fuse.Process.Kill()
 		_ = d.fuse.Wait()
 	}

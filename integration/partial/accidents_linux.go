@@ -40,13 +40,14 @@ var (
 	Stopped      = Accident{"server-stopped", stopServer}
 )
 
-// The accidents that nothing undoes. LiveCopy needs a single machine, and the last two a Layout with an SSD.
+// The accidents that nothing undoes. LiveCopy needs a single machine, and the last three a Layout with an SSD.
 var (
 	DiskDestroyed    = Accident{"disk-destroyed", destroyDisk}
 	MachineDestroyed = Accident{"machine-destroyed", destroyMachine}
 	Renamed          = Accident{"hosts-renamed", renameHosts}
 	DiskRolledBack   = Accident{"disk-rolled-back", rollBackDisk}
 	LiveCopy         = Accident{"live-copy", restoreLiveCopy}
+	BlocksRolledBack = Accident{"blocks-rolled-back", rollBackBlocks}
 	SSDRolledBack    = Accident{"ssd-rolled-back", rollBackSSD}
 	SSDDestroyed     = Accident{"ssd-destroyed", destroySSD}
 )
@@ -74,6 +75,7 @@ func lasting(f Fault, action string) Accident {
 	return Accident{f.Name, func(s *Scene, p Part) error {
 		end, err := f.Strike(s.Site, p)
 		s.causes = append(s.causes, cause{action, p, end})
+		p.Host.SetBinary(p.Host.Binary) // commands see a wrong clock too
 		return err
 	}}
 }
@@ -188,6 +190,12 @@ func rollBackDisk(s *Scene, p Part) error {
 		_, err := s.AwaitProtection()
 		return err
 	})
+}
+
+// rollBackBlocks loses the only copy of the newest objects, whose names the SSD keeps.
+func rollBackBlocks(s *Scene, p Part) error {
+	defer s.Ledger.GiveUpSince(s.Ledger.Count())
+	return rollBackDisk(s, p)
 }
 
 // writeAroundBackup stores objects that a backup on the data disk has, and then some that only the SSD knows.

@@ -123,7 +123,9 @@ func (s *Site) keepWriting() (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.clients.Go(func() {
 		for n := 0; sleep.For(ctx, checkPause); n++ {
-			_ = s.Ledger.Put(ctx, s.Hosts[n%len(s.Hosts)].S3, s.newName(), blockSize)
+			if !s.writersRest.Load() {
+				_ = s.Ledger.Put(ctx, s.Hosts[n%len(s.Hosts)].S3, s.newName(), blockSize)
+			}
 		}
 	})
 	return cancel

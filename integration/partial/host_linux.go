@@ -49,6 +49,7 @@ type Host struct {
 	isOn        bool
 	earlierLogs string
 	outcomes    outcomes
+	newDrive    func(dir string, size int64) (*machines.Drive, error)
 }
 
 // addHost adds a machine that is switched off.
@@ -61,6 +62,10 @@ func (s *Site) addHost() (*Host, error) {
 	h := &Host{Machine: server.NewMachine(s.t, s.cfg.Binary, port), Name: name, Port: port, Binary: s.cfg.Binary}
 	s.Hosts = append(s.Hosts, h)
 	h.Quiet = true
+	h.newDrive = machines.NewDrive
+	if s.cfg.WithoutHangs {
+		h.newDrive = machines.NewQuickDrive
+	}
 	h.outcomes.of = map[Operation][]outcome{}
 	// Released programs have only Go's resolver.
 	h.Env = append(h.Env, "GODEBUG=netdns=go", "ASHLAR_SERVER_ACCESS_KEY="+firstKey.ID, "ASHLAR_SERVER_SECRET_KEY="+firstKey.Secret)
@@ -74,7 +79,7 @@ func (s *Site) addHost() (*Host, error) {
 		}
 	}
 	if s.cfg.Layout.HasSSD {
-		if h.SSD, err = machines.NewDrive(filepath.Join(h.Dir, "ssd"), driveSize); err != nil {
+		if h.SSD, err = h.newDrive(filepath.Join(h.Dir, "ssd"), driveSize); err != nil {
 			return nil, err
 		}
 		h.setFlags("--metadata-dir", h.SSD.Dir)
@@ -85,7 +90,7 @@ func (s *Site) addHost() (*Host, error) {
 
 // AddDrive mounts an empty drive, which the next start uses.
 func (h *Host) AddDrive() error {
-	d, err := machines.NewDrive(filepath.Join(h.Dir, fmt.Sprint("disk", len(h.Drives)+1)), driveSize)
+	d, err := h.newDrive(filepath.Join(h.Dir, fmt.Sprint("disk", len(h.Drives)+1)), driveSize)
 	if err != nil {
 		return err
 	}

@@ -8,13 +8,18 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 const (
 	// patience is how long the operator gives some steps to help, before she reads on.
 	patience = 30 * time.Second
+	// doctorPause is how long she waits before she looks for the effect.
+	doctorPause = 2 * time.Second
 	// mostAttempts bounds the alternatives that she tries in all.
-	mostAttempts = 14
+	mostAttempts = 20
 )
 
 // Finding is a part of what `ashlar doctor -o json` prints.
@@ -57,19 +62,28 @@ type Operator struct {
 	// Followed has the codes of the findings that she has acted on.
 	Followed []string
 
-	attempts map[string]int
+	// attempts counts how often she has taken each alternative of the findings that last.
+	attempts map[string]map[string]int
 }
 
 // Attend returns when doctor finds nothing wrong on any machine, and the store takes a write.
 func (o *Operator) Attend() error {
-	o.attempts = map[string]int{}
+	o.attempts = map[string]map[string]int{}
 	for range mostAttempts {
 		var wrong []Finding
 		err := o.Scene.Await("a finding, or a store that works", func() (err error) {
-			if wrong, err = o.askDoctors(); len(wrong) > 0 {
+			wrong, err = o.askDoctors()
+			if len(wrong) == 0 && err == nil {
+				if err := o.Scene.checkService(); err != nil {
+					return err
+				}
+				// The servers may have been starting.
+				wrong, err = o.askDoctors()
+			}
+			if len(wrong) > 0 {
 				return nil
 			}
-			return cmp.Or(err, o.Scene.checkService())
+			return err
 		})
 		if err != nil || len(wrong) == 0 {
 			return err
@@ -85,7 +99,27 @@ func (o *Operator) Attend() error {
 }
 
 // rank is how often she has been through all the alternatives of a finding.
-func (o *Operator) rank(f Finding) int { return o.attempts[f.key()] / max(1, len(f.alternatives())) }
+func (o *Operator) rank(f Finding) int { return o.attempts[f.key()][identify(o.choose(f))] }
+
+// choose returns the first alternative of those that she has tried least, or nil if there is none.
+func (o *Operator) choose(f Finding) (least []Step) {
+	tried := o.attempts[f.key()]
+	for _, steps := range f.alternatives() {
+		if least == nil || tried[identify(steps)] < tried[identify(least)] {
+			least = steps
+		}
+	}
+	return least
+}
+
+// identify names an alternative by its first step. The wording and the later steps change with the symptoms.
+func identify(steps []Step) string {
+	if len(steps) == 0 {
+		return ""
+	}
+	first := steps[0]
+	return fmt.Sprintln(first.Action, first.Command, first.Host, first.Path, first.Address)
+}
 
 // askDoctors returns what is wrong. The first findings of all machines come before the second ones.
 func (o *Operator) askDoctors() (wrong []Finding, err error) {
@@ -116,6 +150,9 @@ func askDoctor(h *Host) (wrong []Finding, err error) {
 		if f.Wrong {
 			f.at = h
 			wrong = append(wrong, f)
+		} else if f.Code == advice.Inventory.Code() {
+			// Its result may be a finding.
+			err = cmp.Or(err, errors.New(f.What))
 		}
 	}
 	return wrong, err
@@ -123,14 +160,18 @@ func askDoctor(h *Host) (wrong []Finding, err error) {
 
 // follow takes the next alternative of a finding, and waits for the advice to change.
 func (o *Operator) follow(f Finding) error {
-	alternatives := f.alternatives()
-	if len(alternatives) == 0 {
+	steps := o.choose(f)
+	if len(steps) == 0 {
 		return fmt.Errorf("it has no step: %s", f.What)
 	}
 	o.Scene.log("%s says %s: %s", f.at.Name, f.Code, f.What)
 	o.Followed = append(o.Followed, f.Code)
-	steps := alternatives[o.attempts[f.key()]%len(alternatives)]
-	o.attempts[f.key()]++
+	if o.attempts[f.key()] == nil {
+		o.attempts[f.key()] = map[string]int{}
+	}
+	o.attempts[f.key()][identify(steps)]++
+	// A write is acknowledged before its last copy, so on a busy machine some new block is always at risk.
+	o.Scene.writersRest.Store(steps[0].Action == "wait")
 	for _, step := range steps {
 		err := o.Scene.perform(f.at, step)
 		o.Scene.log("  %s %s %s%s %s %v (%s): %v", step.Action, step.Host, step.Path, step.Address, step.Command, step.ServerFlags, step.Text, err)
@@ -146,10 +187,10 @@ func (o *Operator) follow(f Finding) error {
 	}
 	begun := time.Now()
 	return o.Scene.Await("the effect", func() error {
-		wrong, _ := askDoctor(f.at)
-		isSame := func(now Finding) bool { return now.key() == f.key() && len(now.Steps) == len(f.Steps) }
+		sleep.For(o.Scene.ctx, doctorPause)
+		wrong, err := askDoctor(f.at)
 		switch {
-		case !slices.ContainsFunc(wrong, isSame):
+		case !slices.ContainsFunc(wrong, func(now Finding) bool { return now.key() == f.key() }) && (len(wrong) > 0 || err == nil):
 			delete(o.attempts, f.key())
 		case time.Since(begun) < patience:
 			return errors.New("the finding stays")

@@ -67,6 +67,7 @@ var someIncidents = []incident{
 	after(codedDisks, LiveCopy),
 	after(ThreeMachines, Renamed),
 	after(ThreeMachines, Firewall),
+	after(withSSD, BlocksRolledBack).leadingTo(advice.BlocksLost),
 	after(TwoDisks, DiskDestroyed),
 	after(threeDisks, DiskDestroyed),
 	after(threeDisks, DamagedVotes),
@@ -88,7 +89,7 @@ func drawIncident(r *rand.Rand) incident {
 	mendable := []Accident{LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk, Stopped}
 	final := []Accident{Renamed}
 	if l.HasSSD {
-		final = append(final, SSDRolledBack, SSDDestroyed)
+		final = append(final, BlocksRolledBack, SSDRolledBack, SSDDestroyed)
 	} else {
 		final = slices.Concat(final, []Accident{DamagedLog, DamagedVotes, DamagedTable}, DamagedOthers)
 	}
@@ -142,7 +143,8 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 			in, seed := choose(i)
 			name := fmt.Sprint(in.name(), "/seed", seed)
 			t.Run(name, func(t *testing.T) {
-				site := NewSite(t, Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true})
+				hangs := slices.ContainsFunc(in.accidents, func(a Accident) bool { return a.Name == HungDisk.Name })
+				site := NewSite(t, Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true, WithoutHangs: !hangs})
 				o := &Operator{Scene: &Scene{Site: site, Random: rand.New(rand.NewPCG(seed, 1))}}
 				defer func() {
 					closeSite(t, site, t.Failed())

@@ -1,6 +1,7 @@
 package partial
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -103,7 +104,10 @@ func (s *Scene) perform(h *Host, step Step) error {
 	}
 	switch step.Action {
 	case "run":
-		return s.paste(h, step.Command)
+		_, err := s.paste(h, step.Command)
+		return err
+	case "store-again":
+		return s.storeAgain(h, step.Command)
 	case checkDisk, freeSpace, openLink, fixDNS, setClock:
 		return s.endCause(h, step)
 	case "insert-disk":
@@ -158,8 +162,30 @@ func (s *Scene) insertDisk(h *Host, path string) error {
 	return drives[i].Replace(driveSize)
 }
 
+// storeAgain uploads the objects that a command lists. It fails for one that the store should have kept.
+func (s *Scene) storeAgain(h *Host, command string) error {
+	out, err := s.paste(h, command+" -o json")
+	if err != nil {
+		return err
+	}
+	var objects []struct{ Bucket, Name string }
+	if err := json.Unmarshal(out, &objects); err != nil {
+		return err
+	}
+	kept := s.Ledger.NamesSince(0)
+	for _, o := range objects {
+		if o.Bucket != Bucket || slices.Contains(kept, o.Name) {
+			return fmt.Errorf("%s/%s is lost", o.Bucket, o.Name)
+		}
+		if err := s.Await("an upload", func() error { return s.Ledger.Put(s.ctx, h.S3, o.Name, blockSize) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // paste runs a printed command. It may refuse, but it must be a complete command.
-func (s *Scene) paste(h *Host, command string) error {
+func (s *Scene) paste(h *Host, command string) ([]byte, error) {
 	const usageError, notFound = 2, 127
 	limit := fmt.Sprint(wait.Limit.Seconds())
 	words := append(h.Port.EnterCommand(), "timeout", limit, "sh", "-c", `PATH="$0:$PATH"; `+command, filepath.Dir(h.Binary))
@@ -170,9 +196,9 @@ func (s *Scene) paste(h *Host, command string) error {
 	switch code := cmd.ProcessState.ExitCode(); {
 	case err == nil:
 		s.log("  %.1000s", out)
-		return nil
+		return out, nil
 	case code == usageError || code == notFound:
-		return fmt.Errorf("%s: %w: %s", command, err, out)
+		return nil, fmt.Errorf("%s: %w: %s", command, err, out)
 	}
-	return fmt.Errorf("%w: %w: %.1000s", errImpossible, err, out)
+	return nil, fmt.Errorf("%w: %w: %.3000s", errImpossible, err, out)
 }

@@ -56,6 +56,8 @@ type Config struct {
 	Limit time.Duration
 	// WithoutClients leaves the requests to the caller.
 	WithoutClients bool
+	// WithoutHangs saves CPU, with drives that cannot hang.
+	WithoutHangs bool
 }
 
 // Site is a cluster with its clients. Its methods return errors, so that the subtests of one test can use it in turn.
