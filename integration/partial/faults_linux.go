@@ -97,7 +97,7 @@ type strike = func(s *Site, p Part) (end func() error, err error)
 func breakDisk(fail func(*machines.Drive) error) strike {
 	return func(s *Site, p Part) (func() error, error) {
 		return func() error {
-			if len(p.Host.Drives) == 1 {
+			if len(p.Host.Drives) == 1 && p.Host.isOn {
 				// It may serve reads from its only disk.
 				p.Host.SwitchOff()
 				defer p.Host.SwitchOn()

@@ -48,7 +48,7 @@ func (in incident) name() string {
 	if in.layout.Code != "" {
 		layout += "-coded"
 	}
-	return layout + "/" + strings.Join(names, ",")
+	return layout + "/" + strings.Join(names, "-and-") // it is in the paths, and --metadata-dir splits at commas
 }
 
 func after(l Layout, accidents ...Accident) incident {

@@ -318,14 +318,20 @@ func (j *judge) judgeClocks() {
 		return
 	}
 	all := slices.SortedFunc(slices.Values(j.Clocks), func(a, b Clock) int { return int(a.Ahead/time.Millisecond - b.Ahead/time.Millisecond) })
-	middle := all[len(all)/2].Ahead
+	middle := all[len(all)/2]
 	for _, c := range j.Clocks {
-		off, way := c.Ahead-middle, "ahead of"
+		off, way := c.Ahead-middle.Ahead, "ahead of"
 		if off < 0 {
 			off, way = -off, "behind"
 		}
 		if off > MaxClockDifference {
-			j.add(advice.ClockWrong, c.Server, steps{j.setClock(c)}, "the clock of %s is %s %s the others", c.Server, off.Round(time.Second), way)
+			next := steps{j.setClock(c)}
+			// The majority may be the servers of one machine.
+			if other := j.setClock(middle); other.Host != next[0].Host {
+				other.Text = "if that one is right, " + other.Text
+				next = append(next, other.Else())
+			}
+			j.add(advice.ClockWrong, c.Server, next, "the clock of %s is %s %s the others", c.Server, off.Round(time.Second), way)
 		}
 	}
 }

@@ -177,6 +177,9 @@ func TestList(t *testing.T) {
 		{"clock-wrong", func(f *Facts) { f.Clocks[2].Ahead = time.Hour + 2*time.Second }, warning, "the clock of c is 1h0m0s ahead of", "NTP"},
 		{"clock-wrong", func(f *Facts) { f.Clocks[1].Ahead, f.Clocks[2].Ahead = time.Minute, time.Minute }, warning, "the clock of a is 1m0s behind", "NTP"},
 		{"clock-wrong", func(f *Facts) { f.Clocks = []Clock{{"a", 0}, {"b", -time.Minute}} }, warning, "the clocks of a and b differ by 1m0s", "NTP"},
+		{"clock-wrong", func(f *Facts) {
+			f.Clocks = []Clock{{"a (big:1)", 0}, {"b (big:2)", 0}, {"c (small:1)", -time.Hour}}
+		}, warning, "(small:1) is 1h0m0s behind", "if that one is right, set the clock of big"},
 		{"backup-old", func(f *Facts) { f.Status.LastBackupUnixMs = ago(3 * time.Hour) }, warning, "3 hours old; there should be one every 1 hour", "--into-blocks"},
 		{"backup-old", func(f *Facts) {
 			f.Status.LastBackupUnixMs, f.BackupEvery = ago(73*time.Hour), 36*time.Hour

@@ -116,6 +116,18 @@ func TestTheFirstCause(t *testing.T) {
 			with(site(1, 1), fault(1, DamagedMetadata), stopped, func(f *Facts) { f.Disks[0].LacksSpace = true }),
 			strings.Replace(rebuild, "stop-server", "free-space stop-server", 1),
 		},
+		"renamed, and the start hangs": {
+			with(site(1, 1), fault(1, Hung), stopped, func(f *Facts) { f.ListenError = "no such host" }),
+			"disk-hung: check-disk start-server | read",
+		},
+		"read-only beside a dead disk": {
+			with(site(1, 2), fault(1, ReadOnly), fault(2, Failing), noLeader),
+			"disk-read-only: stop-server check-disk start-server | read",
+		},
+		"read-only beside other machines": {
+			with(site(3, 1), fault(1, ReadOnly)),
+			"disk-read-only: check-disk | (disk forget /d1) insert-disk",
+		},
 		"renamed": {
 			with(site(3, 1), link(2, UnknownName), link(3, UnknownName), noLeader, func(f *Facts) { f.Host = "new" }),
 			"address-changed: restart-server --join new restart-server --join new | read",

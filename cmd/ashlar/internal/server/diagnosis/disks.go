@@ -85,9 +85,13 @@ func (j *judge) mendDisk(d Disk) []advice.Step {
 		step = advice.CheckDisk("check the cable, the power and the kernel's log; "+d.Path+" is used again when it responds", d.Path)
 	case ReadOnly:
 		how := "unmount " + d.Path + ", check its file system, and mount it writable"
-		if j.IsRunning && !j.hasOtherDataDisk([]Disk{d}) && len(j.Peers) == 0 {
-			how = "copy your data off while the store serves reads; then stop the server, " + how + ", and start the server"
-		} else if j.IsRunning {
+		if j.IsRunning && j.staysOpenForReads(d) {
+			return []advice.Step{
+				advice.StopServer("copy your data off while the store serves reads; then stop the server"),
+				advice.CheckDisk(how, d.Path), advice.StartServer("start the server"),
+			}
+		}
+		if j.IsRunning {
 			how += "; that needs no restart"
 		}
 		step = advice.CheckDisk(how, d.Path)
@@ -109,6 +113,14 @@ func (j *judge) mendDisk(d Disk) []advice.Step {
 		return []advice.Step{step, advice.StartServer("start the server, unless it runs")}
 	}
 	return []advice.Step{step}
+}
+
+// staysOpenForReads reports whether a read-only disk cannot be unmounted, because no other disk or machine does its work.
+func (j *judge) staysOpenForReads(d Disk) bool {
+	hasLastBlocks := !d.MetadataOnly && !j.hasOtherDataDisk(filter(j.Disks, Disk.IsFaulty))
+	hasLastMetadata := d.HasMetadata && !slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata)
+	othersServe := len(j.Peers) > 0 && !j.takesQuorum(membersOf(j.Disks)) && j.countUnreadable() == 0
+	return (hasLastBlocks || hasLastMetadata) && !othersServe
 }
 
 // replaceDisk returns the alternative to mendDisk.

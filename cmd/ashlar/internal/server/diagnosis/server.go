@@ -9,7 +9,8 @@ import (
 )
 
 func (j *judge) judgeOwnAddress() {
-	if j.ListenError == "" {
+	// A server whose start waits for a disk has not recorded its present address yet.
+	if j.ListenError == "" || slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.Fault == Hung }) {
 		return
 	}
 	kind := advice.NameUnresolved
