@@ -64,6 +64,8 @@ func repeatArguments(cmd *cobra.Command, folders []string) []string {
 			words = append(words, "--"+f.Name, strings.Join(values, ","))
 		case f.Value.String():
 			words = append(words, "--"+f.Name)
+		default:
+			words = append(words, "--"+f.Name+"="+strings.Join(values, ","))
 		}
 	})
 	return words
