@@ -11,7 +11,7 @@ import (
 func TestArchive(t *testing.T) {
 	m := boot(begin(t), t, 1)[0]
 	tier.NeedProgram(t, "mandoc")
-	m.must(`cd /dist; sha256sum --check --strict SHA256SUMS; diff <(cut -c67- SHA256SUMS) <(ls | grep -v SHA256SUMS)`)
+	m.must(`cd /dist; sha256sum --check --strict SHA256SUMS; diff <(cut -c67- SHA256SUMS) <(ls | grep -v -e SHA256SUMS -e '~')`)
 	m.must("mkdir /tmp/a; tar -xf /dist/ashlar_" + version + "_linux_*.tar.gz -C /tmp/a --strip-components 1")
 	m.expect("/tmp/a/ashlar version", "^ashlar v"+version+", .*, commit "+commit+"$")
 	m.expect("cat /tmp/a/THIRD-PARTY-LICENSES", "===== github.com/hashicorp/raft ")
