@@ -13,8 +13,14 @@ defaults:
     shell: bash
 
 jobs:
-  build:
+  check:
     if: github.actor == (vars.RELEASE_OWNER || github.repository_owner)
+    permissions:
+      contents: read
+    uses: ./.github/workflows/check.yml
+
+  build:
+    needs: check
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
