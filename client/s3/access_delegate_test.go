@@ -131,7 +131,8 @@ func TestGatewayGrant(t *testing.T) {
 	for name, part := range inorder.Of(map[string]func(*testing.T, *granted){
 		"ServesEverything": testServesEverything, "DoesNothingElse": testDoesNothingElse, "Tickets": testTickets, "EndOfSecret": testEndOfSecret,
 		"PolicyOperations": testPolicyOperations, "MissingOrForbidden": testMissingOrForbidden, "NoResponseForOthers": testNoResponseForOthers,
-		"Facts": testFacts, "FactsOfUploads": testFactsOfUploads, "OwnersOfKeys": testOwnersOfKeys, "Vouching": testVouching,
+		"ListingOnlyVersions": testListingOnlyVersions,
+		"Facts":               testFacts, "FactsOfUploads": testFactsOfUploads, "OwnersOfKeys": testOwnersOfKeys, "Vouching": testVouching,
 		"NotAdopted": testNotAdopted, "Renewal": testRenewal, "NoComplaintToStrangers": testNoComplaintToStrangers, "WriteOnly": testWriteOnly,
 		"RightsToLocks": testRightsToLocks, "RequiredConditions": testRequiredConditions, "RefusedDeletes": testRefusedDeletes,
 	}) {
@@ -390,6 +391,19 @@ func testPolicyOperations(t *testing.T, g *granted) {
 
 	g.must(204, "DELETE", "/site?policy", "")
 	g.responses(g.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
+}
+
+// testListingOnlyVersions: the action is enough in a bucket that never had versioning, too.
+func testListingOnlyVersions(_ *testing.T, g *granted) {
+	for _, path := range []string{"/unversioned", "/unversioned/a", "/unversioned/b"} {
+		g.must(200, "PUT", path, "")
+	}
+	bob := g.as(g.newKey("bob", everything))
+	bob.has(bob.must(403, "GET", "/unversioned?versions", ""), "s3:ListBucketVersions")
+	g.setPolicy("unversioned", `{"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucketVersions", "Resource": "BUCKET"}`)
+	bob.has(bob.must(200, "GET", "/unversioned?versions&max-keys=1", ""), "<Key>a</Key>", "<VersionId>null</VersionId>", "<IsTruncated>true<")
+	bob.has(bob.must(200, "GET", "/unversioned?versions&max-keys=1&key-marker=a&version-id-marker=null", ""), "<Key>b</Key>")
+	bob.must(403, "GET", "/unversioned", "")
 }
 
 // testMissingOrForbidden: only who may list a name learns that it is missing.

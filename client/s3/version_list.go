@@ -107,7 +107,11 @@ func (q *request) listVersionPage(l listQuery, after, afterID string) (page []cl
 			e.VersionID = protocol.NullVersionID
 			page = append(page, client.VersionEntry{Entry: e, Latest: true})
 		}
-		return page, more, err
+		// The caller may be allowed to list only versions.
+		if protocol.KindOf(err) != protocol.Unauthorized {
+			return page, more, err
+		}
+		afterID = ""
 	}
 	if after == "" && afterID != "" {
 		return nil, false, refuse("InvalidArgument", "version-id-marker needs key-marker")
