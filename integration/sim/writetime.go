@@ -151,6 +151,10 @@ func (j *job) sendStripe(then func()) {
 	if w.shape.stripes.zoned && w.chance(0.1) && w.leader() != nil {
 		w.leader().mergeZones()
 	}
+	if w.opt.Seed%7 == 4 && w.shape.stripes.mixed && b.slip == slipNone && w.chance(0.5) {
+		b.slip = slipFormUnread
+		b.leaveOrphans(w, k, j.at)
+	}
 	if b.slip != slipOldParity {
 		j.sendPieces(0, all, func() { j.sendPieces(0, all, finish) })
 		return
@@ -161,6 +165,16 @@ func (j *job) sendStripe(then func()) {
 			j.sendPieces(0, k, finish)
 		}))
 	})
+}
+
+// leaveOrphans stores the data blocks on their nodes in random encodings, as a crashed client would have. By chance
+// alone, that meets a gateway which ignores the form less than once in a hundred seeds.
+func (b *stripeWrite) leaveOrphans(w *world, k int, at protocol.Version) {
+	for position, i := range b.blocks[:k] {
+		if n, frames := w.facts.hostOf(b.nodes[position]), w.drawFrames(i); n != nil && frames != nil {
+			n.putPiece(i, frames, at, b.rawForms)
+		}
+	}
 }
 
 // mayRotSoon corrupts a shard at about the time of the commit, because ordinary faults seldom come before the parity
