@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/internal/awsquery"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/minioseal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -65,10 +66,10 @@ func FuzzBody(f *testing.F) {
 	f.Add([]byte(`{"secretKey":"password","status":"enabled"}`))
 	f.Add([]byte(`{"policies":["readwrite"],"user":"app"}`))
 	f.Add([]byte(`{"expiration":"1971-01-01T00:00:00Z","policy":{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}}`))
-	for _, size := range []int{0, headerSize + tagSize, chunkSize, chunkSize + 1} {
+	for _, size := range []int{0, headerSize + tagSize, minioseal.ChunkSize, minioseal.ChunkSize + 1} {
 		f.Add(make([]byte, size))
 	}
-	k := &bodyKey{make([]byte, saltSize), draw.Bytes(keySize)}
+	k := &bodyKey{make([]byte, saltSize), draw.Bytes(minioseal.KeySize)}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		body, err := k.encrypt(text)
 		if err != nil {
@@ -77,7 +78,7 @@ func FuzzBody(f *testing.F) {
 		if plain, err := k.decrypt(body); err != nil || !bytes.Equal(plain, text) {
 			t.Fatalf("the round trip fails: %v", err)
 		}
-		for _, bad := range [][]byte{text, body[:min(len(body)-1, headerSize+chunkSize+tagSize)], append(body, 0)} {
+		for _, bad := range [][]byte{text, body[:min(len(body)-1, headerSize+minioseal.ChunkSize+tagSize)], append(body, 0)} {
 			if _, err := readSalt(bad); err != nil {
 				continue
 			}
