@@ -128,6 +128,9 @@ var rooms = []room{
 	{"internal/load", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"internal/miniofolder/miniotest", []string{"integration/otherstores", "integration/wait"}},
+	{"internal/miniofolder", nil},
+	{"internal/minioseal", nil},
 	{"internal/exportaccess", nil},
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
@@ -192,7 +195,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":        {"metaserver/replica"},
 	"github.com/hashicorp/raft-boltdb": {"metaserver/replica"},
 	"github.com/cockroachdb/pebble":    {"metaserver/table"},
-	"github.com/klauspost/reedsolomon": {"internal/parity"},
+	"github.com/klauspost/reedsolomon": {"internal/parity", "internal/miniofolder"},
 	"github.com/coreos/go-oidc":        {"metaserver/internal/oidc"},
 	"github.com/go-jose/go-jose":       {"metaserver/internal/oidc", "internal/oidctest"},
 	"golang.org/x/oauth2":              {"metaserver/internal/oidc", "internal/oidctest"},
@@ -204,7 +207,7 @@ var owners = map[string][]string{
 var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded"}
 
 // testHelpers may be imported only by tests and by each other.
-var testHelpers = []string{"integration", "internal/oidctest", "internal/tier", "cmd/ashlar/internal/console/consoletest"}
+var testHelpers = []string{"integration", "internal/miniofolder/miniotest", "internal/oidctest", "internal/tier", "cmd/ashlar/internal/console/consoletest"}
 
 // CheckArrows finds imports that point up or sideways, folders that are not in rooms, and
 // libraries used outside their owner. Tests may also import the top layer and the other

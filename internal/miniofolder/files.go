@@ -1,0 +1,80 @@
+package miniofolder
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG)
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// openFile treats all but regular files as absent: a folder can be named xl.meta, and a pipe would block.
+func openFile(path string) (*os.File, int64, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, 0, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+	}
+	f, err := os.Open(path)
+	return f, info.Size(), err
+}
+
+func readDocument(path string) ([]byte, error) {
+	f, size, err := openFile(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if size > maxDocument {
+		return nil, tooLarge(path, maxDocument, "bytes")
+	}
+	return io.ReadAll(io.LimitReader(f, size))
+}
+
+// readFolder iterates over a folder in no order, and follows symbolic links. An absent folder is empty.
+func readFolder(path string) iter.Seq2[fs.DirEntry, error] {
+	const page = 1024
+	return func(yield func(fs.DirEntry, error) bool) {
+		f, err := os.Open(path + string(filepath.Separator))
+		if err == nil {
+			defer f.Close()
+		}
+		for err == nil {
+			var entries []fs.DirEntry
+			entries, err = f.ReadDir(page)
+			for _, entry := range entries {
+				if !yield(followLink(path, entry), nil) {
+					return
+				}
+			}
+		}
+		if !errors.Is(err, io.EOF) && !isAbsent(err) {
+			yield(nil, err)
+		}
+	}
+}
+
+// followLink returns a broken link unchanged.
+func followLink(folder string, entry fs.DirEntry) fs.DirEntry {
+	if entry.Type() != fs.ModeSymlink {
+		return entry
+	}
+	info, err := os.Stat(filepath.Join(folder, entry.Name()))
+	if err != nil {
+		return entry
+	}
+	return fs.FileInfoToDirEntry(info)
+}

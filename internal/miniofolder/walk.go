@@ -1,0 +1,156 @@
+package miniofolder
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"path/filepath"
+	"strings"
+)
+
+// A step of a walk is a string that sorts in the order of S3's listings: a name, one of these actions, and four bytes for
+// the set that has it. The object "a" and the folder "a/" are separate steps, because "a-b" lies between them.
+const (
+	visitObject = "\x00a"
+	enterFolder = "\x00b"
+	setBytes    = 4
+)
+
+var errStopped = errors.New("the caller has ended the walk")
+
+// Objects iterates over the objects whose names begin with prefix, in byte order. It includes objects below other objects,
+// which MinIO's listing omits. An error ends the iteration; a problem of one object is in its Err.
+func (s *Store) Objects(ctx context.Context, bucket, prefix string) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		w := walk{store: s, ctx: ctx, bucket: bucket, prefix: prefix, yield: yield}
+		err := s.checkBucket(bucket)
+		if err == nil {
+			err = w.enter("", s.sets)
+		}
+		if err == nil {
+			err = s.CheckStopped()
+		}
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(Object{}, err)
+		}
+	}
+}
+
+type walk struct {
+	store          *Store
+	ctx            context.Context
+	bucket, prefix string
+	yield          func(Object, error) bool
+	// dataFolders has the folders with the parts of the last object. Not entering them saves seeks.
+	dataFolders map[string]bool
+}
+
+// enter walks a folder, whose name is empty or ends in a slash.
+func (w *walk) enter(folder string, sets []set) error {
+	if len(folder) > maxName {
+		return tooLarge(fmt.Sprintf("the name %.100q", folder), maxName, "bytes")
+	}
+	steps := sorter{tempDir: w.store.config.TempDir, batchSize: maxBatch}
+	defer steps.close()
+	for i, drives := range sets {
+		suffix := string(binary.BigEndian.AppendUint32(nil, uint32(i)))
+		err := drives.list(w.ctx, filepath.Join(w.bucket, folder), func(entry fs.DirEntry) {
+			w.plan(folder, entry, func(step string) { steps.add(step + suffix) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	var pending string
+	var holders []set
+	for text := range steps.sorted() {
+		step, index := text[:len(text)-setBytes], text[len(text)-setBytes:]
+		if step != pending && holders != nil {
+			if err := w.take(folder+pending, holders); err != nil {
+				return err
+			}
+			holders = nil
+		}
+		pending = step
+		holders = append(holders, sets[binary.BigEndian.Uint32([]byte(index))])
+	}
+	if steps.err != nil {
+		return fmt.Errorf("sorting the large folder %q needs a temporary file: %w; make space there, or set TMPDIR", w.bucket+"/"+folder, steps.err)
+	}
+	if holders == nil {
+		return nil
+	}
+	return w.take(folder+pending, holders)
+}
+
+// list calls use for the entries of a folder on each drive. It fails if too few drives can be read to see every name.
+func (s set) list(ctx context.Context, path string, use func(fs.DirEntry)) error {
+	var lastErr error
+	complete := 0
+drives:
+	for _, d := range s {
+		if d.folder == "" {
+			continue
+		}
+		for entry, err := range readFolder(filepath.Join(d.folder, path)) {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err != nil {
+				lastErr = err
+				continue drives
+			}
+			use(entry)
+		}
+		if d.isComplete() {
+			complete++
+		}
+	}
+	if !s.isEnough(complete) {
+		return asFailure(lastErr)
+	}
+	return nil
+}
+
+func (w *walk) plan(folder string, entry fs.DirEntry, add func(step string)) {
+	name := entry.Name()
+	if w.dataFolders[folder+name] || !w.store.layout.FS && !entry.IsDir() {
+		return
+	}
+	if below := folder + name + "/"; entry.IsDir() && (strings.HasPrefix(below, w.prefix) || strings.HasPrefix(w.prefix, below)) {
+		add(name + "/" + enterFolder)
+	}
+	switch stem, isMarker := strings.CutSuffix(name, folderSuffix); {
+	case w.store.layout.FS && entry.IsDir():
+		name += "/"
+	case !w.store.layout.FS && isMarker:
+		name = stem + "/"
+	}
+	if strings.HasPrefix(folder+name, w.prefix) {
+		add(name + visitObject)
+	}
+}
+
+func (w *walk) take(step string, sets []set) error {
+	if err := w.ctx.Err(); err != nil {
+		return err
+	}
+	if folder, enters := strings.CutSuffix(step, enterFolder); enters {
+		return w.enter(folder, sets)
+	}
+	o := w.store.lookUp(w.bucket, strings.TrimSuffix(step, visitObject), sets)
+	if !o.exists() {
+		return nil
+	}
+	w.dataFolders = map[string]bool{}
+	for _, v := range o.Versions {
+		w.dataFolders[o.Name+"/"+v.stored.dataFolder] = v.stored.dataFolder != nullID
+	}
+	if !w.yield(o, nil) {
+		return errStopped
+	}
+	return nil
+}
