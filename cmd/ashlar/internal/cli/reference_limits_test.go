@@ -8,107 +8,150 @@ import (
 	"go/token"
 	"go/types"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"text/template"
+	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// featureLimit names a constant in a package whose other constants do not concern users. The meaning of a limit on bytes
-// begins with "size".
-type featureLimit struct{ folder, name, meaning string }
-
-const browseFolder, exportFolder = "cmd/ashlar/internal/console/browse", "cmd/ashlar/internal/export"
-
-var featureLimits = []struct {
-	title  string
-	limits []featureLimit
-}{
-	{"Identities and tenants", []featureLimit{
-		{"protocol", "MaxLimits", "owners, users and keys that have a quota or a rate limit"},
-		{"protocol", "MaxIdentities", "users, groups, roles, named policies and providers of a cluster"},
-		{"protocol", "MaxIdentitiesOfOwner", "such identities of one owner"},
-		{"protocol", "MaxUserKeys", "access keys of users in a cluster; they do not count for MaxKeys"},
-		{"protocol", "MaxUserKeysOfOwner", "such keys of one owner"},
-		{"protocol", "MaxKeysOfUser", "access keys of one user"},
-		{"protocol", "MaxGroupsOfUser", "groups of one user"},
-		{"protocol", "MaxAttachedPolicies", "attached policies of one user, group or role"},
-		{"protocol", "MaxInlinePolicies", "inline policies of one user, group or role"},
-		{"protocol", "MaxPolicyVersions", "versions of a named policy"},
-		{"protocol", "MaxIdentityTags", "tags of one identity"},
-		{"protocol", "MaxIdentitySize", "size of the documents and tags of one identity"},
-	}},
-	{"Exports", []featureLimit{
-		{"internal/exportrecord", "MaxTargets", "targets whose last export a cluster records"},
-		{"cmd/ashlar/internal/cli/bucket", "maxExportParallel", "largest value of `ashlar export --parallel`"},
-		{exportFolder, "maxMetadataFile", "size of the manifest, and of each other metadata file"},
-		{exportFolder + "/target", "maxPrefix", "size of BUCKET/PREFIX in the URL of an S3 target"},
-		{exportFolder + "/target", "maxKey", "size of a path in an S3 target; a longer one is [mapped](export.md#mapped-names)"},
-		{exportFolder + "/target", "maxPath", "size of a path in a folder; a longer one is mapped"},
-	}},
-	{"Top and trace", []featureLimit{
-		{"internal/load", "MaxLimit", "largest value of `ashlar top --limit`"},
-		{"internal/load", "keptRows", "heaviest rows that a gateway reports for each table and order; the rest may count as `(others)`"},
-		{"internal/load", "maxGateways", "reporting gateways with an operator's rights, and as many others"},
-		{"internal/load", "maxRowsOfKey", "rows in five seconds from the gateways of one key without `admin`; further reports keep one row for each order"},
-		{"internal/load", "maxTraces", "traces that run at once in a cluster"},
-		{"internal/load", "maxFilter", "size of the filters of one trace"},
-		{"internal/load", "maxReportLines", "size of the trace lines in one report of a gateway; more are dropped, with a warning"},
-		{"internal/load", "maxQueued", "size of the lines that the leader queues for one trace; more are dropped, with a warning"},
-	}},
-	{"Console", []featureLimit{
-		{browseFolder, "maxZipEntries", "files and folders in a zip file"},
-		{browseFolder, "maxZipNames", "size of all names in a zip file"},
-		{browseFolder, "maxZips", "zip downloads that run at once in a console"},
-		{browseFolder, "maxOwnZips", "such downloads of one user or key"},
-		{browseFolder, "maxSorted", "objects and subfolders in a sorted folder; a larger folder is listed by name"},
-	}},
-}
-
-func describeFeatureLimits(t *testing.T) string {
-	var b strings.Builder
+// TestLimitsReferenceIsFresh takes each figure from a constant, which the template names as FOLDER.NAME.
+func TestLimitsReferenceIsFresh(t *testing.T) {
 	scopes := map[string]*types.Scope{}
-	for _, section := range featureLimits {
-		fmt.Fprintf(&b, "\n## %s\n\n| name | value | meaning |\n| --- | --- | --- |\n", section.title)
-		for _, l := range section.limits {
-			if scopes[l.folder] == nil {
-				scopes[l.folder] = readConstants(t, l.folder)
-			}
-			c, found := scopes[l.folder].Lookup(l.name).(*types.Const)
-			if !found || c.Val().Kind() != constant.Int {
-				t.Fatalf("%s must have an integer constant %s that needs no import", l.folder, l.name)
-			}
-			value, _ := constant.Int64Val(c.Val())
-			text := humanize.Comma(value)
-			if strings.HasPrefix(l.meaning, "size") {
-				text = formatBytes(value)
-			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", l.name, text, l.meaning)
+	valueOf := func(qualified string) int64 {
+		folder, name, _ := strings.Cut(qualified, ".")
+		if scopes[folder] == nil {
+			scopes[folder] = readConstants(t, folder)
 		}
+		c, found := scopes[folder].Lookup(name).(*types.Const)
+		if !found || c.Val().Kind() != constant.Int {
+			t.Fatalf("%s must have an integer constant %s that needs no import", folder, name)
+		}
+		value, _ := constant.Int64Val(c.Val())
+		return value
 	}
-	return b.String()
+	const blocks = protocol.MaxPagesPerUpload * protocol.MaxBlocksPerPage
+	checkTemplate(t, "limits", template.FuncMap{
+		"count":      func(name string) string { return humanize.Comma(valueOf(name)) },
+		"size":       func(name string) string { return formatBytes(valueOf(name)) },
+		"duration":   func(name string) string { return formatLimit(name, valueOf(name)) },
+		"objectSize": func(blockSize string) string { return fmt.Sprintf("%d TiB", blocks*valueOf(blockSize)>>40) },
+	}, map[string]any{"Blocks": humanize.Comma(blocks), "PresignedDays": s3.MaxShare.Hours() / 24})
 }
 
-// readConstants evaluates the constants of a package. Those that need an import or a type get an unknown value.
-func readConstants(t *testing.T, folder string) *types.Scope {
-	paths, err := filepath.Glob("../../../../" + folder + "/*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestConstantsReferenceIsFresh(t *testing.T) {
+	checkPage(t, "../internals/constants.md", "# Constants\n\n"+
+		"Every metaserver applies each entry of the Raft log, so one huge request could stall all of them. Each request therefore has a limit, and larger work is split. "+
+		"For example, a client sends the block list of a large object in *pages* of `MaxBlocksPerPage` blocks, and each page is one log entry.\n\n"+
+		"This page has these Go constants with their comments. A *row* is one key and its value in the metadata; the [glossary](../concepts/glossary.md) explains further terms. "+
+		"[Limits](../reference/limits.md) has what follows for users.\n\n"+
+		"Unless its comment says otherwise, a request that exceeds a limit gets an error of the kind `too-large`, `limit-exceeded`, `busy` or `invalid-argument`.\n"+
+		"\n## Protocol\n\n"+tableOfLimits(t, "protocol/limits.go")+
+		"\n## Erasure codes\n\n"+tableOfLimits(t, "protocol/code.go", "protocol/limits.go")+
+		"\n## Change feeds\n\n"+tableOfLimits(t, "protocol/feed.go")+
+		"\n## Webhooks\n\n"+tableOfLimits(t, "protocol/webhook.go")+
+		"\n## Admin port\n\n"+tableOfLimits(t, "metaserver/api/admin/limits.go"))
+}
+
+// tableOfLimits lists the constants in a file. They may use those in the files of uses, but no import.
+func tableOfLimits(t *testing.T, path string, uses ...string) string {
+	t.Helper()
 	set := token.NewFileSet()
 	var files []*ast.File
-	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
-		file, err := parser.ParseFile(set, path, nil, 0)
+	for _, path := range append([]string{path}, uses...) {
+		file, err := parser.ParseFile(set, "../../../../"+path, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
 		file.Decls = slices.DeleteFunc(file.Decls, func(d ast.Decl) bool {
 			group, ok := d.(*ast.GenDecl)
-			return !ok || group.Tok != token.CONST
+			return !ok || group.Tok != token.CONST || !group.Lparen.IsValid()
 		})
 		files = append(files, file)
 	}
+	pkg, err := new(types.Config).Check("limits", set, files, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b strings.Builder
+	b.WriteString("From `" + path + "`:\n\n| name | value | meaning |\n| --- | --- | --- |\n")
+	for _, d := range files[0].Decls {
+		for _, spec := range d.(*ast.GenDecl).Specs {
+			v := spec.(*ast.ValueSpec)
+			name, words := v.Names[0].Name, "See above."
+			if v.Doc != nil {
+				words = strings.Join(strings.Fields(v.Doc.Text()), " ")
+			}
+			value, exact := constant.Int64Val(constant.ToInt(pkg.Scope().Lookup(name).(*types.Const).Val()))
+			if !exact {
+				t.Fatalf("%s is no integer", name)
+			}
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, formatLimit(name, value), words)
+		}
+	}
+	return b.String()
+}
+
+var countsBytes = regexp.MustCompile(`(Size|Bytes|Length|Metadata|Labels|ZstdWindow|MetaRequest|MetaAnswer|Body|CertificateName|ReaderName|Webhook(Name|URL|Token|CA))(Level\d)?$`)
+
+// formatLimit writes a limit exactly, in the unit that its name implies.
+func formatLimit(name string, value int64) string {
+	const day, year = 24 * 3600 * 1000, 365 * 24 * 3600 * 1000
+	switch {
+	case strings.HasSuffix(name, "Ms") && value > year:
+		return fmt.Sprintf("%d years", value/year)
+	case strings.HasSuffix(name, "Ms") && value%day == 0:
+		return fmt.Sprintf("%d days", value/day)
+	case strings.HasSuffix(name, "Ms"):
+		return (time.Duration(value) * time.Millisecond).String()
+	case !countsBytes.MatchString(name):
+		return humanize.Comma(value)
+	}
+	return formatBytes(value)
+}
+
+func formatBytes(value int64) string {
+	switch {
+	case value%(1<<20) == 0:
+		return humanize.Comma(value>>20) + " MiB"
+	case value%(1<<10) == 0:
+		return humanize.Comma(value>>10) + " KiB"
+	}
+	return humanize.Comma(value) + " bytes"
+}
+
+// readConstants evaluates the constants of a package. Those that need an import or a type get an unknown value.
+func readConstants(t *testing.T, folder string) *types.Scope {
+	set := token.NewFileSet()
+	files := parsePackage(t, set, folder)
+	for _, file := range files {
+		file.Decls = slices.DeleteFunc(file.Decls, func(d ast.Decl) bool {
+			group, ok := d.(*ast.GenDecl)
+			return !ok || group.Tok != token.CONST
+		})
+	}
 	pkg, _ := (&types.Config{Error: func(error) {}}).Check(folder, set, files, nil)
 	return pkg.Scope()
+}
+
+// parsePackage parses the files in a folder of the repository, except its tests.
+func parsePackage(t *testing.T, set *token.FileSet, folder string) (files []*ast.File) {
+	paths, err := filepath.Glob(filepath.Join("../../../..", folder, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
+		file, err := parser.ParseFile(set, path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	return files
 }
