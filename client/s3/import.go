@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -57,6 +59,8 @@ type Import struct {
 	// problem, which `ashlar doctor` also shows. It cross-checks the source's listing against two other listings, and
 	// against a request for each name.
 	Verify bool
+	// HoldLifecycle leaves out the lifecycle rules, so that nothing expires yet. OnlySettings leaves out the objects.
+	HoldLifecycle, OnlySettings bool
 	// Progress receives a bucket's running totals, and Problem each item that is not imported. Both may be nil. They
 	// are never called concurrently.
 	Progress func(ImportProgress)
@@ -72,6 +76,20 @@ type ImportSource struct {
 	Token, Region string
 	TLS           *tls.Config
 	Backoff       time.Duration
+	// MinIO, if set, is read in place of a running store.
+	MinIO *MinIOFolders
+}
+
+// MinIOFolders is the data of a stopped MinIO. An import never writes to it.
+type MinIOFolders struct {
+	// Folders are all drives of all pools, in any order.
+	Folders []string
+	// KMSKey is the value of MINIO_KMS_SECRET_KEY, if MinIO had one.
+	KMSKey string
+	// RootUser and RootPassword are needed for releases until 2021, which encrypt their configuration with them.
+	RootUser, RootPassword string
+	// TempDir is where the names of very large folders are sorted; empty means the system's temporary folder.
+	TempDir string
 }
 
 // ImportPlace is a bucket of the source, or a part of it.
@@ -96,6 +114,12 @@ type ImportProgress struct {
 	Deleted int64 `json:"deleted"`
 	// Problems counts the calls of Import.Problem that are no warnings.
 	Problems int64 `json:"problems"`
+	// PresentBytes is the size of the versions in Present. ReadBytes counts what was read in order to copy it, and also
+	// grows during a large object.
+	PresentBytes int64 `json:"-"`
+	ReadBytes    int64 `json:"-"`
+	// FromMinIO means that the source is known to be MinIO.
+	FromMinIO bool `json:"-"`
 	// Done is set in the last call for a bucket.
 	Done bool `json:"-"`
 }
@@ -109,15 +133,20 @@ type ImportProblem struct {
 	What      string `json:"problem"`
 	// Warning means that neither data nor its protection is known to be missing.
 	Warning bool `json:"warning,omitempty"`
+	// LacksData means that a version or a bucket may be missing or wrong, and not only a setting, a tag or a header.
+	LacksData bool `json:"-"`
+	// OfCluster means that this cluster has failed, for example because it is full. It is set only for MinIOFolders.
+	OfCluster bool `json:"-"`
 }
 
 // Run imports the given buckets or prefixes, or all buckets of the source if none are given. A failure in one bucket is
-// reported to Problem and does not stop the others. Run returns an error only if it cannot start, or if ctx is done.
+// reported to Problem and does not stop the others. Run returns an error only if it cannot start, if ctx is done, or if
+// MinIO was started on its folders meanwhile.
 func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if m.Parallel = cmp.Or(m.Parallel, DefaultImportParallel); m.Parallel < 1 || m.Parallel > MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "an import must copy 1 to %d objects in parallel, not %d", MaxImportParallel, m.Parallel)
 	}
-	store, err := m.Source.open()
+	store, err := m.Source.open(ctx)
 	if err != nil {
 		return err
 	}
@@ -141,12 +170,14 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if places, err = placesOrAll(ctx, store, places); err != nil {
 		return err
 	}
-	usage := sync.OnceValue(func() remote.Usage { return store.Usage(ctx) })
+	online, _ := store.(*remote.Store)
+	usage := sync.OnceValue(func() remote.Usage { return online.Usage(ctx) })
+	advice := m.findGatewayAdvice(ctx)
 	limit := bwlimit.New(m.BytesPerSecond)
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
 		b := &bucketImport{
-			Import: m, place: place, store: store, limit: limit, usage: usage, webhooks: webhooks,
+			Import: m, place: place, store: store, online: online, advice: advice, limit: limit, usage: usage, webhooks: webhooks,
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
 		}
 		b.clusterEncrypts, b.previewed = status.GetEncryptionRequired(), map[*carry.BucketProperty][]byte{}
@@ -154,12 +185,15 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
-			b.fail(remote.Version{}, "the bucket is not complete: %s", explainImport(err))
+			b.failWith(remote.Version{}, "the bucket is not complete: ", err)
 		}
 		if err := b.end(ctx, err == nil); err != nil {
-			b.fail(remote.Version{}, "the end of its import is not recorded: %s", explainImport(err))
+			b.failWith(remote.Version{}, "the end of its import is not recorded: ", err)
 		}
-		b.count(func(p *ImportProgress) { p.Done = true })
+		b.count(func(p *ImportProgress) { p.Done, p.FromMinIO = true, store.IsMinIO() })
+	}
+	if folders, ok := store.(remote.Folders); ok {
+		return folders.Store.CheckStopped()
 	}
 	return nil
 }
@@ -168,11 +202,19 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 type bucketImport struct {
 	Import
 	place ImportPlace
-	store *remote.Store
-	limit *bwlimit.Limiter
-	usage func() remote.Usage
-	// names counts the names that the source has listed.
-	names atomic.Int64
+	store remote.Source
+	// online is store if that is a running server, whose listings may omit objects, and otherwise nil.
+	online *remote.Store
+	advice *gatewayAdvice
+	limit  *bwlimit.Limiter
+	usage  func() remote.Usage
+	// names counts the names that the source has listed, and goneNames the imported ones that it has deleted.
+	names, goneNames atomic.Int64
+	// unchanged counts the versions whose tags and lock the listing shows unchanged. doubtsListing is set once the source
+	// has refused a request for those.
+	unchanged     atomic.Int64
+	doubtsListing atomic.Bool
+	readBytes     atomic.Int64
 	// webhooks has the names that are registered in this cluster.
 	webhooks map[string]bool
 	// clusterEncrypts means that this cluster requires encryption at rest.
@@ -228,12 +270,15 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err := b.bringSettings(ctx, settings, false); err != nil {
 		return err
 	}
+	if b.OnlySettings {
+		return b.bringSettings(ctx, settings, true)
+	}
 	if err := b.bringObjects(ctx); err != nil {
 		return err
 	}
 	b.compareCount()
 	b.previewQuota(ctx)
-	if b.Verify {
+	if b.Verify && b.online != nil {
 		before := b.record.Problems
 		err := b.crossCheck(ctx)
 		if b.record.OfVerify = b.record.OfVerify || b.record.Problems > before; err != nil {
@@ -246,6 +291,7 @@ func (b *bucketImport) run(ctx context.Context) error {
 func (b *bucketImport) count(change func(*ImportProgress)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.progress.ReadBytes = b.readBytes.Load()
 	if change(&b.progress); b.Progress != nil {
 		b.Progress(b.progress)
 	}
@@ -254,6 +300,27 @@ func (b *bucketImport) count(change func(*ImportProgress)) {
 // fail reports a problem of a version, or of the bucket if v is zero.
 func (b *bucketImport) fail(v remote.Version, format string, args ...any) {
 	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: fmt.Sprintf(format, args...)})
+}
+
+// lose reports a version that is not here.
+func (b *bucketImport) lose(v remote.Version, format string, args ...any) {
+	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: fmt.Sprintf(format, args...), LacksData: true})
+}
+
+// failWith reports the error that has stopped a version, or the bucket if v is zero.
+func (b *bucketImport) failWith(v remote.Version, prefix string, err error) {
+	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: prefix + explainImport(err), LacksData: true, OfCluster: b.isOfCluster(err)})
+}
+
+// isOfCluster tells a failure of this cluster from a fault in MinIO's folders, and from the refusal of one item.
+func (b *bucketImport) isOfCluster(err error) bool {
+	if b.online != nil || remote.IsUnreadable(err) {
+		return false
+	}
+	refusals := []protocol.Kind{protocol.InvalidArgument, protocol.TooLarge, protocol.PreconditionFailed, protocol.Conflict, protocol.Locked}
+	e, isTyped := errors.AsType[*protocol.Error](err)
+	return retry.IsTemporary(err) || errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
+		isTyped && b.writes() && !slices.Contains(refusals, e.Kind)
 }
 
 // warn reports a warning about the bucket, only once.

@@ -68,7 +68,7 @@ func (b *bucketImport) end(ctx context.Context, isThrough bool) error {
 	// Only a Verify run without any problem clears earlier Verify problems, because an object with one problem gets no
 	// further checks.
 	passedVerify := b.Verify && r.Problems == 0
-	if r.Ended = true; !isThrough || !r.Covers(b.earlier) || b.Quick && b.earlier.OfVersions || b.earlier.OfVerify && !passedVerify {
+	if r.Ended = true; !isThrough || b.OnlySettings || !r.Covers(b.earlier) || b.Quick && b.earlier.OfVersions || b.earlier.OfVerify && !passedVerify {
 		r = r.Join(b.earlier)
 	}
 	return b.storeRecord(ctx, r)

@@ -24,7 +24,7 @@ func (b *bucketImport) previewVersion(ctx context.Context, v remote.Version) err
 	if err != nil {
 		return err
 	}
-	src, err := b.store.Open(ctx, v)
+	src, err := b.store.Download(ctx, v)
 	if err != nil {
 		return explainCustomerKey(err)
 	}

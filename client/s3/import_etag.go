@@ -67,6 +67,8 @@ type contentProof struct {
 	// sum is a checksum of the whole content, or nil.
 	sum  *checksum
 	hash hash.Hash
+	// bySource means that the source's reader verifies the content.
+	bySource bool
 }
 
 func newContentProof(etag string, parts *partTable, sum *checksum) *contentProof {
@@ -115,6 +117,8 @@ func (p *contentProof) holds() bool {
 		return false
 	case p.sum != nil:
 		return base64.StdEncoding.EncodeToString(p.hash.Sum(nil)) == p.sum.value
+	case p.bySource:
+		return true
 	case p.partSums != nil:
 		return joinETags(p.partSums) == p.etag
 	}

@@ -125,7 +125,10 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 }
 
 func (b *bucketImport) listing() remote.Listing {
-	return remote.Listing{Bucket: b.place.Bucket, Prefix: b.place.Prefix, Versions: b.versioning != client.VersioningOff}
+	return remote.Listing{
+		Bucket: b.place.Bucket, Prefix: b.place.Prefix, Versions: b.versioning != client.VersioningOff,
+		Attributes: !b.Quick && !b.Verify && b.before.State != client.BucketAbsent,
+	}
 }
 
 // pairNames calls fn for each object name in the source or the destination, with its versions in both.
@@ -217,6 +220,9 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 			b.leave("more than %d imported names are not in the source's listing, and only those are checked by name; import again", maxNotedNames)
 		}
 		work.start(func(ctx context.Context) error {
+			if len(theirs) > 0 && theirs[0].Err != nil {
+				return b.check(ctx, theirs[0], theirs[0].Err)
+			}
 			if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
 				return err
 			}
@@ -249,8 +255,8 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 	case endsImport(ctx, err):
 		return err
 	}
-	b.fail(v, "%s", explainImport(err))
-	if retry.IsTemporary(err) {
+	b.failWith(v, "", err)
+	if retry.IsTemporary(err) || b.isOfCluster(err) {
 		return err
 	}
 	return nil
@@ -260,7 +266,7 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 // affect other objects too.
 func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	for _, v := range p.present {
-		b.count(func(p *ImportProgress) { p.Present++ })
+		b.count(func(p *ImportProgress) { p.Present, p.PresentBytes = p.Present+1, p.PresentBytes+v.Size })
 		if err := b.check(ctx, v, cmp.Or(b.completePartTable(ctx, v, p.here[v.ID]), b.compareVersion(ctx, v, p.here[v.ID]))); err != nil {
 			return err
 		}
@@ -271,7 +277,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 		}
 	}
 	for _, v := range p.late {
-		b.fail(v, "the version is missing, and newer versions are here already; to import it, delete those by their ids and import again")
+		b.lose(v, "the version is missing, and newer versions are here already; to import it, delete those by their ids and import again")
 	}
 	if err := b.bringMissing(ctx, p); err != nil {
 		return err
@@ -314,11 +320,11 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 		var err error
 		switch {
 		case b.Verify:
-			b.fail(v, "the version is missing here, or has another date, size or ETag")
+			b.lose(v, "the version is missing here, or has another date, size or ETag")
 		case p.conflict && !b.Overwrite:
-			b.fail(v, "an object with this name was written in this cluster; move it away, or import with --overwrite")
+			b.lose(v, "an object with this name was written in this cluster; move it away, or import with --overwrite")
 		case p.replaces && b.otherSource != "" && !b.Overwrite:
-			b.fail(v, "it would replace an object that may be from the bucket's other source (%s); move that away, or import with --overwrite", b.otherSource)
+			b.lose(v, "it would replace an object that may be from the bucket's other source (%s); move that away, or import with --overwrite", b.otherSource)
 		default:
 			err = b.bringVersion(ctx, v)
 		}
@@ -326,7 +332,7 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 			return err
 		}
 		if newer := p.missing[i+1:]; err != nil && !b.SkipFailed && len(newer) > 0 {
-			b.fail(newer[len(newer)-1],
+			b.lose(newer[len(newer)-1],
 				"the version waits for an older version that has failed (%d versions wait); fix that, or import with --ignore-failed", len(newer))
 			break
 		}

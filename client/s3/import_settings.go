@@ -102,7 +102,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	if settings, err = b.readEncryption(ctx); err != nil {
 		return nil, err
 	}
-	b.hasACLs = !b.store.IsMinIO() // MinIO only pretends to have them.
+	b.hasACLs = true
 	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
 		s, told, err := b.readSetting(ctx, p, lock)
 		switch {
@@ -116,6 +116,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 			settings = append(settings, s)
 		}
 	}
+	b.hasACLs = b.hasACLs && !b.store.IsMinIO() // MinIO only pretends to have them.
 	return settings, b.reportLeftBehind(ctx, whole)
 }
 
@@ -226,7 +227,9 @@ func (b *bucketImport) convertPolicy(text []byte) (_ []byte, err error) {
 		if b.lacksBlock {
 			return nil, errors.New("the policy is public, so the public access block must be imported first")
 		}
-		b.warn(remote.Version{}, "its policy is public; that works only through a gateway with --allow-public")
+		if b.advice.allowPublic {
+			b.warn(remote.Version{}, "its policy is public; that works only through a gateway with --allow-public")
+		}
 	}
 	return text, err
 }
@@ -367,10 +370,10 @@ func sortLists(value any) {
 // otherwise those applied before.
 func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		if s.followsObjects(b.before) != afterObjects {
+		if s.followsObjects(b.before) != afterObjects || b.HoldLifecycle && s.BucketProperty == carry.Lifecycle {
 			continue
 		}
-		if err := b.bringSetting(ctx, s); isInterrupted(ctx, err) {
+		if err := b.bringSetting(ctx, s); isInterrupted(ctx, err) || protocol.KindOf(err) == protocol.Full {
 			return err
 		} else if err != nil {
 			b.fail(remote.Version{}, "its %s: not imported: %s", s.Name, explainImport(err))
@@ -389,9 +392,10 @@ func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) erro
 	if err != nil {
 		return err
 	}
-	if s.BucketProperty == carry.CORS && len(s.value) == 0 && len(value) == 0 && b.store.IsMinIO() && !b.Verify {
+	if s.BucketProperty == carry.CORS && len(s.value) == 0 && len(value) == 0 && b.store.IsMinIO() && !b.Verify && b.advice.corsOrigins {
+		b.advice.corsOrigins = false
 		b.warn(remote.Version{},
-			"MinIO allows browser requests from all origins by default, without CORS rules; if web pages use this bucket, start Ashlar with --cors-origins '*', or set rules with PutBucketCors")
+			"MinIO allows browser requests from all origins by default, without CORS rules; if web pages use this or another bucket, start Ashlar with --cors-origins '*', or set rules with PutBucketCors")
 	}
 	there, here, last := s.hash(s.value), s.hash(value), b.memory.Brought[s.Name]
 	if s.BucketProperty == carry.PublicAccessBlock && there == "" && b.store.IsMinIO() {

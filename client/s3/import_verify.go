@@ -111,6 +111,7 @@ func (b *bucketImport) bringUnlistedName(ctx context.Context, name string) error
 	case !found && !newest.Marker && b.otherSource == "" && (b.writes() || !b.Delete):
 		return errors.New("the source does not list it and has deleted it, but it can be read here; delete it by hand")
 	case !found:
+		b.goneNames.Add(1)
 		return nil
 	}
 	b.names.Add(1)
@@ -135,12 +136,13 @@ func (b *bucketImport) bringUnlistedName(ctx context.Context, name string) error
 }
 
 // compareCount warns if the source listed fewer objects than MinIO's usage statistics show. It is only a warning,
-// because objects may have been deleted since MinIO counted them.
+// because objects may have been deleted since MinIO counted them. There is none if this run has seen just as many go.
 func (b *bucketImport) compareCount() {
-	if b.place.Prefix != "" {
+	if b.place.Prefix != "" || b.online == nil {
 		return
 	}
-	if u := b.usage(); u.Buckets[b.place.Bucket].Names > b.names.Load() {
+	u := b.usage()
+	if unlisted := u.Buckets[b.place.Bucket].Names - b.names.Load(); unlisted > 0 && unlisted != b.goneNames.Load() {
 		b.leave("MinIO has counted %d objects at %s, and shows %d now; unless the others were deleted since, it hides them: %s",
 			u.Buckets[b.place.Bucket].Names, u.Counted.UTC().Format(time.RFC3339), b.names.Load(), hiddenByMinIO)
 	}
@@ -170,7 +172,7 @@ func (b *bucketImport) crossCheckBorders(ctx context.Context) error {
 		}
 		p := planName(theirs, ours)
 		for _, v := range slices.Concat(p.late, p.missing) {
-			b.fail(v, "the object is missing here, and the source lists it only with another page size; "+bringByName)
+			b.lose(v, "the object is missing here, and the source lists it only with another page size; "+bringByName)
 		}
 	})
 }
@@ -178,7 +180,7 @@ func (b *bucketImport) crossCheckBorders(ctx context.Context) error {
 func (b *bucketImport) crossCheckFolders(ctx context.Context) (err error) {
 	work := b.newNameGroup(ctx)
 	var v remote.Version
-	for v, err = range b.store.Walk(work.ctx, b.place.Bucket, b.place.Prefix) {
+	for v, err = range b.online.Walk(work.ctx, b.place.Bucket, b.place.Prefix) {
 		if listed := v; err == nil {
 			work.start(func(ctx context.Context) error { return b.check(ctx, listed, b.verifyListed(ctx, listed)) })
 		}

@@ -131,7 +131,7 @@ func (b *bucketImport) putVersion(
 func (b *bucketImport) sendVersion(
 	ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option, sent *sentVersion,
 ) error {
-	src, err := b.store.Open(ctx, v)
+	src, err := b.store.Download(ctx, v)
 	if err != nil {
 		return explainCustomerKey(err)
 	}
@@ -145,7 +145,12 @@ func (b *bucketImport) sendVersion(
 	if parts != nil {
 		table = noteParts(parts, metadata)
 	}
-	proof := newContentProof(v.ETag, parts, storedChecksum(client.Object{UserMetadata: metadata}))
+	etag := v.ETag
+	if b.online == nil { // The reader of MinIO's folders checks every ETag that is made from the content.
+		etag = ""
+	}
+	proof := newContentProof(etag, parts, storedChecksum(client.Object{UserMetadata: metadata}))
+	proof.bySource = src.IsProven
 	opts = append(opts, client.WithContentType(headers.contentType), client.WithSizeHint(v.Size), client.WithFinalMetadata(func() (map[string]string, error) {
 		if proof.fails() && !bytes.Equal(proof.whole.Sum(nil), last) {
 			return nil, errUnproven
@@ -153,8 +158,20 @@ func (b *bucketImport) sendVersion(
 		return metadata, nil
 	}))
 	*sent = sentVersion{proof: proof, metadata: metadata, leftOut: headers.leftOut, partTable: table, isEncrypted: src.Header.Get(encryptionHeader) != ""}
-	_, err = b.Client.Put(ctx, b.place.Into, v.Name, io.TeeReader(b.limit.Reader(ctx, src), proof), opts...)
+	_, err = b.Client.Put(ctx, b.place.Into, v.Name, io.TeeReader(b.limit.Reader(ctx, src), io.MultiWriter(proof, readCounter{b})), opts...)
 	return err
+}
+
+// progressStep is the number of bytes after which an import reports progress within an object.
+const progressStep = 16 << 20
+
+type readCounter struct{ *bucketImport }
+
+func (c readCounter) Write(p []byte) (int, error) {
+	if n := int64(len(p)); c.readBytes.Add(n)%progressStep < n {
+		c.count(func(*ImportProgress) {})
+	}
+	return len(p), nil
 }
 
 // completePartTable imports the separately stored part table that a version refers to, if the table is missing.
@@ -244,12 +261,19 @@ func (b *bucketImport) compareVersion(ctx context.Context, v remote.Version, her
 		b.reportLeftOut(v, here.leftOut, client.Object{})
 		return nil
 	}
-	told, err := b.readTagsAndLock(ctx, v)
+	o, err := b.Client.Stat(ctx, b.place.Into, v.Name, client.WithVersionID(importedID(v)))
 	if err != nil {
 		return err
 	}
-	o, err := b.Client.Stat(ctx, b.place.Into, v.Name, client.WithVersionID(importedID(v)))
+	if b.isListedUnchanged(v, o) {
+		b.reportLeftOut(v, here.leftOut, o)
+		return nil
+	}
+	told, err := b.readTagsAndLock(ctx, v)
 	if err != nil {
+		if remote.IsRefusal(err) {
+			b.doubtsListing.Store(true)
+		}
 		return err
 	}
 	var attributes client.AttributeChange
@@ -309,7 +333,7 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 
 // verifyContent reads an object version from both the source and this cluster, and compares the two.
 func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version, told client.Object) error {
-	theirs, err := b.store.Open(ctx, v)
+	theirs, err := b.store.Download(ctx, v)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -22,7 +23,7 @@ type SourceVersion struct {
 	Name, ID string
 	Size     int64
 
-	store  *remote.Store
+	store  remote.Source
 	listed remote.Version
 }
 
@@ -30,7 +31,7 @@ type SourceVersion struct {
 // buckets. It only reads. If a listing fails, Walk calls failed and continues with the next bucket or prefix. An error
 // from visit stops the walk.
 func (from ImportSource) Walk(ctx context.Context, places []ImportPlace, visit func(SourceVersion) error, failed func(ImportPlace, error)) error {
-	store, err := from.open()
+	store, err := from.open(ctx)
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,9 @@ func (from ImportSource) Walk(ctx context.Context, places []ImportPlace, visit f
 				failed(place, err)
 			}
 			for _, v := range versions {
-				if err := visit(SourceVersion{Place: place, Name: v.Name, ID: v.ID, Size: v.Size, store: store, listed: v}); err != nil {
+				if v.Err != nil {
+					failed(place, fmt.Errorf("%s: %w", protocol.Quote(v.Name), v.Err))
+				} else if err := visit(SourceVersion{Place: place, Name: v.Name, ID: v.ID, Size: v.Size, store: store, listed: v}); err != nil {
 					return err
 				}
 			}
@@ -58,7 +61,7 @@ func (from ImportSource) Walk(ctx context.Context, places []ImportPlace, visit f
 	return context.Cause(ctx)
 }
 
-func hasVersions(ctx context.Context, store *remote.Store, bucket string) (bool, error) {
+func hasVersions(ctx context.Context, store remote.Source, bucket string) (bool, error) {
 	var versioning versioningConfiguration
 	text, err := store.Document(ctx, remote.Version{Bucket: bucket}, "versioning")
 	if err == nil && text != nil {
@@ -75,7 +78,7 @@ func (v SourceVersion) Read(ctx context.Context, use func(io.Reader) error) erro
 	if v.listed.Marker || v.Size == 0 {
 		return use(strings.NewReader(""))
 	}
-	content, err := v.store.Open(ctx, v.listed)
+	content, err := v.store.Download(ctx, v.listed)
 	if errors.Is(err, remote.ErrGone) {
 		return fs.ErrNotExist
 	} else if err != nil {
@@ -85,7 +88,11 @@ func (v SourceVersion) Read(ctx context.Context, use func(io.Reader) error) erro
 	return use(content)
 }
 
-func (from ImportSource) open() (*remote.Store, error) {
+func (from ImportSource) open(ctx context.Context) (remote.Source, error) {
+	if from.MinIO != nil {
+		store, err := miniofolder.Open(ctx, miniofolder.Config(*from.MinIO))
+		return remote.Folders{Store: store}, err
+	}
 	return remote.New(remote.Config{
 		Endpoint: from.Endpoint, KeyID: from.Key.ID, Secret: from.Key.Secret, Token: from.Token,
 		Region: cmp.Or(from.Region, DefaultRegion), TLS: from.TLS, Backoff: from.Backoff,
@@ -93,7 +100,7 @@ func (from ImportSource) open() (*remote.Store, error) {
 }
 
 // placesOrAll returns places, or all buckets of the store if there are none.
-func placesOrAll(ctx context.Context, store *remote.Store, places []ImportPlace) ([]ImportPlace, error) {
+func placesOrAll(ctx context.Context, store remote.Source, places []ImportPlace) ([]ImportPlace, error) {
 	if len(places) > 0 {
 		return places, nil
 	}

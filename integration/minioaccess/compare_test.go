@@ -51,7 +51,7 @@ type comparison struct {
 func (c comparison) compare(key, bucket, call string) (allAllow bool) {
 	there := c.minio.try(key, bucket, call)
 	allAllow = there.isAllowed()
-	for _, s := range []*store{c.mode, c.imported} {
+	for _, s := range []*store{c.mode, c.imported, c.moved} {
 		here, outcome := s.try(key, bucket, call), "both refuse"
 		allAllow = allAllow && here.isAllowed()
 		switch {

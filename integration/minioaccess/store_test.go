@@ -19,12 +19,18 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/sigv4"
 )
 
-const root, anonymous, region = otherstores.KeyID, "anonymous", "us-east-1"
+const root, anonymous, region = miniotest.RootUser, "anonymous", "us-east-1"
 
-func secretOf(key string) string { return key + "-secret" }
+func secretOf(key string) string {
+	if key == root {
+		return miniotest.RootPassword
+	}
+	return key + "-secret"
+}
 
 // store is one of the compared servers.
 type store struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/server"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -39,12 +40,12 @@ func must(t *testing.T, err error) {
 
 const users, serviceAccounts, maxDraws = 8, 5, 100
 
-// world has the three stores, and what they were given.
+// world has the four stores, and what they were given.
 type world struct {
 	dice
-	t                     *testing.T
-	minio, mode, imported *store
-	keys                  []string
+	t                            *testing.T
+	minio, mode, imported, moved *store
+	keys                         []string
 	// policies has the texts of all policies that apply to a key or a bucket.
 	policies map[string]string
 	// untranslated has the keys with a policy that MinIO mode has refused. The import narrows such a policy, and says so.
@@ -58,7 +59,10 @@ func newWorld(t *testing.T) *world {
 	mode.LaunchRole("minio", "server", "data", "--address", "127.0.0.1:0", "-o", "json")
 	keyFile := w.writeFile(root + ":" + secretOf(root))
 	importer.Launch("data", "--allow-public", "--key-file", keyFile)
-	w.minio = &store{t, "MinIO", otherstores.StartMinIO(t), t.TempDir()}
+	mover := server.NewMachine(t, ashlar, nil)
+	w.moved = &store{t, "the store from MinIO's folder", mover.Start("data", "--allow-public", "--key-file", keyFile).Endpoint, t.TempDir()}
+	minio := miniotest.Start(t, miniotest.Config{Program: otherstores.FindProgram(t, "minio")})
+	w.minio = &store{t, "MinIO", minio.URL, t.TempDir()}
 	w.mode = &store{t, "MinIO mode", mode.Await().Endpoint, t.TempDir()}
 	w.imported = &store{t, "the imported store", importer.Await().Endpoint, t.TempDir()}
 	w.addBuckets()
@@ -69,17 +73,27 @@ func newWorld(t *testing.T) *world {
 	}
 
 	must(t, w.minio.admin("cluster", "iam", "export", "store"))
-	const partial = 10
-	out, err := importer.Try("import", "--identities", filepath.Join(w.minio.home, "store-iam-info.zip"), "--root-user", root)
-	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != partial) {
-		t.Fatal(out, err)
-	}
+	w.importUsers(importer, "--identities", filepath.Join(w.minio.home, "store-iam-info.zip"))
 	for _, verify := range []string{"--verify=false", "--verify"} {
 		if out, err := importer.Try("import", w.minio.endpoint, "--source-key", keyFile, verify); err != nil {
 			t.Error(out, err)
 		}
 	}
+	minio.Stop()
+	w.importUsers(mover, minio.Folders...)
+	mover.Run(append([]string{"import", "--verify", minio.Folders[0]}, buckets...)...)
+	minio.Restart()
+	w.minio.endpoint = minio.URL
 	return w
+}
+
+// importUsers accepts that the import narrows a policy.
+func (w *world) importUsers(m *server.Machine, source ...string) {
+	const partial = 10
+	out, err := m.Try(append([]string{"import", "--root-user", root}, source...)...)
+	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != partial) {
+		w.t.Fatal(out, err)
+	}
 }
 
 func (w *world) writeFile(text string) string {

@@ -37,7 +37,7 @@ var rooms = []room{
 	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"server/...")},
 	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"replicate", program+"server")},
+	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"replicate", program+"server")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -31,6 +32,12 @@ type Version struct {
 	Marker, Latest bool
 	// Mtime is the metadata in which rclone keeps the date of a file. Only Current sets it.
 	Mtime string
+	// Attributes is nil unless the listing has them. MinIO omits the tags that the key may not read.
+	Attributes *Attributes
+	// Err is set, with only Bucket and Name, if Folders cannot read which versions the name has.
+	Err error
+	// stored is set by Folders.
+	stored *miniofolder.Version
 	// isFolder is set for a common prefix.
 	isFolder bool
 }
@@ -76,6 +83,8 @@ type Listing struct {
 	Versions bool
 	// OtherBorders shifts the page boundaries, to cross-check a normal listing.
 	OtherBorders bool
+	// Attributes asks for tags and locks too. Only MinIO lists them.
+	Attributes bool
 }
 
 // Names iterates over the names of a listing, in the store's order. For each it gives the versions, the oldest first.

@@ -48,6 +48,10 @@ func (s *Store) Quota(ctx context.Context, bucket string) (bytes int64, told boo
 	if err != nil {
 		return 0, false, err
 	}
+	return parseQuota(text)
+}
+
+func parseQuota(text []byte) (bytes int64, told bool, err error) {
 	var limit struct {
 		// MinIO releases differ in which of these two fields holds the quota.
 		Size, Quota int64

@@ -30,6 +30,7 @@ type page struct {
 		ID                              string `xml:"VersionId"`
 		Size                            int64
 		IsLatest                        bool
+		listedMetadata
 	} `xml:",any"`
 	// lines are the listing's entries, in the order of the XML document.
 	lines []Version
@@ -50,6 +51,7 @@ func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 		var badDate error
 		switch v.Modified, badDate = time.Parse(time.RFC3339, e.LastModified); e.XMLName.Local {
 		case "Contents", "Version":
+			v.Attributes = e.attributes()
 		case "DeleteMarker":
 			v.Marker, v.ETag, v.Size = true, "", 0
 		case "CommonPrefixes":

@@ -3,6 +3,7 @@ package remote
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -82,6 +84,17 @@ func (p *pager) fetch(ctx context.Context, from ...string) (*page, error) {
 	if p.OtherBorders {
 		query = append(query, "max-keys", strconv.Itoa(otherPageSize))
 	}
+	if p.Attributes && p.store.IsMinIO() {
+		// With metadata, a page can be refused, too large, or invalid XML, because MinIO makes an element of each header.
+		got, err := p.fetchPage(ctx, append(slices.Clip(query), "metadata", "true"))
+		if err == nil || errors.Is(err, retry.ErrGaveUp) {
+			return got, err
+		}
+	}
+	return p.fetchPage(ctx, query)
+}
+
+func (p *pager) fetchPage(ctx context.Context, query []string) (*page, error) {
 	text, _, err := p.store.fetch(ctx, call{bucket: p.Bucket, query: query})
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 // Package remote is the client of another S3 store, for imports and exports. A [Store] sends only GET and HEAD, and a
 // [Writer] also changes objects. Both send only to the endpoint that they were given. They pass on names, ids, headers
-// and documents as the store sends them, and outlast outages as package retry lays out.
+// and documents as the store sends them, and outlast outages as package retry lays out. [Folders] gives an import
+// the same view of a stopped MinIO.
 package remote
 
 import (

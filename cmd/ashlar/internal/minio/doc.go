@@ -1,6 +1,7 @@
 // Package minio brings the users, groups, policies and service accounts of a MinIO server into a cluster. It reads the
 // archive of `mc admin cluster iam export` (archive*.go), translates each policy (miniopolicy), plans what the cluster
-// should have (plan.go), and creates what is missing (run.go).
+// should have (plan.go), and creates what is missing (run.go). A [Move] takes the same from a stopped MinIO's folders,
+// and then imports the buckets.
 //
 // No user gets more permissions than in MinIO. So:
 //

@@ -39,7 +39,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 	var m s3.Import
 	var f importFlags
 	cmd := &cobra.Command{
-		Use:   "import URL|EXPORT [BUCKET[/PREFIX]...]",
+		Use:   "import URL|EXPORT|DRIVE... [BUCKET[/PREFIX]...]",
 		Short: "Copy buckets from MinIO, another S3 store or an export, with all versions",
 		Long: "import copies buckets from the S3 store at URL, or all of its buckets. Every version keeps its id, date,\n" +
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
@@ -55,6 +55,9 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"EXPORT is the folder, or the URL with a bucket, that `ashlar export` has written. import then restores\n" +
 			"owners, ACLs and all settings too. A new bucket admits only operators until it is complete. In a bucket\n" +
 			"that is in use, import replaces and hides nothing without --overwrite.\n\n" +
+			"DRIVE... are all data folders of a stopped MinIO, such as /mnt/disk{1...4}. import never writes to them.\n" +
+			"If you name no bucket, it also imports the users, groups, policies and service accounts. It takes\n" +
+			"MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY from --source-key, or else the environment.\n\n" +
 			"With --identities there is no URL. import then reads the archive of `mc admin cluster iam export`, and\n" +
 			"creates MinIO's policies, groups, users and service accounts, with their secrets. It translates the\n" +
 			"policies, so that they have the same effect as in MinIO, and lists what cannot be imported. What exists\n" +
@@ -62,11 +65,15 @@ func ImportCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar import http://127.0.0.1:9000 --source-key /etc/default/minio --dry-run\n" +
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
 			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify\n" +
+			"  ashlar import /mnt/disk{1...4} --source-key /etc/default/minio\n" +
 			"  ashlar import /mnt/usb/ashlar --keys\n" +
 			"  ashlar import /mnt/usb/ashlar photos/2024/ --at 3d --into recovered\n" +
 			"  ashlar import --identities old-iam-info.zip --root-user admin",
 		Args: countImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if drives, buckets := splitDrives(args); drives != nil && !f.forget && !cmd.Flags().Changed("identities") {
+				return f.importFolders(cmd, a, m, drives, buckets)
+			}
 			if err := checkKindOfImport(cmd, args); err != nil {
 				return err
 			}
@@ -85,9 +92,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 			if isExport(args[0]) {
 				return f.importExport(cmd, a, args[0], m, places)
 			}
-			if m.Verify && (m.DryRun || m.Quick || m.Delete || m.Overwrite) {
-				return protocol.Errorf(protocol.InvalidArgument,
-					"--verify compares all versions and copies nothing; leave out --dry-run, --quick, --delete and --overwrite")
+			if err := checkVerify(m); err != nil {
+				return err
 			}
 			if m.Source, err = f.source.Read(a, args[0]); err != nil {
 				return err
@@ -117,10 +123,18 @@ func ImportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.StringVar(&f.identities, "identities", "", "import users and policies from this `file` or folder, the export of a MinIO; - is standard input")
-	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "with --identities or an export, accept rights that may allow more here than at the source")
-	flags.StringVar(&f.rootUser, "root-user", "", "with --identities, the `name` of MinIO's root user, whose service accounts are then imported too")
+	flags.BoolVar(&f.acceptWiderAccess, "accept-wider-access", false, "with --identities, drives or an export, accept rights that may allow more here than at the source")
+	flags.StringVar(&f.rootUser, "root-user", "", "with --identities or drives, the `name` of MinIO's root user, whose service accounts are then imported too")
 	flags.BoolVar(&f.forget, "forget", false, "only remove the record of import sources from the named buckets")
 	return cmd
+}
+
+func checkVerify(m s3.Import) error {
+	if m.Verify && (m.DryRun || m.Quick || m.Delete || m.Overwrite) {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"--verify compares all versions and copies nothing; leave out --dry-run, --quick, --delete and --overwrite")
+	}
+	return nil
 }
 
 // parsePlaces parses the BUCKET[/PREFIX] arguments. It does not validate the names, because the source store may allow
@@ -140,10 +154,17 @@ func parsePlaces(args []string, into string) (places []s3.ImportPlace, err error
 }
 
 func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportPlace) error {
+	return showImport(a, m, func(m s3.Import, _ *app.Partial) error { return m.Run(ctx, places...) })
+}
+
+// showImport calls run with an m that prints its progress and its problems. run may add to the outcome.
+func showImport(a *app.App, m s3.Import, run func(s3.Import, *app.Partial) error) error {
 	var (
-		count   *terminal.Count
-		held    []s3.ImportProblem
-		outcome app.Partial
+		// mayHaveMore is set if the source may have the settings that no import copies. MinIO has none of them.
+		mayHaveMore bool
+		count       *terminal.Count
+		held        []s3.ImportProblem
+		outcome     app.Partial
 	)
 	endCount := func() {
 		if count != nil {
@@ -168,6 +189,7 @@ func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportP
 		if p.Done {
 			endCount()
 			printImported(a, m, p)
+			mayHaveMore = !p.FromMinIO
 			outcome.Failed, outcome.All = outcome.Failed+int(p.Problems), outcome.All+int(versions+p.Problems)
 			return
 		}
@@ -176,8 +198,9 @@ func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportP
 		}
 		count.Set(uint64(versions))
 	}
-	err := m.Run(ctx, places...)
-	if flush(); err == nil && !a.Screen.JSON {
+	err := run(m, &outcome)
+	flush()
+	if err == nil && mayHaveMore && !a.Screen.JSON {
 		a.Screen.Notef("an import never copies a bucket's %s", neverImported())
 	}
 	if err == nil && outcome.Failed > 0 {

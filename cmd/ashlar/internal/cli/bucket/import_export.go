@@ -44,7 +44,7 @@ func isBareHost(arg string) bool {
 func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m s3.Import, places []s3.ImportPlace) error {
 	if isBareHost(arg) { // The argument is not quoted, because it may contain credentials.
 		return protocol.Errorf(protocol.InvalidArgument,
-			"the source must be a URL without credentials, such as https://minio.example.com:9000, or an existing folder with an export")
+			"the source must be a URL without credentials, such as https://minio.example.com:9000, or an existing folder with an export or with MinIO's data")
 	}
 	if m.Verify || m.Quick || m.Delete {
 		return protocol.Errorf(protocol.InvalidArgument, "--verify, --quick and --delete are for an S3 store, whose URL has no bucket; "+

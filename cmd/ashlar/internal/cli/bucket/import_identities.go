@@ -38,7 +38,7 @@ func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 			switch {
 			case !cmd.Flags().Changed(flag):
 			case flag == "root-user":
-				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE", flag)
+				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE, or MinIO's drives", flag)
 			case ofExport:
 			case flag == "accept-wider-access":
 				return protocol.Errorf(protocol.InvalidArgument, "--%s requires --identities FILE, or an export", flag)
@@ -81,15 +81,7 @@ func importIdentities(ctx context.Context, a *app.App, file string, m minio.Impo
 	m.Progress = func(done int) { count.Set(uint64(done)) }
 	result, err := m.Run(ctx, archive)
 	count.Done()
-	var outcome app.Partial
-	for _, p := range result.Problems {
-		if printIdentityProblem(a, p); !p.Warning {
-			outcome.Failed++
-		}
-	}
-	for _, c := range []minio.Counts{result.Policies, result.Groups, result.Users, result.Keys} {
-		outcome.All += c.Created + c.Replaced + c.Present
-	}
+	outcome := printIdentityProblems(a, result)
 	switch {
 	case err != nil && outcome.All > 0 && !m.DryRun:
 		return app.WithHint(err, "the import is not finished; run the same command again")
@@ -101,6 +93,19 @@ func importIdentities(ctx context.Context, a *app.App, file string, m minio.Impo
 		return &outcome
 	}
 	return nil
+}
+
+// printIdentityProblems returns the number of problems, and as All the number of items that are here.
+func printIdentityProblems(a *app.App, result minio.Result) (outcome app.Partial) {
+	for _, p := range result.Problems {
+		if printIdentityProblem(a, p); !p.Warning {
+			outcome.Failed++
+		}
+	}
+	for _, c := range []minio.Counts{result.Policies, result.Groups, result.Users, result.Keys} {
+		outcome.All += c.Created + c.Replaced + c.Present
+	}
+	return outcome
 }
 
 func printIdentityProblem(a *app.App, p minio.Problem) {
@@ -143,6 +148,9 @@ func printImportedIdentities(a *app.App, r minio.Result, dryRun bool) {
 	show("groups", r.Groups)
 	show("users", r.Users)
 	show("keys", r.Keys)
+	if r.Users == (minio.Counts{}) {
+		return
+	}
 	a.Screen.Notef("their rights apply to all buckets of the owner %s, also in those that it gets later", text.QuoteIfNeeded(r.Owner))
 	a.Screen.Notef("unlike in MinIO:\n  %s", strings.Join(minio.Differences, "\n  "))
 }

@@ -1,0 +1,90 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// splitDrives returns the drives of MinIO with which args begin, if any, and the buckets after them. Since a drive may
+// be lost, the drives end with the last argument that is one, or that can only be a path.
+func splitDrives(args []string) (drives, buckets []string) {
+	var seen []string
+	for i, arg := range args {
+		folders, err := cmdutil.ExpandFolders(arg)
+		if err != nil || strings.Contains(arg, "://") {
+			break
+		}
+		seen = append(seen, folders...)
+		if filepath.IsAbs(arg) || strings.HasPrefix(arg, ".") || slices.ContainsFunc(folders, miniofolder.IsDrive) {
+			drives, buckets = seen, args[i+1:]
+		}
+	}
+	if !slices.ContainsFunc(drives, miniofolder.IsDrive) {
+		return nil, nil
+	}
+	return drives, buckets
+}
+
+// importFolders imports from a stopped MinIO: the named buckets, or else all buckets and the identities.
+func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import, drives, buckets []string) error {
+	places, err := parsePlaces(buckets, f.into)
+	if err := cmp.Or(err, checkVerify(m), checkFolderFlags(cmd, len(buckets) > 0)); err != nil {
+		return err
+	}
+	var environ []string
+	if a.Environ != nil {
+		environ = a.Environ()
+	}
+	folders, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
+	if err != nil {
+		return app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
+	}
+	folders.Folders, folders.RootUser = drives, cmp.Or(f.rootUser, folders.RootUser)
+	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+		m.Client, m.Source.MinIO, m.BytesPerSecond = c, &folders, f.source.BytesPerSecond
+		if len(places) > 0 {
+			return runImport(cmd.Context(), a, m, places)
+		}
+		return f.runMove(cmd.Context(), a, m)
+	})
+}
+
+func checkFolderFlags(cmd *cobra.Command, namesBuckets bool) error {
+	for _, flag := range strings.Fields("at match keys all-keys accept-old-keys age-identity source-ca source-region") {
+		if cmd.Flags().Changed(flag) {
+			return protocol.Errorf(protocol.InvalidArgument, "--%s does not apply to MinIO's folders; leave it out", flag)
+		}
+	}
+	if namesBuckets && cmd.Flags().Changed("accept-wider-access") {
+		return protocol.Errorf(protocol.InvalidArgument, "--accept-wider-access is for users, which are imported only if you name no bucket")
+	}
+	return nil
+}
+
+func (f *importFlags) runMove(ctx context.Context, a *app.App, m s3.Import) error {
+	return showImport(a, m, func(m s3.Import, outcome *app.Partial) error {
+		move := minio.Move{Import: m, AcceptWiderAccess: f.acceptWiderAccess, Identities: func(r minio.Result) {
+			*outcome = printIdentityProblems(a, r)
+			outcome.All += outcome.Failed
+			if r.Owner != "" {
+				printImportedIdentities(a, r, m.DryRun || m.Verify)
+			}
+		}}
+		_, err := move.Run(ctx)
+		return err
+	})
+}

@@ -1,0 +1,76 @@
+package miniomove
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// runForPeak returns the peak memory in MiB. The child's rusage would include the memory of the test.
+func runForPeak(t *testing.T, cmd *exec.Cmd) int64 {
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	must(t, cmd.Start())
+	var peak int64
+	wait.Within(t, t.Context(), "the import ends", func() bool {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+		_, rest, _ := strings.Cut(string(status), "VmHWM:")
+		_, err := fmt.Sscan(rest, &peak)
+		return err != nil
+	})
+	must(t, cmd.Wait())
+	return peak >> 10
+}
+
+// TestSpeedAndMemory measures the import of the same buckets from a running MinIO and from its folder, each into a new
+// store. ASHLAR_TEST_OBJECTS sets the size of the largest bucket.
+func TestSpeedAndMemory(t *testing.T) {
+	tier.Need(t, tier.Release)
+	many, err := strconv.Atoi(os.Getenv("ASHLAR_TEST_OBJECTS"))
+	if err != nil {
+		many = 100_000
+	}
+	w := newEmptyWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0]})
+	buckets := []struct {
+		name          string
+		objects, size int
+	}{{"large", 16, 16 << 20}, {"few", many / 5, 1000}, {"many", many, 1000}}
+	for _, b := range buckets {
+		w.minio.Do(http.MethodPut, b.name, nil)
+		content := make([]byte, b.size)
+		for i := range b.objects {
+			rand.Read(content)
+			w.minio.Do(http.MethodPut, fmt.Sprint(b.name, "/", i), content)
+		}
+	}
+	peaks := map[string]int64{}
+	measure := func(way, source string) {
+		for _, b := range buckets {
+			cmd, began := w.Command("import", source, b.name, "--from-env"), time.Now()
+			peaks[b.name] = runForPeak(t, cmd)
+			t.Logf("%s: %d objects of %d bytes: %.1f s, %.1f s of the command's CPU, at most %d MiB", way, b.objects, b.size,
+				time.Since(began).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), peaks[b.name])
+		}
+	}
+	w.start("online")
+	measure("online", w.minio.URL)
+	measure("online, last pass", w.minio.URL)
+	w.minio.Stop()
+	w.Stop()
+	must(t, os.RemoveAll(filepath.Join(w.Dir, "home")))
+	w.start("offline")
+	measure("from the folder", w.minio.Folders[0])
+	if peaks["many"] > 2*peaks["few"] {
+		t.Errorf("five times the objects take %d MiB, and not %d", peaks["many"], peaks["few"])
+	}
+}
