@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
@@ -102,7 +103,7 @@ func (w *world) expect(code int, part string, args ...string) string {
 	out, err := cmd.CombinedOutput()
 	w.t.Logf("ashlar %s\n%s", strings.Join(args, " "), out)
 	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), part) {
-		w.t.Fatalf("%v; want exit code %d and %q", err, code, part)
+		w.t.Errorf("%v; want exit code %d and %q", err, code, part)
 	}
 	return string(out)
 }
@@ -153,7 +154,15 @@ func describe(v miniotest.Seen) string {
 	maps.DeleteFunc(v.Header, func(name string, _ []string) bool {
 		return name == "X-Amz-Storage-Class" || strings.HasPrefix(name, "X-Amz-Server-Side-Encryption")
 	})
+	const retainUntil = "X-Amz-Object-Lock-Retain-Until-Date"
+	if until, err := time.Parse(time.RFC3339, v.Header.Get(retainUntil)); err == nil {
+		v.Header.Set(retainUntil, until.Format(time.RFC3339Nano))
+	}
+	v.Header.Del("X-Amz-Checksum-Type") // These releases do not send it.
 	v.Modified = v.Modified.UTC()
+	if v.Bucket == "plain" || v.Bucket == "odd" { // Without versioning, Ashlar lists whole seconds.
+		v.Modified = v.Modified.Truncate(time.Second)
+	}
 	return fmt.Sprintf("%+v", v)
 }
 
