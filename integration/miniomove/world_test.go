@@ -159,6 +159,9 @@ func describe(v miniotest.Seen) string {
 		v.Header.Set(retainUntil, until.Format(time.RFC3339Nano))
 	}
 	v.Header.Del("X-Amz-Checksum-Type") // These releases do not send it.
+	if hold := "X-Amz-Object-Lock-Legal-Hold"; v.Header.Get(hold) == "OFF" { // Ashlar omits a lifted hold.
+		v.Header.Del(hold)
+	}
 	v.Modified = v.Modified.UTC()
 	if v.Bucket == "plain" || v.Bucket == "odd" { // Without versioning, Ashlar lists whole seconds.
 		v.Modified = v.Modified.Truncate(time.Second)
