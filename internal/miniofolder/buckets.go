@@ -22,7 +22,7 @@ func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 	names := map[string]bool{}
 	for _, drives := range s.sets {
 		err := drives.list(ctx, "", func(entry fs.DirEntry) {
-			if entry.IsDir() && bucketName.MatchString(entry.Name()) && len(names) <= maxBuckets {
+			if !entry.Type().IsRegular() && bucketName.MatchString(entry.Name()) && len(names) <= maxBuckets {
 				names[entry.Name()] = true
 			}
 		})
@@ -51,7 +51,7 @@ func (s set) hasBucket(name string) bool {
 		}
 		info, err := os.Stat(filepath.Join(d.folder, name))
 		switch {
-		case err == nil && info.IsDir():
+		case err == nil && info.IsDir(), checkLink(filepath.Join(d.folder, name)) != nil:
 			have++
 		case d.isComplete() && (err == nil || isAbsent(err)):
 			lack++

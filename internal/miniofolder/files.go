@@ -61,10 +61,26 @@ func readFolder(path string) iter.Seq2[fs.DirEntry, error] {
 				}
 			}
 		}
-		if !errors.Is(err, io.EOF) && !isAbsent(err) {
+		if isAbsent(err) {
+			err = checkLink(path)
+		}
+		if err != nil && !errors.Is(err, io.EOF) {
 			yield(nil, err)
 		}
 	}
+}
+
+// checkLink fails for a symbolic link that leads nowhere, such as to a volume that only MinIO's container had.
+func checkLink(path string) error {
+	target, notLink := os.Readlink(path)
+	if notLink != nil {
+		return nil
+	}
+	_, err := os.Stat(path)
+	if err != nil {
+		return fail(ErrDrives, "%q is a link to %q, which cannot be reached; mount that, or remove the link", path, target)
+	}
+	return nil
 }
 
 // followLink returns a broken link unchanged.

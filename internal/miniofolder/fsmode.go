@@ -17,12 +17,10 @@ func (s *Store) lookUpFile(bucket, name string) Object {
 	root := s.layout.Folders[0]
 	path := filepath.Join(root, bucket, name)
 	info, err := os.Stat(path)
-	if err != nil {
-		_, linkErr := os.Lstat(path)
-		if !isAbsent(linkErr) {
-			o.Err = asFailure(err)
-		}
-		return o
+	if isAbsent(err) {
+		return Object{Name: name, Err: checkLink(path)}
+	} else if err != nil {
+		return Object{Name: name, Err: asFailure(err)}
 	}
 	var r record
 	switch isMarker := strings.HasSuffix(name, "/"); {

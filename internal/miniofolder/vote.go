@@ -1,6 +1,7 @@
 package miniofolder
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 )
@@ -31,7 +32,7 @@ func readMeta(folder string) ([]record, error) {
 	if isAbsent(err) && isFile(filepath.Join(folder, "xl.json")) {
 		return nil, errLegacy
 	} else if err != nil {
-		return nil, err
+		return nil, cmp.Or(checkLink(folder), err)
 	}
 	defer f.Close()
 	return parseMeta(f, size)

@@ -117,7 +117,7 @@ drives:
 
 func (w *walk) plan(folder string, entry fs.DirEntry, add func(step string)) {
 	name := entry.Name()
-	if w.dataFolders[folder+name] || !w.store.layout.FS && !entry.IsDir() {
+	if w.dataFolders[folder+name] || !w.store.layout.FS && entry.Type().IsRegular() {
 		return
 	}
 	if below := folder + name + "/"; entry.IsDir() && (strings.HasPrefix(below, w.prefix) || strings.HasPrefix(w.prefix, below)) {
