@@ -70,7 +70,7 @@ func testMessages(t *testing.T, g *granted) {
 func testMinIOCalls(t *testing.T, g *granted) {
 	check := func() {
 		for _, c := range [][3]string{
-			{"PUT", "/minio/admin/v3/update-group-members", "ashlar group"},
+			{"PUT", "/minio/admin/v3/import-iam", "ashlar group"},
 			{"PUT", "/minio/admin/v3/set-bucket-quota?bucket=docs", "ashlar bucket set"},
 			{"POST", "/minio/admin/v3/heal/users", "ashlar heal"},
 			{"GET", "/minio/admin/v3/idp/builtin/policy-entities", "--policy"},

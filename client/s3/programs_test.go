@@ -89,7 +89,7 @@ func TestPrograms(t *testing.T) {
 			[ "$(mc find a/minio --tags 'k=a b')" = a/minio/labelled ]
 			[ "$(mc find a/minio --metadata X-Amz-Meta-Color=red)" = a/minio/labelled ]
 			mc stat a/minio | grep 'Objects count: 6'
-			(mc admin group add a staff someone 2>&1 || true) | grep 'ashlar key create'
+			(mc admin accesskey list a 2>&1 || true) | grep 'ashlar key create'
 			(mc cp --attr X-Amz-Meta-Snowball-Auto-Extract=true tree/sub/small a/minio/a.tar 2>&1 || true) | grep 'unpacking archives'
 			(mc sql --query "select * from S3Object" a/minio/parts 2>&1 || true) | grep "does not support"
 			mc rb --force a/minio`,

@@ -38,7 +38,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-const users, serviceAccounts, maxDraws = 8, 5, 100
+const users, serviceAccounts, maxDraws = 9, 6, 100
 
 // world has the four stores, and what they were given.
 type world struct {
@@ -70,6 +70,9 @@ func newWorld(t *testing.T) *world {
 	w.addServiceAccounts()
 	for _, s := range []*store{w.minio, w.mode} {
 		s.sendAsRoot(adminCall + "set-user-status?status=disabled&accessKey=" + w.keys[users-1])
+		s.sendAsRoot(adminCall + "update-group-members " + toJSON(object{"group": "suspended", "members": []string{w.keys[users-2]}}))
+		s.sendAsRoot(adminCall + "set-group-status?status=disabled&group=suspended")
+		must(t, s.admin("user", "svcacct", "disable", "store", w.keys[len(w.keys)-1]))
 	}
 
 	must(t, w.minio.admin("cluster", "iam", "export", "store"))
@@ -166,16 +169,17 @@ func (w *world) addUsers() {
 		w.runMC(stores, "user", "add", "store", user, secretOf(user))
 		var attached []string
 		if i == 0 || w.oneIn(3) {
-			w.policies[user] = w.pick("readonly", "writeonly", "readwrite")
+			w.policies[user] = w.pick("readonly", "writeonly", "readwrite", "consoleAdmin")
 			attached = append(attached, w.policies[user])
 		}
 		if i > 0 {
 			_, stores = w.addPolicy(user)
 			attached = append(attached, user)
 		}
+		hasGroup := w.oneIn(3)
 		for _, s := range stores {
 			holder := "isGroup=false&userOrGroup=" + user
-			if s == w.minio && w.oneIn(3) { // MinIO mode has no calls for groups.
+			if hasGroup {
 				s.sendAsRoot(adminCall + "update-group-members " + toJSON(object{"group": "with-" + user, "members": []string{user}}))
 				holder = "isGroup=true&userOrGroup=with-" + user
 			}

@@ -39,7 +39,7 @@ mc admin user info root app | grep 'PolicyName: folder$'
 mc admin user list root | grep 'enabled *app *folder'
 mc cat app/docs/a/1
 fails 'permissions\|denied' mc cat app/docs/b/1
-fails 'attach readwrite' mc admin policy attach root consoleAdmin --group staff
+fails 'does not exist' mc admin policy attach root diagnostics --group staff
 mc admin policy attach root readwrite --group staff
 mc admin user info root ann | grep staff
 
@@ -55,12 +55,40 @@ fails 'permissions\|denied' mc cat ci/docs/b/1
 mc admin user svcacct rm root ci1
 fails . mc cat ci/docs/a/1
 
+mc admin user svcacct disable root job
+fails 'only enables or disables' mc admin user svcacct edit root job --secret-key other-secret
+fails . mc cat job/docs/a/1
+mc admin user svcacct info root job | grep 'Status: off'
+mc admin accesskey enable root job
+fails 'does not exist' mc admin user svcacct disable root app
+
+fails 'does not exist' mc admin group add root team app nobody
+[ "$(mc admin group list root)" = staff ]
+mc admin group add root team app ann
+mc admin group add root team app
+mc admin policy list root | grep consoleAdmin
+mc admin policy info root consoleAdmin | grep -F 's3:*'
+mc admin policy attach root consoleAdmin --group team
+mc cat job/docs/b/1
+fails 'not even consoleAdmin' mc admin user list app
+mc admin group disable root team
+mc admin group info root team | grep 'Status: disabled'
+fails 'permissions\|denied' mc cat job/docs/a/1
+fails 'permissions\|denied' mc ls app
+mc admin group enable root team
+mc cat job/docs/b/1
+fails 'not empty' mc admin group remove root team
+mc admin group remove root team app ann
+fails 'permissions\|denied' mc cat app/docs/b/1
+mc admin group remove root team
+fails 'does not exist' mc admin group info root team
+
 mc admin user disable root app
 fails . mc cat job/docs/a/1
 mc admin user remove root app
 fails 'does not exist' mc admin user info root app
 mc admin policy remove root folder
-fails 'ashlar group' mc admin group add root staff ann
+fails 'ashlar group' mc admin accesskey list root
 `
 
 // newMinIORoot returns an admin key at a gateway with an operator's login.
@@ -83,7 +111,7 @@ func TestMinIOAdminWithMC(t *testing.T) {
 
 	log, err := a.admin.Audit(t.Context(), &pb.AuditRequest{})
 	a.noError(err)
-	for _, name := range []string{"app", "folder", "job"} {
+	for _, name := range []string{"app", "folder", "job", "team"} {
 		if !slices.ContainsFunc(log.Rows, func(r *pb.AuditRow) bool {
 			return r.ByKey == a.key.ID && (r.Key == name || r.Identity.GetName() == name)
 		}) {

@@ -15,7 +15,11 @@ var names = map[string]string{
 	"GET list-users":      "ListUsers",
 	"PUT set-user-status": "SetUserStatus",
 	"DELETE remove-user":  "RemoveUser",
-	"GET group":           "GroupInfo",
+
+	"PUT update-group-members": "UpdateGroup",
+	"GET group":                "GroupInfo",
+	"GET groups":               "ListGroups",
+	"PUT set-group-status":     "SetGroupStatus",
 
 	"PUT add-canned-policy":          "AddPolicy",
 	"GET info-canned-policy":         "PolicyInfo",
@@ -28,6 +32,7 @@ var names = map[string]string{
 	"PUT add-service-account":       "AddServiceAccount",
 	"GET info-service-account":      "ServiceAccountInfo",
 	"GET list-service-accounts":     "ListServiceAccounts",
+	"POST update-service-account":   "UpdateServiceAccount",
 	"DELETE delete-service-account": "RemoveServiceAccount",
 }
 

@@ -18,8 +18,8 @@ import (
 func (a *API) queryMinIO(ctx context.Context, q *pb.QueryRequest) (ans *pb.QueryAnswer, err error) {
 	ans = &pb.QueryAnswer{Status: http.StatusOK}
 	if ans.Body, err = a.runMinIOCall(ctx, q, ans); err == nil {
-		if ans.Action == "MinIORemoveServiceAccount" { // mc takes any other status of this call for an error.
-			ans.Status = http.StatusNoContent
+		if ans.Action == "MinIORemoveServiceAccount" || ans.Action == "MinIOUpdateServiceAccount" {
+			ans.Status = http.StatusNoContent // mc takes any other status of these calls for an error.
 		}
 		return ans, nil
 	}
@@ -47,7 +47,7 @@ func (a *API) runMinIOCall(ctx context.Context, q *pb.QueryRequest, ans *pb.Quer
 		return nil, err
 	}
 	if err := deciderOf(ctx).requireSomewhere(access.ManageIdentities); err != nil {
-		return nil, protocol.RefusedGrant.Errorf("%s; `ashlar key create --allow admin` creates a key for mc admin",
+		return nil, protocol.RefusedGrant.Errorf("%s; no policy allows administration in Ashlar, not even consoleAdmin; `ashlar key create --allow admin` creates a key for mc admin",
 			protocol.AsError(err).Detail)
 	}
 	return a.minio.Serve(ctx, minioadmin.Call{

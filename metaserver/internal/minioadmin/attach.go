@@ -17,9 +17,7 @@ type attachBody struct {
 	User, Group string
 }
 
-func attachPolicies(r *request) (any, error) {
-	return r.changePolicies("policiesAttached", func(had, named []string) []string { return slices.Concat(had, without(named, had)) })
-}
+func attachPolicies(r *request) (any, error) { return r.changePolicies("policiesAttached", with) }
 
 func detachPolicies(r *request) (any, error) { return r.changePolicies("policiesDetached", without) }
 
@@ -69,7 +67,11 @@ func (r *request) editAttached(body attachBody, edit func(had, named []string) [
 		return nil, err
 	}
 	for _, name := range named {
-		if _, err := r.find(identities.Policy, name); err != nil {
+		policy, err := r.findPolicy(name)
+		if err == nil && name == consoleAdmin && slices.Contains(edit(nil, named), name) {
+			_, err = r.findOrCreate(policy)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -84,6 +86,8 @@ func (r *request) editAttached(body attachBody, edit func(had, named []string) [
 	}
 	return changed, err
 }
+
+func with(list, others []string) []string { return slices.Concat(list, without(others, list)) }
 
 func without(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(name string) bool { return slices.Contains(others, name) })

@@ -40,11 +40,7 @@ func (r *request) lookUp(kind pb.IdentityKind, name string) (*pb.Identity, error
 func (r *request) find(kind pb.IdentityKind, name string) (*pb.Identity, error) {
 	x, err := r.lookUp(kind, name)
 	if x == nil && err == nil {
-		var advice string
-		if kind == identities.Policy && name == consoleAdmin {
-			advice = ", because no policy allows administration in Ashlar; attach readwrite for access to all buckets, or use `ashlar key create --allow admin`"
-		}
-		err = awsquery.Errorf(http.StatusNotFound, missingCodes[kind], "the %s %.128q does not exist%s", identities.KindName(kind), name, advice)
+		err = awsquery.Errorf(http.StatusNotFound, missingCodes[kind], "the %s %.128q does not exist", identities.KindName(kind), name)
 	}
 	return x, err
 }

@@ -1,6 +1,7 @@
 package minioadmin
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -12,7 +13,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// consoleAdmin is built into MinIO. Ashlar has no equivalent, because no policy allows administration.
+// consoleAdmin is built into MinIO. In Ashlar no policy allows administration, so it has only its rights in S3, as after
+// an import. It is stored as a named policy when it is first attached.
 const consoleAdmin = "consoleAdmin"
 
 const readWrite = "readwrite"
@@ -21,6 +23,21 @@ func newPolicy(name, document string) *pb.Identity {
 	x := &pb.Identity{Kind: identities.Policy, Name: name}
 	identities.SetDocument(x, document)
 	return x
+}
+
+func newConsoleAdmin() *pb.Identity {
+	document, _ := access.BuiltinPolicy(readWrite)
+	t, _ := miniopolicy.Translate([]byte(document), "", false) // A built-in policy is valid.
+	return newPolicy(consoleAdmin, t.Text)
+}
+
+// findPolicy also finds consoleAdmin before it is stored.
+func (r *request) findPolicy(name string) (*pb.Identity, error) {
+	if name != consoleAdmin {
+		return r.find(identities.Policy, name)
+	}
+	stored, err := r.lookUp(identities.Policy, name)
+	return cmp.Or(stored, newConsoleAdmin()), err
 }
 
 // checkTranslation refuses a MinIO policy whose translation has a problem. An import would warn about it, but a MinIO
@@ -66,7 +83,7 @@ func addPolicy(r *request) (any, error) {
 func describePolicy(x *pb.Identity) any { return json.RawMessage(identities.Document(x)) }
 
 func showPolicy(r *request) (any, error) {
-	policy, err := r.find(identities.Policy, r.Params["name"])
+	policy, err := r.findPolicy(r.Params["name"])
 	if err != nil || r.Params["v"] != "2" {
 		return describePolicy(policy), err
 	}
@@ -78,6 +95,9 @@ func listPolicies(r *request) (any, error) {
 	for _, name := range access.BuiltinPolicies() {
 		document, _ := access.BuiltinPolicy(name)
 		all[name] = json.RawMessage(document)
+	}
+	if all[consoleAdmin] == nil {
+		all[consoleAdmin] = describePolicy(newConsoleAdmin())
 	}
 	return all, err
 }

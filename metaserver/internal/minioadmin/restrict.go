@@ -9,16 +9,16 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// isMinIOUser reports whether the user was created through the MinIO admin API or imported from MinIO. The policies of
-// other users keep Ashlar's semantics.
-func isMinIOUser(x *pb.Identity) bool {
-	return x.Kind == identities.User && (x.Description == description || x.Description == miniopolicy.Imported)
+// isFromMinIO reports whether x was created through the MinIO admin API or imported from MinIO. Other identities keep
+// Ashlar's semantics.
+func isFromMinIO(x *pb.Identity) bool {
+	return x.Description == description || x.Description == miniopolicy.Imported
 }
 
 // restrict gives a MinIO user the restricting inline policies that an import from MinIO would derive from the user's
 // current policies.
 func (r *request) restrict(x *pb.Identity) error {
-	if !isMinIOUser(x) {
+	if x.Kind != identities.User || !isFromMinIO(x) {
 		return nil
 	}
 	names := slices.Clone(x.Attached)
@@ -52,15 +52,20 @@ func (r *request) restrictUsersOf(source *pb.Identity) error {
 		if x.Kind == identities.Group {
 			return r.restrictUsersOf(x)
 		}
-		had := x.InlinePolicies
-		isSame := func(a, b *pb.InlinePolicy) bool { return a.Name == b.Name && a.Document == b.Document }
-		if err := r.restrict(x); err != nil || slices.EqualFunc(had, x.InlinePolicies, isSame) {
-			return err
-		}
-		_, err := r.service.Update(r.ctx, identities.Ref(x), r.restrict)
-		if protocol.KindOf(err) == protocol.NotFound { // The user was deleted meanwhile.
-			return nil
-		}
-		return err
+		return r.updateRestrictions(x)
 	})
+}
+
+// updateRestrictions stores the restrictions of x, if they have changed.
+func (r *request) updateRestrictions(x *pb.Identity) error {
+	had := x.InlinePolicies
+	isSame := func(a, b *pb.InlinePolicy) bool { return a.Name == b.Name && a.Document == b.Document }
+	if err := r.restrict(x); err != nil || slices.EqualFunc(had, x.InlinePolicies, isSame) {
+		return err
+	}
+	_, err := r.service.Update(r.ctx, identities.Ref(x), r.restrict)
+	if protocol.KindOf(err) == protocol.NotFound { // The user was deleted meanwhile.
+		return nil
+	}
+	return err
 }

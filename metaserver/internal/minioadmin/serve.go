@@ -76,7 +76,11 @@ var handlers = map[string]struct {
 	"ListUsers":     {"", "", listUsers},
 	"SetUserStatus": {"accessKey status", "", setUserStatus},
 	"RemoveUser":    {"accessKey", "", removeUser},
-	"GroupInfo":     {"group", "", showGroup},
+
+	"UpdateGroup":    {"", "", updateGroup},
+	"GroupInfo":      {"group", "", showGroup},
+	"ListGroups":     {"", "", listGroups},
+	"SetGroupStatus": {"group status", "", setGroupStatus},
 
 	"AddPolicy":    {"name", "", addPolicy},
 	"PolicyInfo":   {"name", "v", showPolicy},
@@ -89,6 +93,7 @@ var handlers = map[string]struct {
 	"AddServiceAccount":    {"", "", addServiceAccount},
 	"ServiceAccountInfo":   {"accessKey", "", showServiceAccount},
 	"ListServiceAccounts":  {"", "user", listServiceAccounts},
+	"UpdateServiceAccount": {"accessKey", "", updateServiceAccount},
 	"RemoveServiceAccount": {"accessKey", "", removeServiceAccount},
 }
 
@@ -148,7 +153,7 @@ func (r *request) decode(v any) error {
 
 func parseJSON(text []byte, v any) error {
 	if !json.Valid(text) { // A syntax error could quote a part of a secret.
-		return invalid("the decrypted body must be JSON")
+		return invalid("the body must be JSON")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields() // An unknown field may be a restriction.

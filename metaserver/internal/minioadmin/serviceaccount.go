@@ -163,6 +163,28 @@ func listServiceAccounts(r *request) (any, error) {
 	}
 }
 
+// updateServiceAccount enables or disables a service account.
+func updateServiceAccount(r *request) (any, error) {
+	var body object
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	status, _ := body["newStatus"].(string)
+	if status == "" || len(body) > 1 {
+		return nil, awsquery.Errorf(http.StatusNotImplemented, "NotImplemented",
+			"this is Ashlar, where this call only enables or disables a service account; remove the account and add it again, or use `ashlar key import --replace`")
+	}
+	inactive, err := parseStatus(status)
+	if err != nil {
+		return nil, err
+	}
+	k, err := r.findServiceAccount()
+	if err == nil {
+		_, err = r.service.SetKey(r.ctx, &pb.KeySetRequest{Id: k.Id, Inactive: inactive})
+	}
+	return nil, err
+}
+
 func removeServiceAccount(r *request) (any, error) {
 	k, err := r.findServiceAccount()
 	if err == nil {

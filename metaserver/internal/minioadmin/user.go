@@ -94,25 +94,8 @@ func removeUser(r *request) (any, error) {
 	return nil, r.remove(identities.User, r.Params["accessKey"])
 }
 
-// showGroup is also called by mc for each group of a user that it shows.
-func showGroup(r *request) (any, error) {
-	group, err := r.find(identities.Group, r.Params["group"])
-	if err != nil {
-		return nil, err
-	}
-	var members []string // protocol.MaxIdentitiesOfOwner names fit into a response.
-	err = r.each(&pb.IdentityListRequest{Kind: identities.User, Using: identities.Ref(group)}, func(x *pb.Identity) error {
-		members = append(members, x.Name)
-		return nil
-	})
-	return object{
-		"name": group.Name, "status": statusOf(group), "members": members,
-		"policy": strings.Join(group.Attached, ","), "updatedAt": date(group.ChangedUnixMs),
-	}, err
-}
-
 func statusOf(x *pb.Identity) string {
-	if x.GetDisabled() {
+	if x.GetDisabled() || slices.ContainsFunc(x.GetInlinePolicies(), isDisabledPolicy) {
 		return "disabled"
 	}
 	return "enabled"
