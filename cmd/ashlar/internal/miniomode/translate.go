@@ -20,12 +20,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-const (
-	defaultPort, bitnamiConsolePort = "9000", "9001"
-	// A server with a non-default S3 port uses one of these ranges for its internal ports, so that several servers can
-	// run on one host. All lie below Linux's ephemeral ports.
-	firstPortRange, portRangeSize, portRanges = 20000, 200, 61
-)
+const defaultPort, bitnamiConsolePort = "9000", "9001"
 
 // CommandLine is MinIO's command line.
 type CommandLine struct {
@@ -102,7 +97,7 @@ func (s *Start) readAddresses(line CommandLine, v *variables) error {
 	}
 	s.set("s3-listen", address)
 	if port != defaultPort {
-		s.set("base-port", strconv.Itoa(firstPortRange+int(number)%portRanges*portRangeSize))
+		s.set("base-port", strconv.Itoa(basePortOfRange(int(number))))
 	}
 	s.set("region", v.take("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"))
 	s.set("cors-origins", cmp.Or(v.take("MINIO_API_CORS_ALLOW_ORIGIN"), "*"))

@@ -2,10 +2,12 @@ package serve
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
@@ -68,6 +71,11 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			if err := f.setFromMinIO(server, a); err != nil {
 				return err
 			}
+			release, err := f.reservePorts(server)
+			if err != nil {
+				return err
+			}
+			defer release()
 			server.SetContext(cmd.Context())
 			return f.run(server, a, f.minio.Disks)
 		},
@@ -105,6 +113,7 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 		return err
 	}
 	m := f.minio
+	f.choosesPorts = f.cfg.Listen == "" && !config.IsGiven(server, "base-port")
 	if f.gateway.httpsCert != "" {
 		delete(m.Flags, "allow-http")
 		delete(m.Flags, "https-key")
@@ -120,6 +129,36 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 		return protocol.Errorf(protocol.InvalidArgument, "MINIO_KMS_SECRET_KEY and Ashlar's own settings both name a root key; remove one")
 	}
 	return f.allowReset(a.ServerMemory())
+}
+
+// reservePorts moves the internal ports if another program has one of them.
+func (f *serverFlags) reservePorts(server *cobra.Command) (release func(), err error) {
+	if !f.choosesPorts {
+		return func() {}, nil
+	}
+	port, reservation, err := f.minio.ReservePorts(f.cfg.BasePort, f.s3Listen, f.console.Listen)
+	if err != nil {
+		return nil, err
+	}
+	if port != f.cfg.BasePort { // Advice repeats only the flags that are set.
+		_ = server.Flags().Set("base-port", strconv.Itoa(port))
+	}
+	return func() { _ = reservation.Close() }, nil
+}
+
+// announceAsMinIO writes the lines for which scripts and test libraries wait on MinIO's standard error.
+func announceAsMinIO(cmd *cobra.Command, a *app.App, log *slog.Logger, s server.Started) {
+	lines := []string{"API: " + s.Endpoint}
+	if s.Console != "" {
+		lines = append(lines, "WebUI: "+s.Console)
+	}
+	for _, line := range lines {
+		if cmd.Flag("log-format").Value.String() == "json" {
+			log.Info(line)
+		} else {
+			fmt.Fprintln(a.Err, line)
+		}
+	}
 }
 
 // allowReset begins a new store if all folders were emptied, which is how test setups reset MinIO.

@@ -73,6 +73,8 @@ type serverFlags struct {
 	clusterSecretFile, recoveryKeyFile string
 	// minio is set by `ashlar minio`.
 	minio *miniomode.Start
+	// choosesPorts is set in that mode if neither the user nor another machine relies on the base port.
+	choosesPorts bool
 }
 
 func (f *serverFlags) bind(flags *pflag.FlagSet) {
@@ -181,7 +183,12 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),
 		S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a, Notifier: notifier,
 		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
-		Announce: func(s server.Started) error { return printWelcome(a, out, s, f.gateway.region) },
+		Announce: func(s server.Started) error {
+			if f.minio != nil {
+				announceAsMinIO(cmd, a, logger, s)
+			}
+			return printWelcome(a, out, s, f.gateway.region)
+		},
 	}
 	if f.minio != nil {
 		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP

@@ -117,6 +117,9 @@ func (m *Machine) open() error {
 		return err
 	}
 	m.updateKeyFiles()
+	if len(p.known) == 0 {
+		m.warnOfMissingVolumes(p.fresh)
+	}
 	for _, f := range p.fresh {
 		if err := m.addDisk(f); err != nil {
 			return err
