@@ -16,18 +16,20 @@ RUN export GOARCH=$TARGETARCH && make static ${COMMIT:+COMMIT=$COMMIT} && CGO_EN
 FROM --platform=$BUILDPLATFORM golang:1.26 AS tools
 WORKDIR /src
 COPY deploy/minio deploy/minio
+COPY deploy/package/licenses deploy/package/
 ARG TARGETARCH
-RUN deploy/minio/image-root $TARGETARCH /tools
+RUN deploy/minio/image-root $TARGETARCH /tools && deploy/minio/build-mc $TARGETARCH /tools
 
 FROM scratch AS ashlar-minio
 LABEL org.opencontainers.image.title="Ashlar in place of MinIO" \
-      org.opencontainers.image.description="Ashlar with MinIO's command line, a shell and curl. Licenses are in /usr/share/doc." \
+      org.opencontainers.image.description="Ashlar with MinIO's command line, a shell, curl and mc. Licenses are in /usr/share/doc." \
       org.opencontainers.image.source=https://github.com/ashlar/ashlar
 COPY --from=build /image/ /
 COPY --from=tools /tools/ /
 # It runs as root, because the volumes of MinIO's setups belong to root.
 # It has no HEALTHCHECK, which would fail wherever --address names another port.
-ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm
+# mc must write its configuration, even for a health check with a read-only root or a user without a home.
+ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm MC_CONFIG_DIR=/dev/shm/.mc
 VOLUME /data
 EXPOSE 9000
 ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]

@@ -75,7 +75,7 @@ jobs:
         run: |
           version=${GITHUB_REF_NAME#v}
           sha256sum --check --strict SHA256SUMS
-          ls "ashlar-minio_${version}_debian-sources.tar.gz"
+          ls "ashlar-minio_${version}_debian-sources.tar.gz" "ashlar-minio_${version}_mc-source.tar.gz"
           for name in ashlar ashlar-minio; do
             buildah manifest create "$name-list"
             for arch in amd64 arm64; do

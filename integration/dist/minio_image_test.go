@@ -135,20 +135,34 @@ func TestMinIOImage(t *testing.T) {
 			mc alias set own http://localhost:9100 minio password --api s3v4
 			mc ready own --cluster-read
 			MC_HOST_local=http://minio:password@localhost:9100 mc ready local`)
-		for command, message := range map[string]string{
-			"timeout 3 mc ready local":                "",
-			"mc alias set down http://localhost:9000": "is not ready",
-			"mc ready down":                           `alias "down" is not set`,
-			"mc ready own --maintenance":              "--maintenance is not supported",
-			"mc mb own/app":                           "MINIO_DEFAULT_BUCKETS",
+		for _, command := range []string{
+			"timeout 3 mc ready local", "mc ready down", "mc alias set wrong http://localhost:9100 minio wrong-password",
 		} {
-			m.server.expect("! podman exec minio "+command+" 2>&1", message)
+			if m.server.succeeds("podman exec minio " + command) {
+				m.server.t.Errorf("%s has succeeded", command)
+			}
 		}
+	})
+	m.run("init scripts", func(m minioMachines) {
+		s := minioSetup{options: rootVariables, command: "server /data", inside: "mc ready local"}
+		m.start(s)
+		m.server.must(`podman run --rm --pull never --no-hosts -v /etc/hosts:/etc/hosts:ro --entrypoint sh $1 -ec "$2"`, minioImage, s.script(
+			"/usr/bin/mc config host add store $url $key\n"+makeBucket+"mc anonymous set download store/app\n"+addUser+
+				"mc admin group add store staff test\n"+becomeUser+putGreeting+readAnonymously))
+		m.server.expect("podman run --rm --pull never "+minioImage+" mc alias list local", "localhost:9000")
+	})
+	m.run("no volume", func(m minioMachines) {
+		m.start(minioSetup{options: rootVariables, command: "server /forgotten"})
+		m.server.await("podman logs minio 2>&1 | grep '^API: http'")
+		m.server.expect("podman logs minio 2>&1", "(?s)starts empty.*no persistent volume")
 	})
 	m.run("licenses", func(m minioMachines) {
 		m.server.must(`podman run --rm --pull never --entrypoint sh $1 -exc "$2"`, minioImage, `
 			cd /usr/share/doc
 			for package in /var/lib/dpkg/status.d/*; do test -s ${package##*/}/copyright; done
+			grep AFFERO mc/LICENSE
+			grep minio/mc@ mc/SOURCE
+			grep minio/madmin-go mc/THIRD-PARTY-LICENSES
 			grep ^busybox= ashlar/DEBIAN-SOURCES
 			ls ashlar/THIRD-PARTY-LICENSES ../common-licenses/GPL-2 ../common-licenses/GPL-3`)
 	})
