@@ -38,7 +38,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-const users, serviceAccounts, maxDraws = 9, 6, 100
+const users, serviceAccounts, maxDraws = 9, 7, 100
 
 // world has the four stores, and what they were given.
 type world struct {
@@ -72,7 +72,7 @@ func newWorld(t *testing.T) *world {
 		s.sendAsRoot(adminCall + "set-user-status?status=disabled&accessKey=" + w.keys[users-1])
 		s.sendAsRoot(adminCall + "update-group-members " + toJSON(object{"group": "suspended", "members": []string{w.keys[users-2]}}))
 		s.sendAsRoot(adminCall + "set-group-status?status=disabled&group=suspended")
-		must(t, s.admin("user", "svcacct", "disable", "store", w.keys[len(w.keys)-1]))
+		must(t, s.admin("user", "svcacct", "disable", "store", "service6")) // It has no policy, so both stores have it.
 	}
 
 	must(t, w.minio.admin("cluster", "iam", "export", "store"))
