@@ -35,7 +35,7 @@ var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
 	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...")},
-	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"server/...")},
+	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein", program+"server/...")},
 	{program + "cli/object", inCLI()},
 	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"replicate", program+"server")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
@@ -59,7 +59,8 @@ var rooms = []room{
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
-	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"server/machine")},
+	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"movein", program+"server/machine")},
+	{program + "movein", withSDK("blockserver/durable", "blockserver/store", program+"minio", program+"server/machine")},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
 	{program + "transfer/filter", withSDK()},
 	{program + "transfer/location", withSDK()},

@@ -168,7 +168,13 @@ func (m *Machine) Start(args ...string) Started {
 // Refused starts a server that must end with an error, and returns the error's text.
 func (m *Machine) Refused(args ...string) string {
 	m.t.Helper()
-	m.LaunchRole("server", args...)
+	return m.RefusedRole("server", args...)
+}
+
+// RefusedRole is Refused for a command such as `ashlar minio`.
+func (m *Machine) RefusedRole(role string, args ...string) string {
+	m.t.Helper()
+	m.LaunchRole(role, args...)
 	wait.Until(m.t, "the server ends", func() bool { return m.Output() != "" || !m.IsRunning() })
 	if m.IsRunning() || m.server.ProcessState.Success() {
 		m.t.Fatalf("%q was not refused: %s", args, m.Output())

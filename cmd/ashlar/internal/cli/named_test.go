@@ -35,7 +35,7 @@ func TestNamedCommandsExist(t *testing.T) {
 			found++
 			at := root
 			for _, word := range strings.Fields(match[1]) {
-				if !at.HasSubCommands() {
+				if !at.HasSubCommands() || strings.Contains(at.Use, "["+word+" ") {
 					break
 				}
 				next, err := findCommand(at, []string{word})

@@ -7,15 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/mount"
 )
 
 const (
-	// storeFolder is the subfolder of a MinIO data folder in which Ashlar stores its data. No bucket can have this
-	// name. It is not hidden, because `ashlar server` would treat a folder with only hidden files as a new disk.
-	storeFolder = "_ashlar"
+	storeFolder = movein.StoreFolder
 	// Bitnami's older images use oldBitnamiData.
 	bitnamiData, oldBitnamiData = "/bitnami/minio/data", "/data"
 )
@@ -99,6 +98,6 @@ func refuseDistributed(line CommandLine, endpoints []string) error {
 			}
 		}
 	}
-	return refuse("this mode runs one machine. For a cluster, set the same ASHLAR_SERVER_CLUSTER_SECRET on all machines, and run `ashlar server %s --listen THIS_HOST --peers %s --s3-listen :9000 --allow-http` on each",
-		cmp.Or(strings.Join(dirs, " "), "DIR"), cmp.Or(strings.Join(hosts, ","), "HOSTS"))
+	return refuse("this mode runs one machine. For a cluster, set the same ASHLAR_SERVER_CLUSTER_SECRET on all machines, and run `ashlar server %s --listen THIS_HOST --peers %s --s3-listen :9000 --allow-http` on each, with empty folders. To bring MinIO's data along, %s",
+		cmp.Or(strings.Join(dirs, " "), "DIR"), cmp.Or(strings.Join(hosts, ","), "HOSTS"), movein.OnlineImport)
 }

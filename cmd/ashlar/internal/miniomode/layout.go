@@ -56,10 +56,12 @@ func (s *Start) addDisks(dirs []string) error {
 		if errors.Is(found[i].Err, hung.ErrNoResponse) {
 			l.isDirect = found[withStore].Value.isDirect
 		}
-		if l.hasMinIOData {
-			return machine.RefuseMinIOData(dir)
+		if l.isDirect && l.hasMinIOData {
+			s.warn("MinIO has run on Ashlar's store in %s, and takes its folders for buckets; if it has stored anything, copy that with `ashlar import %[1]s BUCKET`", dir)
 		}
 		if !l.isDirect {
+			s.move.Source.Folders = append(s.move.Source.Folders, dir)
+			s.move.HasMinIOData = s.move.HasMinIOData || l.hasMinIOData
 			s.watched = append(s.watched, watchedFolder{dir, guards[i]})
 			dir = filepath.Join(dir, storeFolder)
 		}

@@ -13,6 +13,8 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
@@ -53,9 +55,12 @@ func (s *Start) readDefaultBuckets(_ CommandLine, v *variables) error {
 	return nil
 }
 
-// Provision creates the root user and the buckets. It is idempotent. c needs the role admin.
+// Provision creates the root user, moves in MinIO's data, and creates the buckets. It is idempotent. c needs the role admin.
 func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logger) error {
 	if err := s.root.ensure(ctx, admin.New(c), log); err != nil {
+		return err
+	}
+	if err := s.Mover.Run(ctx, c, log); err != nil {
 		return err
 	}
 	for _, b := range s.buckets {
@@ -111,7 +116,13 @@ func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *
 			if !e.IsDir() || e.Name() == storeFolder || s.seen[path] {
 				continue
 			}
-			if err := s3.CheckBucketName(e.Name()); err != nil {
+			if exists(filepath.Join(w.dir, machine.MinIOFolder, "buckets", e.Name())) { // A client may have deleted its copy.
+				s.seen[path] = true
+				continue
+			}
+			if strings.HasPrefix(e.Name(), movein.OldStorePrefix) || strings.HasPrefix(e.Name(), movein.SettingsPrefix) {
+				log.Info("a folder was set aside; delete it when you no longer need it", "folder", path)
+			} else if err := s3.CheckBucketName(e.Name()); err != nil {
 				log.Warn("a folder does not become a bucket", "folder", path, "error", err)
 			} else if hasFiles(path) {
 				log.Warn("a folder with files is not served; upload them with `ashlar sync` or an S3 client", "folder", path)

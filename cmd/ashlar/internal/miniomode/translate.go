@@ -1,7 +1,7 @@
 // Package miniomode translates MinIO's command line, variables and data folders into a start of `ashlar server`.
 //
 // [Translate] only reads, so a refused start leaves the data folders untouched. [Start.Provision] adds what the server
-// has no flags for: the root user, and the buckets that folders and variables ask for.
+// has no flags for: the root user, MinIO's data, and the buckets that folders and variables ask for.
 //
 // Invariant: each MINIO_* variable that has a value is used, is named in a warning, or stops the start.
 package miniomode
@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -30,6 +32,9 @@ type CommandLine struct {
 	Address, ConsoleAddress, CertsDir, ConfigDir string
 	// Bitnami is set if no subcommand was given, as in Bitnami's MinIO image. That image's defaults then apply.
 	Bitnami bool
+	// Move and Place are Choice and Place of movein.Config.
+	Move  string
+	Place advice.Place
 
 	// root replaces / in tests.
 	root string
@@ -37,6 +42,7 @@ type CommandLine struct {
 
 // Start describes the equivalent start of `ashlar server`.
 type Start struct {
+	*movein.Mover
 	// Disks are the positional arguments for `ashlar server`, and Flags its flag values by name.
 	Disks []string
 	Flags map[string]string
@@ -46,6 +52,7 @@ type Start struct {
 	// PresetFiles are the files that were read because MinIO's image reads them.
 	PresetFiles []string
 
+	move    movein.Config
 	root    rootUser
 	buckets []defaultBucket
 	// unencrypted are those of Disks that have a store without encryption.
@@ -65,6 +72,7 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 	s := &Start{Flags: map[string]string{"allow-public": "true", "minio-access": "true"}, seen: map[string]bool{}}
 	for _, step := range []func(CommandLine, *variables) error{
 		s.findDisks, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity, s.readDefaultBuckets,
+		s.prepareMove,
 	} {
 		if err := cmp.Or(step(line, v), v.err); err != nil {
 			return nil, cmp.Or(v.err, err)
@@ -72,6 +80,14 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 	}
 	s.reportPresets(v)
 	return s, s.reportUnused(v)
+}
+
+func (s *Start) prepareMove(line CommandLine, _ *variables) (err error) {
+	s.move.Choice = line.Move
+	s.move.Place = line.Place
+	s.move.Source.RootUser, s.move.Source.RootPassword = s.root.id, s.root.secret
+	s.Mover, err = movein.New(s.move)
+	return err
 }
 
 func refuse(format string, args ...any) error {
@@ -179,6 +195,7 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 		return nil
 	}
 	v.take("MINIO_KMS_AUTO_ENCRYPTION") // Every object is encrypted.
+	s.move.Source.KMSKey = value
 	_, key, _ := strings.Cut(value, ":")
 	if s.RootKey, err = atrest.ParseRootKey([]byte(key)); err != nil {
 		return refuse("%s must have the form NAME:KEY, with a key of 32 bytes in Base64", source)
@@ -192,12 +209,12 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 
 // checkParity compares the disk failures that a storage class asks for with those that replication survives.
 func (s *Start) checkParity(_ CommandLine, v *variables) error {
-	const name, maxCopies = "MINIO_STORAGE_CLASS_STANDARD", 3
+	const name = "MINIO_STORAGE_CLASS_STANDARD"
 	class := v.take(name)
 	if class == "" {
 		return nil
 	}
-	copies := min(len(s.Disks), maxCopies)
+	copies := min(len(s.Disks), movein.MaxCopies)
 	switch parity, err := strconv.ParseUint(strings.TrimPrefix(class, "EC:"), 10, 8); {
 	case err != nil:
 		return refuse("%s must have the form EC:NUMBER, not %s", name, protocol.Quote(class))

@@ -37,6 +37,8 @@ func TestTranslate(t *testing.T) {
 	}{
 		{folders: "data", want: "allow-http:true allow-public:true cors-origins:* minio-access:true s3-listen::9000"},
 		{folders: "data", want: "well-known"},
+		{folders: "data", want: "moves:false"},
+		{folders: "data old", want: "moves:true"},
 		{folders: "data", environ: "MINIO_ACCESS_KEY=old MINIO_SECRET_KEY=password", want: "{old password", never: "well-known"},
 		{folders: "data", environ: "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD_FILE=password", want: "{ann from-a-file"},
 		{folders: "data", environ: "MINIO_REGION=south MINIO_CONFIG_ENV_FILE=env", want: "region:north"},
@@ -65,7 +67,7 @@ func TestTranslate(t *testing.T) {
 		{isRefused: true, folders: "data", environ: "MINIO_CONFIG_ENV_FILE=missing.env", want: "missing.env"},
 		{isRefused: true, folders: "data", environ: "MINIO_KMS_SECRET_KEY_FILE=misspelled", want: "misspelled"},
 
-		{isRefused: true, folders: "data old", want: "ashlar import"},
+		{isRefused: true, folders: "http://a:9000/old http://b:9000/old", want: "ashlar import http://"},
 		{isRefused: true, folders: "http://a:9000/d http://b:9000/d", want: "ashlar server /d --listen THIS_HOST --peers a,b "},
 		{isRefused: true, environ: "MINIO_DISTRIBUTED_MODE_ENABLED=yes MINIO_DISTRIBUTED_NODES=a,b", want: "--peers a,b "},
 		{isRefused: true, folders: "data", environ: "MINIO_ROOT_USER=ann", want: "set both"},
@@ -83,7 +85,7 @@ func TestTranslate(t *testing.T) {
 		s, err := Translate(line, strings.Fields("HOME=. "+c.environ))
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprint(s.Flags, s.root, s.Warnings, " encrypts:", s.RootKey != nil)
+			got = fmt.Sprint(s.Flags, s.root, s.Warnings, " encrypts:", s.RootKey != nil, " moves:", s.NeedsCheck())
 		}
 		if (err != nil) != c.isRefused || !strings.Contains(got, c.want) || c.never != "" && strings.Contains(got, c.never) {
 			t.Errorf("%+v: got %s", c, got)

@@ -73,7 +73,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		return nil
 	}
 	cfg := web.Config{
-		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite, Place: s.cfg.Machine.Place, Diagnose: s.findings,
+		Client: c, OpenWithKey: s.openConsoleClient, Invite: s.invite, Place: s.cfg.Machine.Place, Diagnose: s.findings,
 		Served: s.traffic.Count, TrackLoad: s.gateway.cfg.InProcess.TrackLoad,
 		IsWebsite: func(host string) bool {
 			return s.gateway.isWebsite(host) && !strings.EqualFold(host, hostOf(s.console.URL()))
@@ -89,6 +89,14 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 		s.consoleLink = started.NewLink()
 	}
 	return err
+}
+
+// openConsoleClient lets nobody sign in while S3 clients must wait, because the console also reads and changes objects.
+func (s *runningServer) openConsoleClient(ctx context.Context, key access.Key) (*client.Client, error) {
+	if o := s.obstacle(); o != nil {
+		return nil, protocol.Errorf(protocol.Unauthorized, "nobody can sign in yet: %s", o.Why)
+	}
+	return s.machine.OpenClientWithKey(ctx, key)
 }
 
 func (s *runningServer) invite(ctx context.Context, key access.Key) (string, error) {

@@ -25,6 +25,7 @@ func (s *runningServer) waitBehindPlaceholder(ctx context.Context, address strin
 		return err
 	}
 	defer placeholder.Close()
+	placeholder.cfg.Obstacle = s.obstacle
 	err = placeholder.Serve(ctx, func(ctx context.Context) (*client.Client, s3.Keys, error) {
 		if err := wait(ctx); err != nil {
 			return nil, nil, err

@@ -39,6 +39,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // Config describes one run of `ashlar server`.
@@ -68,6 +69,11 @@ type Config struct {
 
 // Provisioner creates keys and buckets that a Setup cannot describe.
 type Provisioner interface {
+	// Check runs before any disk is written, if NeedsCheck is true. It may take long.
+	NeedsCheck() bool
+	Check(context.Context, *slog.Logger) error
+	// Obstacle says why clients must wait for Check or Provision, or is nil.
+	Obstacle() *protocol.Obstacle
 	// Provision runs before S3 requests are served, and is retried while the cluster is unavailable.
 	Provision(context.Context, *client.Client, *slog.Logger) error
 	// Watch runs after Provision, and must return when the server stops.
@@ -137,6 +143,12 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	if err := s.loadRootKey(ctx, address); err != nil {
 		return err
 	}
+	if p := s.cfg.Provisioner; p != nil && p.NeedsCheck() {
+		err := s.waitBehindPlaceholder(ctx, address, func(ctx context.Context) error { return p.Check(ctx, s.logger) })
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
 	if err := s.openMachine(ctx, address); err != nil {
@@ -156,6 +168,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	defer s.gateway.Close()
 	s.gateway.cfg.AllDisksHang = s.machine.AllDisksHang
+	s.gateway.cfg.Obstacle = s.obstacle
 	if err := s.openConsole(); err != nil {
 		return err
 	}
@@ -175,6 +188,13 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		})
 	})
 	return group.Wait()
+}
+
+func (s *runningServer) obstacle() *protocol.Obstacle {
+	if s.cfg.Provisioner == nil {
+		return nil
+	}
+	return s.cfg.Provisioner.Obstacle()
 }
 
 func (s *runningServer) checkListen(ctx context.Context) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -43,8 +44,9 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			"Its defaults are MinIO's, which are more open: plain HTTP on port 9000 of all addresses, public bucket\n" +
 			"policies, and CORS for all origins. MINIO_ROOT_USER and MINIO_ROOT_PASSWORD have all rights. Empty\n" +
 			"folders in DIR become buckets. Without arguments, it follows the variables of Bitnami's image.\n\n" +
-			"ASHLAR_SERVER_* variables set the other flags of `ashlar server`. Ashlar cannot read MinIO's disks;\n" +
-			"`ashlar import` copies buckets from a running MinIO.",
+			"If DIR has MinIO's data, the first start copies it to DIR/_ashlar, and serves clients only after that.\n" +
+			"MinIO's files stay unchanged until `ashlar minio free` deletes them.\n\n" +
+			"ASHLAR_SERVER_* variables set the other flags of `ashlar server`.",
 		Example: "  ashlar minio server /data --console-address :9001",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 0 && args[0] == "minio" { // The entry point of MinIO's image accepts this.
@@ -60,6 +62,7 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			default:
 				line.Folders = args[1:]
 			}
+			line.Place = advice.OfServer(a.Env)
 			if f.minio, err = miniomode.Translate(line, listEnviron(a)); err != nil {
 				return err
 			}
@@ -80,7 +83,9 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			return f.run(server, a, f.minio.Disks)
 		},
 	}
+	cmd.AddCommand(minioFreeCommand(a))
 	flags := cmd.Flags()
+	flags.StringVar(&line.Move, "move", "", "`choice` about MinIO's data in DIR, as a refused start has printed it")
 	flags.StringVar(&line.Address, "address", "", "`address` for S3 clients (default: :9000)")
 	flags.StringVar(&line.ConsoleAddress, "console-address", "", "`address` of the console for browsers (default: on loopback)")
 	flags.StringVarP(&line.CertsDir, "certs-dir", "S", "", "`folder` with public.crt and private.key for HTTPS (default: ~/.minio/certs)")
@@ -124,6 +129,9 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 		} else if err := server.Flags().Set(name, m.Flags[name]); err != nil {
 			return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 		}
+	}
+	if err := f.setStoreAside(); err != nil {
+		return err
 	}
 	if f.cfg.Keys.Root = m.RootKey; m.RootKey != nil && f.rootKey.WithCredential(a.Env) != (atrest.Settings{}) {
 		return protocol.Errorf(protocol.InvalidArgument, "MINIO_KMS_SECRET_KEY and Ashlar's own settings both name a root key; remove one")
@@ -180,6 +188,17 @@ func (f *serverFlags) allowReset(memory string) error {
 		m.Warnings = append(m.Warnings, "the store of an earlier start is no longer in "+strings.Join(m.Disks, " ")+"; starting with an empty one")
 	}
 	return nil
+}
+
+func (f *serverFlags) setStoreAside() error {
+	if !f.minio.WantsAgain() {
+		return nil
+	}
+	if f.cfg.Listen != "" || len(f.metadataDirs) > 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "this store may have other machines or metadata folders, so it is not set aside automatically; "+
+			"rename those folders and %s, and start once with --format", strings.Join(f.minio.Disks, " "))
+	}
+	return f.minio.SetAside()
 }
 
 // logMinIO describes MinIO mode, or mentions it if MinIO's variables are set outside it.

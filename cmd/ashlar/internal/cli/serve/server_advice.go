@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/internal/advice"
@@ -78,8 +79,11 @@ func absolute(name string) string {
 	return name
 }
 
-// addSteps gives the error of a server its diagnosis as the hint.
+// addSteps gives the error of a server its choices or its diagnosis as the hint.
 func addSteps(err error) error {
+	if refusal, ok := errors.AsType[*movein.Refusal](err); ok && len(refusal.Choices) > 0 {
+		return app.WithHint(err, "your choices:\n  - "+strings.Join(refusal.Choices, "\n  - "))
+	}
 	failure, ok := errors.AsType[*server.Failure](err)
 	if !ok || len(failure.Causes()) == 0 {
 		return err

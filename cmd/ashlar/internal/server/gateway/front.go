@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -25,8 +26,9 @@ const readinessTimeout = 600 * time.Millisecond
 type front struct {
 	// refuse writes an S3 error response while the gateway is not available.
 	refuse func(http.ResponseWriter, *http.Request, error)
-	// allDisksHang may be nil.
+	// allDisksHang and obstacle may be nil.
 	allDisksHang func() bool
+	obstacle     func() *protocol.Obstacle
 	// settled is closed when gateway is set, or never will be.
 	settled chan struct{}
 	gateway *s3.Gateway
@@ -62,9 +64,13 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.ServeHTTP(w, r)
 		return
 	}
-	f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
+	obstacle := &protocol.Obstacle{
 		Why: "the gateway waits for the cluster", Next: "start the metaservers; the gateway's log says why it does not reach them",
-	}))
+	}
+	if f.obstacle != nil {
+		obstacle = cmp.Or(f.obstacle(), obstacle)
+	}
+	f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", obstacle))
 }
 
 func isReadinessCheck(r *http.Request) bool {

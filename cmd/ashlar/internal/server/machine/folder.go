@@ -23,9 +23,8 @@ import (
 // MinIOFolder marks a data folder of MinIO.
 const MinIOFolder = ".minio.sys"
 
-// RefuseMinIOData returns the error for a folder that contains MinIOFolder.
-func RefuseMinIOData(dir string) error {
-	return refuse("%s has MinIO's data (%s), which Ashlar cannot read and has not changed. Start Ashlar on an empty folder or volume, run MinIO beside it, and copy the buckets with `ashlar import http://MINIO:9000 --source-key FILE`",
+func refuseMinIOData(dir string) error {
+	return refuse("%s has MinIO's data (%s), which is unchanged. `ashlar minio server DIR...`, with MinIO's folders and variables, moves it into a store in DIR/_ashlar and serves that. Or start on empty folders, and copy it with `ashlar import DIR...`",
 		dir, MinIOFolder)
 }
 

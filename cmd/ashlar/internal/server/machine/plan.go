@@ -150,7 +150,7 @@ func (f folder) refuseForeign() error {
 		return refuse("%s has the files of a disk of `ashlar server`, but no %s; name all disks of its machine, or copy that file from a backup", f.path, markerFile)
 	}
 	if f.foreign == MinIOFolder {
-		return RefuseMinIOData(f.path)
+		return refuseMinIOData(f.path)
 	}
 	return refuse("%s is not empty (it has %s), and is not a disk of `ashlar server`; name an empty folder, such as %s",
 		f.path, protocol.Quote(f.foreign), filepath.Join(f.path, "ashlar"))

@@ -1,0 +1,124 @@
+package movein
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+)
+
+// openTimeout bounds the wait for MinIO's drives, of which one may hang, once the store can serve without them. It
+// exceeds the time for which miniofolder.Open looks for a running MinIO.
+const openTimeout = 45 * time.Second
+
+// checkFinished refuses to serve a partial copy whose source is gone.
+func (r *run) checkFinished(ctx context.Context) error {
+	if r.record.Phase == "" || r.record.Phase == serving {
+		return nil
+	}
+	keep := choiceFor("keep", r.client.Cluster(), r.record.Phase)
+	if r.cfg.Choice != keep {
+		return refuse("the move from MinIO is not finished, and MinIO's data is no longer in "+r.where(),
+			"Put it back, and start again. The move resumes.", offer("serve the partial copy, without lifecycle rules", keep))
+	}
+	return r.enter(ctx, serving)
+}
+
+// checkUnchanged refuses to serve a used store if MinIO has a history of its own. If that is unknown, it only warns: a
+// failed disk must not stop a store that has copies.
+func (r *run) checkUnchanged(ctx context.Context) error {
+	now, hasChanged, err := r.findChanges(ctx)
+	if err != nil {
+		r.log.Warn("cannot tell whether MinIO has changed its data; serving Ashlar's store, which would lack such changes", "error", err)
+		return ctx.Err()
+	}
+	if now == r.record.Seen {
+		return nil
+	}
+	keep := choiceFor("keep", r.client.Cluster(), now.Fingerprint)
+	switch {
+	case !hasChanged:
+		r.log.Info("MinIO may have run on these folders, and has changed nothing")
+	case r.cfg.Choice == keep:
+		r.log.Warn("serving Ashlar's store without MinIO's changes; this command lists what an import would copy, also objects that were deleted in Ashlar",
+			"command", r.command("import", "--dry-run"))
+	default:
+		return r.refuseChanged(keep)
+	}
+	r.record.Phase = serving
+	r.record.Seen = now
+	if err := r.record.save(ctx, r.client); err != nil { // A store that cannot write must still serve.
+		r.log.Warn("the next start will read MinIO's folders again", "error", err)
+	}
+	return nil
+}
+
+func (r *run) refuseChanged(keep string) error {
+	choices := []string{
+		offer("serve Ashlar's store, and leave MinIO's changes in its files, from where `ashlar import` can copy them", keep),
+	}
+	if !r.record.IsFreed {
+		choices = append(choices, offerAgain(r.client.Cluster()), "To stay with MinIO, start it again. It lacks what clients have written to Ashlar.")
+	}
+	return refuse(fmt.Sprintf("MinIO has changed objects, settings or users in %s, and Ashlar's store in %s lacks these changes; both are intact",
+		r.where(), strings.Join(r.disks(), " ")), choices...)
+}
+
+// findChanges reads all of MinIO's metadata only if MinIO was started.
+func (r *run) findChanges(ctx context.Context) (now sourceState, hasChanged bool, err error) {
+	type opened struct {
+		store *miniofolder.Store
+		state sourceState
+	}
+	o, err := hung.Call(&hung.Guard{}, openTimeout, func() (opened, error) {
+		store, state, err := open(ctx, r.cfg.Source)
+		return opened{store, state}, err
+	})
+	now, seen := o.state, r.record.Seen
+	if err != nil || now.LastStart == seen.LastStart {
+		return seen, false, err
+	}
+	if now.Fingerprint, err = r.fingerprint(ctx, o.store); err != nil || now.Fingerprint == seen.Fingerprint {
+		return now, false, err
+	}
+	if now.Missing > seen.Missing {
+		return now, false, fmt.Errorf("its data differs, but %d of its drives are missing", now.Missing)
+	}
+	isEmptyExpected := r.record.Phase == "" || r.record.IsFreed
+	return now, !isEmptyExpected || !r.addsNothing(ctx, o.store), ctx.Err()
+}
+
+func (r *run) fingerprint(ctx context.Context, store *miniofolder.Store) (string, error) {
+	stop := repeat(func() { r.log.Info("reading the metadata of MinIO's objects, to notice changes") })
+	defer stop()
+	return store.Fingerprint(ctx)
+}
+
+// addsNothing reports whether MinIO is known to have no object, no key, and no bucket that Ashlar lacks.
+func (r *run) addsNothing(ctx context.Context, store *miniofolder.Store) bool {
+	buckets, err := store.Buckets(ctx)
+	if err != nil {
+		return false
+	}
+	for range listAll(ctx, store, buckets) {
+		return false
+	}
+	for _, name := range buckets {
+		if b, err := r.client.Bucket(ctx, name); err != nil || b.State == client.BucketAbsent {
+			return false
+		}
+	}
+	files, err := store.Identities(ctx)
+	for _, name := range []string{"users.json", "svcaccts.json"} {
+		var keys map[string]json.RawMessage
+		if len(files[name]) > 0 && (json.Unmarshal(files[name], &keys) != nil || len(keys) > 0) {
+			return false
+		}
+	}
+	return err == nil
+}

@@ -1,0 +1,84 @@
+package movein
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// ChoiceVariable sets Config.Choice. Refusals name it and not its flag, because a stopped container runs no commands,
+// and Bitnami's has no command line.
+const ChoiceVariable = "ASHLAR_MINIO_MOVE"
+
+const (
+	// StoreFolder is the subfolder of a MinIO data folder in which Ashlar stores its data. No bucket can have this
+	// name. It is not hidden, because `ashlar server` would treat a folder with only hidden files as a new disk.
+	StoreFolder = "_ashlar"
+	// OldStorePrefix begins the name of a store that was set aside.
+	OldStorePrefix = StoreFolder + "-old-"
+
+	anyway = "anyway"
+
+	// OnlineImport is the advice for a store that cannot move in.
+	OnlineImport = "keep MinIO running, start Ashlar on other disks, and copy with `ashlar import http://MINIO:9000 --source-key FILE` " +
+		"(see docs/start/from-minio.md#move-while-minio-runs)"
+	goBack = "To go back, start MinIO again. Its files are unchanged."
+)
+
+var choicePattern = regexp.MustCompile(`^(|anyway|(skip|keep|again)-[0-9a-f]{8})$`)
+
+// choiceFor returns the value that chooses verb in the situation that facts describe.
+func choiceFor(verb string, facts ...any) string {
+	sum := sha256.Sum256(fmt.Appendln([]byte(verb), facts...))
+	return fmt.Sprintf("%s-%x", verb, sum[:4])
+}
+
+func offer(purpose, choice string) string {
+	return fmt.Sprintf("To %s, start with the environment variable %s=%s", purpose, ChoiceVariable, choice)
+}
+
+func offerAgain(cluster protocol.ID) string {
+	return offer("set Ashlar's store aside and copy MinIO's data again", choiceFor("again", cluster))
+}
+
+// Refusal is the error of a start that needs a decision.
+type Refusal struct {
+	error
+	// Choices has one line for each.
+	Choices []string
+}
+
+// Unwrap returns the cause.
+func (r *Refusal) Unwrap() error { return r.error }
+
+func refuse(cause string, choices ...string) error {
+	return &Refusal{protocol.Errorf(protocol.PreconditionFailed, "%s", cause), choices}
+}
+
+// WantsAgain reports whether the operator has chosen to set a store aside.
+func (m *Mover) WantsAgain() bool { return strings.HasPrefix(m.cfg.Choice, "again-") }
+
+// SetAside renames the disks of the store that the choice names, so that this start creates a new one. After a crash, the
+// same choice renames the rest.
+func (m *Mover) SetAside() error {
+	for _, disk := range m.disks() {
+		if choiceFor("again", machine.ClusterOf(disk)) != m.cfg.Choice {
+			continue
+		}
+		if !slices.ContainsFunc(m.cfg.Source.Folders, miniofolder.IsDrive) {
+			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but that is no longer in " + m.where() + "; unset the variable")
+		}
+		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")
+		if err := machine.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

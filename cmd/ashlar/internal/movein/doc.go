@@ -1,0 +1,17 @@
+// Package movein moves a stopped MinIO's data into an Ashlar store on the same volumes.
+//
+// A [Mover] is part of every start in MinIO mode. The first start checks the free space, and imports MinIO's folders.
+// Later starts check whether MinIO has changed them since. Where the operator must decide, the start fails and offers
+// values for [ChoiceVariable]. [Free] deletes MinIO's files when the way back is no longer needed.
+//
+// The record of the move is an object in the cluster, so a restore of older metadata also restores how far the move was.
+//
+// Invariants, by name:
+//
+//   - Nothing partial is served: no client is served and no lifecycle rule runs until all is copied, or explicitly skipped.
+//   - Only once: a finished move is never repeated, because that would bring back what clients have deleted.
+//   - A way back: only Free changes MinIO's files.
+//   - Only what was copied: Free deletes the files of an object only if it has compared each version with its copy, or if
+//     the record proves that the version was copied before a client removed it.
+//   - A choice counts once: its code names one situation, so a value left in a compose file accepts nothing else.
+package movein

@@ -1,0 +1,229 @@
+package movein
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// SettingsPrefix begins the new name of MinIO's own folder, once it has no objects. That folder is never deleted, because
+// it has what no import reads: the server's settings and unfinished uploads.
+const SettingsPrefix = "_minio-settings-"
+
+// Free verifies the copy, and then deletes MinIO's files. It writes a plan that names each file, commits that in the
+// record, and executes it. After a crash, it executes the same plan again.
+type Free struct {
+	// Client needs the role admin.
+	Client *client.Client
+	Source s3.MinIOFolders
+	// DryRun only verifies.
+	DryRun bool
+	// Progress gets the totals so far, and Keep each object whose files stay. They are never called concurrently.
+	Progress func(Counts)
+	Keep     func(item, why string)
+}
+
+// Counts is the result of the verification.
+type Counts struct {
+	// Verified counts the versions that equal their copies, and Superseded those whose copies were deleted or replaced.
+	Verified   int64 `json:"verified"`
+	Superseded int64 `json:"superseded"`
+	// Bytes is the size of their files.
+	Bytes int64 `json:"bytes"`
+	// Kept counts the objects whose files stay.
+	Kept int64 `json:"kept"`
+}
+
+// Freed is the result of Free.
+type Freed struct {
+	Counts
+	// Settings are the folders with SettingsPrefix. Remaining are bucket folders that still have files.
+	Settings  []string `json:"settings,omitempty"`
+	Remaining []string `json:"remaining,omitempty"`
+}
+
+// Run deletes nothing if any copy is wrong or unreadable, or lacks redundancy.
+func (f Free) Run(ctx context.Context) (out Freed, err error) {
+	if f.Source.Folders, err = f.resolveFolders(); err != nil {
+		return out, err
+	}
+	rec, err := loadRecord(ctx, f.Client)
+	if err != nil {
+		return out, err
+	}
+	store, now, err := open(ctx, f.Source)
+	switch begun := rec.Freeing; {
+	case rec.Phase != serving:
+		return out, refuseFree("this store has not finished a move from MinIO; the server's log says why")
+	case errors.Is(err, miniofolder.ErrRunning):
+		return out, err
+	case begun == nil && rec.IsFreed && errors.Is(err, miniofolder.ErrNoStore):
+		return f.describe(Counts{}), nil
+	case begun != nil && begun.Drives != len(f.Source.Folders):
+		return out, refuseFree("an interrupted run had %s; name the same ones", text.Count(begun.Drives, "folder"))
+	case begun != nil && (begun.IsExecuted && begun.Counts.Kept == 0 && f.hasRenamed(begun) || err == nil && begun.LastStart == now.LastStart):
+		// The plan is still valid.
+	case err != nil:
+		return out, err
+	default:
+		if err := f.plan(ctx, store, now, rec); err != nil {
+			return out, err
+		}
+	}
+	counts := rec.Freeing.Counts
+	if f.DryRun {
+		return Freed{Counts: counts}, nil
+	}
+	err = f.finish(ctx, store, rec)
+	return f.describe(counts), err
+}
+
+func refuseFree(format string, args ...any) error {
+	return protocol.Errorf(protocol.PreconditionFailed, "nothing was deleted: "+format, args...)
+}
+
+// resolveFolders returns the real paths in a fixed order. It checks that they belong to the cluster which has the copy.
+func (f Free) resolveFolders() (paths []string, err error) {
+	for _, folder := range f.Source.Folders {
+		path, err := filepath.Abs(folder)
+		if err == nil {
+			path, err = filepath.EvalSymlinks(path)
+		}
+		if err != nil {
+			return nil, refuseFree("%v; name the folders of `minio server`", err)
+		}
+		if machine.ClusterOf(filepath.Join(path, StoreFolder)) != f.Client.Cluster() {
+			return nil, refuseFree("%s has no readable disk of the cluster %s; name the folders of `minio server`, as that server's user", folder, f.Client.Cluster())
+		}
+		paths = append(paths, path)
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths), nil
+}
+
+func (f Free) checkRedundancy(ctx context.Context) error {
+	status, err := f.Client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if n := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks()); n > 0 {
+		return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(n, "block"))
+	}
+	return nil
+}
+
+// plan verifies all objects, and sets rec.Freeing.
+func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceState, rec *record) (err error) {
+	if drives := len(store.Layout().Folders) + now.Missing - rec.Seen.Missing; drives > len(f.Source.Folders) {
+		return refuseFree("MinIO had %d drives; name them all", drives)
+	}
+	if err := f.checkRedundancy(ctx); err != nil {
+		return err
+	}
+	before, err := store.Fingerprint(ctx)
+	if err != nil {
+		return err
+	}
+	plan, err := createPlan(f.Source.Folders, f.DryRun)
+	if err != nil {
+		return err
+	}
+	defer plan.discard()
+	v := &verifier{Free: f, store: store, plan: plan, wasAllCopied: before == rec.Complete}
+	if err := v.verifyAll(ctx); err != nil {
+		return err
+	}
+	after, err := store.Fingerprint(ctx)
+	if err != nil {
+		return err
+	}
+	if after != before { // In FS mode, any program can add an object.
+		return refuseFree("MinIO's files have changed during the verification; stop what writes to them, and try again")
+	}
+	rec.Freeing = &freeing{Plan: plan.id, LastStart: now.LastStart, Drives: len(f.Source.Folders), Counts: v.counts}
+	if f.DryRun {
+		return nil
+	}
+	if err := plan.finish(); err != nil {
+		return err
+	}
+	rec.IsFreed = true
+	return rec.save(ctx, f.Client) // This is the commit point.
+}
+
+// finish executes the committed plan. store may be nil if only the renaming is left.
+func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record) (err error) {
+	begun := rec.Freeing
+	if !begun.IsExecuted {
+		if err := f.checkRedundancy(ctx); err != nil {
+			return err
+		}
+		err := executePlan(ctx, f.Source.Folders, begun.Plan, store.CheckStopped)
+		if errors.Is(err, errPlanOutdated) {
+			rec.Freeing = nil
+			return errors.Join(err, rec.save(ctx, f.Client))
+		}
+		if err != nil {
+			return err
+		}
+		// A later start of MinIO must not make this deletion look like its own change.
+		if rec.Seen.Fingerprint, err = store.Fingerprint(ctx); err != nil {
+			return err
+		}
+		begun.IsExecuted = true
+		if err := rec.save(ctx, f.Client); err != nil {
+			return err
+		}
+	}
+	removePlans(f.Source.Folders)
+	if begun.Counts.Kept == 0 {
+		if err := f.renameSettings(begun); err != nil {
+			return err
+		}
+	}
+	rec.Freeing = nil
+	return rec.save(ctx, f.Client)
+}
+
+func (f Free) hasRenamed(begun *freeing) bool {
+	return slices.ContainsFunc(f.Source.Folders, func(folder string) bool {
+		_, err := os.Lstat(filepath.Join(folder, SettingsPrefix+begun.Plan))
+		return err == nil
+	})
+}
+
+func (f Free) renameSettings(begun *freeing) error {
+	for _, folder := range f.Source.Folders {
+		err := durablefile.Rename(filepath.Join(folder, machine.MinIOFolder), filepath.Join(folder, SettingsPrefix+begun.Plan))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f Free) describe(counts Counts) Freed {
+	out := Freed{Counts: counts}
+	for _, folder := range f.Source.Folders {
+		out.Settings = append(out.Settings, listWithPrefix(folder, SettingsPrefix)...)
+		entries, _ := foreign.ReadDirWithout(folder) // It was read a moment ago.
+		for _, e := range entries {
+			if e.IsDir() && s3.CheckBucketName(e.Name()) == nil {
+				out.Remaining = append(out.Remaining, filepath.Join(folder, e.Name()))
+			}
+		}
+	}
+	return out
+}

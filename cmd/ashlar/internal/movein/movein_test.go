@@ -1,0 +1,84 @@
+package movein
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, path, content string) string {
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func TestCheckLeadsToTheOnlineImport(t *testing.T) {
+	large := t.TempDir()
+	write(t, filepath.Join(large, ".minio.sys", "format.json"), `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
+	must(t, os.Truncate(write(t, filepath.Join(large, "films", "sparse"), ""), 1<<40))
+	drives, _ := miniotest.Unpack(t, "four-drives")
+	check := func(folder, choice string) error {
+		m, err := New(Config{Source: s3.MinIOFolders{Folders: []string{folder}}, HasMinIOData: true, Choice: choice})
+		must(t, err)
+		return m.Check(t.Context(), slog.New(slog.DiscardHandler))
+	}
+	for folder, cause := range map[string]string{large: "would wait more than", drives[0]: "drives"} {
+		err := check(folder, "")
+		refusal, ok := errors.AsType[*Refusal](err)
+		if !ok || !strings.Contains(err.Error(), cause) || !strings.Contains(strings.Join(refusal.Choices, " "), OnlineImport) {
+			t.Errorf("got %v, want a refusal with %q and the online import", err, cause)
+		}
+	}
+	must(t, check(large, anyway))
+	if _, err := New(Config{Choice: "skip"}); err == nil {
+		t.Error("a choice without its code is accepted")
+	}
+}
+
+func TestTimeLeftIgnoresAnEarlierStart(t *testing.T) {
+	p := &progress{total: size{100, 100e9}}
+	p.add(s3.ImportProgress{Bucket: "a", Present: 50, PresentBytes: 50e9})
+	p.add(s3.ImportProgress{Bucket: "b", Copied: 1, ReadBytes: 1e9})
+	p.add(s3.ImportProgress{Bucket: "b", Copied: 25, ReadBytes: 25.1e9})
+	if got, _ := p.describe(630 * time.Second); !strings.Contains(got, "75% done, about 10 minutes left") {
+		t.Error(got)
+	}
+}
+
+func TestPlanSparesChangedAndLinkedFiles(t *testing.T) {
+	drive, err := filepath.EvalSymlinks(t.TempDir())
+	must(t, err)
+	drives := []string{drive}
+	same, changed := write(t, filepath.Join(drive, "b", "x", "same"), "1"), write(t, filepath.Join(drive, "b", "changed"), "1")
+	must(t, os.Symlink("b", filepath.Join(drive, "link")))
+	if _, err := describeFile(drives, filepath.Join(drive, "link", "changed")); err == nil {
+		t.Error("a file behind a link can be planned")
+	}
+	plan, err := createPlan(drives, false)
+	must(t, err)
+	for _, path := range []string{same, changed} {
+		e, err := describeFile(drives, path)
+		must(t, err)
+		must(t, plan.Encode(e))
+	}
+	must(t, plan.finish())
+	write(t, changed, "longer")
+	err = executePlan(t.Context(), drives, plan.id, func() error { return nil })
+	if left := listWithPrefix(filepath.Join(drive, "b"), ""); !errors.Is(err, errPlanOutdated) || len(left) != 1 || left[0] != changed {
+		t.Errorf("%v; left %s", err, left)
+	}
+}

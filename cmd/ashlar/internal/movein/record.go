@@ -1,0 +1,100 @@
+package movein
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// recordName is an object in protocol.GatewayBucket. It is stored inline, so reading it needs no blockserver.
+	recordName   = "minio-move"
+	recordFormat = 1
+)
+
+// phase is empty if the store has no record.
+type phase string
+
+const (
+	copying phase = "copying"
+	// copied means that only the lifecycle rules are missing.
+	copied  phase = "copied"
+	serving phase = "serving"
+)
+
+type record struct {
+	Format int   `json:"format"`
+	Phase  phase `json:"phase"`
+	// Seen is the state of MinIO's folders that was copied, or that the operator has accepted.
+	Seen sourceState `json:"seen"`
+	// Complete is the fingerprint of which every version was copied, with all its attributes. It is empty if there is none.
+	Complete string `json:"complete,omitempty"`
+	// Problems counts what the move has left out.
+	Problems int `json:"problems,omitempty"`
+	// IsFreed means that MinIO's folders no longer have all that they had. Freeing is set until that deletion is finished.
+	IsFreed bool     `json:"freed,omitempty"`
+	Freeing *freeing `json:"freeing,omitempty"`
+
+	version client.Version
+}
+
+// sourceState has what miniofolder reports under these names.
+type sourceState struct {
+	LastStart   string `json:"last_start"`
+	Fingerprint string `json:"fingerprint"`
+	Missing     int    `json:"missing,omitempty"`
+}
+
+// freeing commits a plan, which is valid until MinIO starts again.
+type freeing struct {
+	Plan      string `json:"plan"`
+	LastStart string `json:"last_start"`
+	Drives    int    `json:"drives"`
+	Counts    Counts `json:"counts"`
+	// IsExecuted means that the files of the plan are deleted.
+	IsExecuted bool `json:"executed,omitempty"`
+}
+
+func loadRecord(ctx context.Context, c *client.Client) (*record, error) {
+	object, err := c.Get(ctx, protocol.GatewayBucket, recordName)
+	if isAbsent(err) {
+		return &record{Format: recordFormat}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer object.Close()
+	content, err := io.ReadAll(io.LimitReader(object, protocol.MaxInlineSize))
+	if err != nil {
+		return nil, err
+	}
+	r := &record{version: object.Object().Version}
+	if json.Unmarshal(content, r) != nil || r.Format != recordFormat {
+		return nil, protocol.Errorf(protocol.Unsupported, "a newer release has recorded the move from MinIO in %s/%s; use that release",
+			protocol.GatewayBucket, recordName)
+	}
+	return r, nil
+}
+
+func isAbsent(err error) bool {
+	return errors.Is(err, client.ErrNotFound) || protocol.KindOf(err) == protocol.NoSuchBucket
+}
+
+// save fails if another process has changed the record since it was loaded.
+func (r *record) save(ctx context.Context, c *client.Client) error {
+	content, _ := json.Marshal(r) // It has only numbers and text.
+	condition := client.IfAbsent()
+	if !r.version.IsZero() {
+		condition = client.IfVersion(r.version)
+	}
+	o, err := c.Put(ctx, protocol.GatewayBucket, recordName, bytes.NewReader(content), condition)
+	if err == nil {
+		r.version = o.Version
+	}
+	return err
+}

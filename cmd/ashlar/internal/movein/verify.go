@@ -1,0 +1,198 @@
+package movein
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// parallelVerifications is the number of objects that are compared at once.
+	parallelVerifications = 4
+	// leftOutKey marks a version of which the import could not store all headers.
+	leftOutKey = protocol.S3KeyPrefix + "left-out"
+)
+
+var (
+	errNoCopy  = errors.New("it is not in Ashlar, and may never have been copied")
+	errBadCopy = errors.New("its copy in Ashlar fails the verification")
+)
+
+// verifier compares MinIO's objects with their copies, and adds the files of those that pass to a plan.
+type verifier struct {
+	Free
+	store *miniofolder.Store
+	// wasAllCopied means that the move has copied exactly these versions, so each difference was made in Ashlar since.
+	wasAllCopied bool
+
+	mu     sync.Mutex
+	plan   *planWriter
+	counts Counts
+}
+
+func (v *verifier) verifyAll(ctx context.Context) error {
+	buckets, err := v.store.Buckets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, bucket := range buckets {
+		if err := v.verifyBucket(ctx, bucket); err != nil {
+			return err
+		}
+	}
+	return v.store.CheckStopped()
+}
+
+func (v *verifier) verifyBucket(ctx context.Context, bucket string) error {
+	keptBefore := v.counts.Kept
+	group, working := errgroup.WithContext(ctx)
+	group.SetLimit(parallelVerifications)
+	for o := range listAll(working, v.store, []string{bucket}) {
+		group.Go(func() error { return v.planObject(working, bucket, o) })
+	}
+	if err := group.Wait(); err != nil || v.counts.Kept > keptBefore {
+		return err
+	}
+	for _, drive := range v.Source.Folders {
+		if e, err := describeFile(v.Source.Folders, filepath.Join(drive, bucket)); err == nil && e.IsFolder {
+			if err := v.plan.Encode(e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.Object) error {
+	files, superseded, err := v.verifyObject(ctx, o)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch item := nameItem(bucket, o.Name, ""); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, errBadCopy):
+		return refuseFree("%s: %v; run `ashlar doctor`, and keep MinIO's files, which have the original", text.SafeName(item), err)
+	case err != nil:
+		v.counts.Kept++
+		v.Keep(item, err.Error())
+		return nil
+	}
+	for _, e := range files {
+		if err := v.plan.Encode(e); err != nil {
+			return err
+		}
+		v.counts.Bytes += e.Size
+	}
+	v.counts.Superseded += superseded
+	v.counts.Verified += int64(len(o.Versions)) - superseded
+	v.Progress(v.counts)
+	return nil
+}
+
+// verifyObject returns the files that may be deleted, or why they stay. All versions of an object share one file.
+func (v *verifier) verifyObject(ctx context.Context, o miniofolder.Object) (files []planEntry, superseded int64, err error) {
+	if o.Err != nil {
+		return nil, 0, o.Err
+	}
+	if o.Outvoted {
+		return nil, 0, errors.New("some drives have other versions of it, which MinIO did not show and Ashlar has not copied")
+	}
+	for _, path := range o.Files() {
+		switch e, err := describeFile(v.Source.Folders, path); {
+		case err == nil:
+			files = append(files, e)
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, 0, err
+		}
+	}
+	for _, version := range o.Versions {
+		switch err := v.verifyVersion(ctx, version); {
+		case errors.Is(err, errNoCopy) && v.wasAllCopied:
+			superseded++
+		case err != nil:
+			return nil, 0, err
+		}
+	}
+	return files, superseded, nil
+}
+
+func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Version) error {
+	if err := cmp.Or(original.Err, protocol.CheckBucket(original.Bucket), protocol.CheckName(original.Name)); err != nil {
+		return err
+	}
+	// An original without a copy is read too. In FS mode, only its ETag shows that it was edited since the move.
+	want, err := v.hashOriginal(ctx, original)
+	if err != nil {
+		return err
+	}
+	ours, err := v.Client.Get(ctx, original.Bucket, original.Name, client.WithVersionID(original.ID))
+	switch {
+	case original.Marker && errors.As(err, new(*client.DeleteMarkerError)):
+		return nil
+	case isAbsent(err):
+		return errNoCopy
+	case err != nil:
+		return fmt.Errorf("%w: %v", errBadCopy, err)
+	}
+	defer ours.Close()
+	// Copying a volume in FS mode changes the dates.
+	hasSameDate := ours.Object().Modified.UnixMilli() == max(original.Modified.UnixMilli(), 1)
+	if original.Marker || !hasSameDate && (!v.wasAllCopied || !ours.Object().Imported) {
+		return errNoCopy
+	}
+	switch got, err := hashOf(ours); {
+	case err != nil:
+		return fmt.Errorf("%w: %v", errBadCopy, err)
+	case !bytes.Equal(got, want) && !hasSameDate:
+		return errors.New("another version of it is imported")
+	case !bytes.Equal(got, want):
+		return fmt.Errorf("%w: the content differs", errBadCopy)
+	case !v.wasAllCopied && !hasAttributes(ours.Object(), original):
+		return errors.New("its tags, its lock or some of its headers are not in Ashlar")
+	}
+	return nil
+}
+
+func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Version) ([]byte, error) {
+	if original.Marker {
+		return nil, nil
+	}
+	content, err := v.store.Read(ctx, original)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	return hashOf(content)
+}
+
+func hashOf(content io.Reader) ([]byte, error) {
+	h := sha256.New()
+	_, err := io.Copy(h, content)
+	return h.Sum(nil), err
+}
+
+// hasAttributes compares what an import can leave out, or MinIO can change without writing a new version.
+func hasAttributes(o client.Object, original miniofolder.Version) bool {
+	tags, err := url.ParseQuery(original.Tags)
+	until, _ := time.Parse(time.RFC3339, original.Header.Get("X-Amz-Object-Lock-Retain-Until-Date")) // Zero means none.
+	return err == nil && o.UserMetadata[leftOutKey] == "" &&
+		maps.EqualFunc(tags, o.Tags, func(theirs []string, ours string) bool { return theirs[0] == ours }) &&
+		!o.Lock.Until.Before(until) && (o.Lock.LegalHold || original.Header.Get("X-Amz-Object-Lock-Legal-Hold") != "ON")
+}

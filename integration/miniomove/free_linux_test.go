@@ -1,0 +1,91 @@
+package miniomove
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/otherstores"
+)
+
+const exitPrecondition = 4
+
+func (w *world) freeLine(more ...string) []string {
+	return slices.Concat([]string{"minio", "free"}, w.minio.Folders, more)
+}
+
+// killFreeAt kills the command when it deletes or renames a file.
+func (w *world) killFreeAt(path string) {
+	w.t.Helper()
+	cmd := w.Command(w.freeLine("--yes")...)
+	cmd.Path = otherstores.FindProgram(w.t, "strace")
+	const calls = "/^(unlink|rename)"
+	cmd.Args = append([]string{"strace", "-f", "-qq", "-P", path, "-e", "trace=" + calls, "-e", "inject=" + calls + ":signal=KILL"}, cmd.Args...)
+	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "SIGKILL") {
+		w.t.Fatalf("it was not killed at %s:\n%s", path, out)
+	}
+}
+
+func TestFreeThroughKills(t *testing.T) {
+	w := newSmallWorld(t, 4, "a", "deleted", "deep/down/b", "replaced", "z")
+	w.startOnVolume()
+	w.expectStatus(http.StatusNoContent, "DELETE /files/deleted")
+	w.expectStatus(http.StatusOK, "PUT /files/replaced", "PUT /files/new")
+	shown := w.observe(w.endpoint)
+	w.expect(exitPrecondition, "name them all", slices.Concat([]string{"minio", "free", "--yes"}, w.minio.Folders[1:])...)
+	w.expect(exitPrecondition, "no readable disk", "minio", "free", "--yes", t.TempDir())
+	w.expect(0, "verified 3 versions; 2 more", w.freeLine()...)
+	w.expectEqual(w.readFiles(), w.files)
+
+	note := filepath.Join(w.minio.Folders[0], "files", "a", "note.txt")
+	must(t, os.WriteFile(note, []byte("put here by hand"), 0o600))
+	for _, path := range []string{w.find("files/deleted/xl.meta")[3], w.find(".minio.sys")[3]} {
+		w.killFreeAt(path)
+		w.Kill()
+		w.startOnVolume()
+	}
+	w.expect(0, "these folders stay", w.freeLine("--yes")...)
+	if left := slices.Concat(w.find("files/*/*"), w.find(".minio.sys"), w.find("_minio-free*")); !slices.Equal(left, []string{note}) {
+		t.Errorf("only the note must stay, not %s", left)
+	}
+	w.expect(0, "freed 0", w.freeLine("--yes")...)
+	w.Kill()
+	w.startOnVolume()
+	w.expectEqual(w.observe(w.endpoint), shown)
+}
+
+func TestFreeKeepsWhatMinIOWroteAfterAKill(t *testing.T) {
+	w := newSmallWorld(t, 1, "a")
+	w.startOnVolume()
+	w.killFreeAt(w.find("files/a/xl.meta")[0])
+	w.inMinIO("PUT /files/a")
+	refusal := w.refused("MinIO has changed")
+	if strings.Contains(refusal, "=again") {
+		t.Error("MinIO no longer has all data, so a new move must not be offered")
+	}
+	w.choose("keep", refusal)
+	w.startOnVolume()
+	w.expect(exitPartial, "stays: files/a", w.freeLine("--yes")...)
+	w.inMinIO("GET /files/a")
+}
+
+func TestFreeKeepsAllIfACopyIsDamaged(t *testing.T) {
+	w := newSmallWorld(t, 1, "a", "b")
+	w.startOnVolume()
+	w.Stop()
+	w.startOnVolume()
+	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
+		content, err := os.ReadFile(path)
+		must(t, err)
+		if len(content) > 200_000 {
+			content[len(content)/2] ^= 1
+			must(t, os.WriteFile(path, content, 0o600))
+			break
+		}
+	}
+	w.expect(exitPrecondition, "nothing was deleted", w.freeLine("--yes")...)
+	w.expectEqual(w.readFiles(), w.files)
+}
