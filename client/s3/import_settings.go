@@ -177,6 +177,7 @@ func (b *bucketImport) reportLeftBehind(ctx context.Context, whole remote.Versio
 		case err != nil:
 			b.leave("whether the bucket has a setting ?%s is not known: %s", l.subresource, explainImport(err))
 		case !slices.ContainsFunc(root.Children, func(e element) bool { return strings.HasSuffix(e.name(), l.child) }):
+		case l.subresource == "uploads" && b.online != nil && b.online.ListsOnlyForeignUploads(ctx, b.place.Bucket):
 		case l.isWarning:
 			b.leave("%s", l.what)
 		default:

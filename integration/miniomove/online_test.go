@@ -55,7 +55,11 @@ func testLastOnlinePass(t *testing.T, w *world) {
 	if asked.Load() > changed+hidden+buckets {
 		t.Errorf("the last pass has requested the tags of %d versions, and the first those of %d", asked.Load(), first)
 	}
-	for _, needless := range []string{"--allow-public", "never copies"} {
+	_, uploads := w.minio.Do(http.MethodGet, "plain?uploads", nil) // MinIO of 2023 lists none.
+	if strings.Contains(string(uploads), "<Upload>") && !strings.Contains(said, "plain: it has unfinished") {
+		t.Error("the import does not name the unfinished upload")
+	}
+	for _, needless := range []string{"--allow-public", "never copies", "locked: it has unfinished"} {
 		if strings.Contains(said, needless) {
 			t.Errorf("the import says %q, which does not apply", needless)
 		}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/xml"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -30,6 +32,33 @@ func (s *Store) Usage(ctx context.Context) (u Usage) {
 		return Usage{}
 	}
 	return u
+}
+
+// maxUploadProbes bounds the names that ListsOnlyForeignUploads asks about.
+const maxUploadProbes = 100
+
+// ListsOnlyForeignUploads reports whether all uploads in the bucket's listing are known to belong to other buckets. MinIO
+// lists those of all buckets, unless the prefix is the name of an object.
+func (s *Store) ListsOnlyForeignUploads(ctx context.Context, bucket string) bool {
+	list := func(prefix string) (names []string, isWhole bool) {
+		var page struct {
+			Names       []string `xml:"Upload>Key"`
+			IsTruncated bool
+		}
+		text, _, err := s.fetch(ctx, call{bucket: bucket, query: []string{"uploads", "", "prefix", prefix}})
+		if err != nil || xml.Unmarshal(text, &page) != nil {
+			return nil, false
+		}
+		return slices.Compact(slices.Sorted(slices.Values(page.Names))), !page.IsTruncated
+	}
+	if !s.IsMinIO() {
+		return false
+	}
+	names, isWhole := list("")
+	return isWhole && len(names) <= maxUploadProbes && !slices.ContainsFunc(names, func(name string) bool {
+		own, isWhole := list(name)
+		return len(own) > 0 || !isWhole
+	})
 }
 
 // Quota returns the limit of a bucket in bytes, or 0 if it has none. S3 has no request for it, so told is set only for
