@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -76,18 +77,7 @@ func choosePorts(t *testing.T, count int) (ports []string) {
 }
 
 // FindProgram returns the path of a program such as mc.
-func FindProgram(t *testing.T, name string) string {
-	for _, dir := range append(filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")), "") {
-		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
-			return path
-		}
-	}
-	if _, err := exec.LookPath("micromamba"); err != nil {
-		t.Skipf("%s comes from conda-forge, and this machine has no micromamba", name)
-	}
-	t.Fatalf("there is no %s; set ASHLAR_S3_CLIENTS=$(.ci/tools full)", name)
-	return ""
-}
+func FindProgram(t *testing.T, name string) string { return miniotest.FindProgram(t, name) }
 
 func start(t *testing.T, home, program string, args ...string) {
 	server := exec.Command(FindProgram(t, program), args...)

@@ -129,7 +129,7 @@ var rooms = []room{
 	{"internal/load", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/miniopolicy", []string{"protocol", "protocol/access", "protocol/pb"}},
-	{"internal/miniofolder/miniotest", []string{"integration/otherstores", "integration/wait"}},
+	{"internal/miniofolder/miniotest", []string{"integration/wait"}},
 	{"internal/miniofolder", nil},
 	{"internal/minioseal", nil},
 	{"internal/exportaccess", nil},

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
@@ -25,9 +24,23 @@ const (
 	KMSKey       = "test-key:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 )
 
+// FindProgram returns the path of a program such as mc.
+func FindProgram(t *testing.T, name string) string {
+	for _, dir := range append(filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")), "") {
+		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
+			return path
+		}
+	}
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skipf("%s comes from conda-forge, and this machine has no micromamba", name)
+	}
+	t.Fatalf("there is no %s; set ASHLAR_S3_CLIENTS=$(.ci/tools full)", name)
+	return ""
+}
+
 // Releases returns the programs of the newest release and of one of 2023.
 func Releases(t *testing.T) []string {
-	return []string{otherstores.FindProgram(t, "minio"), otherstores.FindProgram(t, "minio-2023")}
+	return []string{FindProgram(t, "minio"), FindProgram(t, "minio-2023")}
 }
 
 // Config describes a server.
@@ -153,7 +166,7 @@ func (s *Server) MC(args ...string) {
 
 func (s *Server) run(program string, args ...string) {
 	s.t.Helper()
-	c := exec.CommandContext(s.t.Context(), otherstores.FindProgram(s.t, program), args...)
+	c := exec.CommandContext(s.t.Context(), FindProgram(s.t, program), args...)
 	c.Dir = s.home
 	c.Env = []string{
 		"HOME=" + s.home, "PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true",
