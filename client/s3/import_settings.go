@@ -371,7 +371,8 @@ func sortLists(value any) {
 // otherwise those applied before.
 func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		if s.followsObjects(b.before) != afterObjects || b.HoldLifecycle && s.BucketProperty == carry.Lifecycle {
+		isHeld := b.HoldLifecycle && (s.BucketProperty == carry.Lifecycle || s.BucketProperty == carry.Quota)
+		if s.followsObjects(b.before) != afterObjects || isHeld {
 			continue
 		}
 		if err := b.bringSetting(ctx, s); isInterrupted(ctx, err) || protocol.KindOf(err) == protocol.Full {

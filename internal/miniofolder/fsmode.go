@@ -32,7 +32,9 @@ func (s *Store) lookUpFile(bucket, name string) Object {
 	case !isMarker && info.Mode().IsRegular():
 		o.metaFiles = []string{filepath.Join(root, systemFolder, "buckets", bucket, name, "fs.json")}
 		text, err := readDocument(o.metaFiles[0])
-		if err == nil || isAbsent(err) {
+		if err == nil && len(text) == 0 {
+			err = errMalformed // It may have said that the file is compressed or encrypted.
+		} else if err == nil || isAbsent(err) {
 			r, err = parseFSMeta(text, info.Size())
 		}
 		if err != nil {

@@ -149,6 +149,10 @@ func TestFSMode(t *testing.T) {
 		expect(t, os.Chtimes(filepath.Join(folder, "files", name), time.Time{}, time.Unix(1e9, 0)), nil)
 		same(t, counts, before != must(s.Fingerprint(t.Context())))
 	}
+
+	write(t, folder, systemFolder+"/buckets/files/a/parts/fs.json", nil)
+	_, err = get(t, s, "files", "a/parts")
+	expect(t, err, ErrDamaged)
 }
 
 func TestIdentitiesUnderRootsCredentials(t *testing.T) {
