@@ -17,6 +17,12 @@ import (
 // description is the description that marks an identity as imported from MinIO.
 const description = miniopolicy.Imported
 
+// A disabled group gets this inline policy, as from `mc admin group disable`, so that enabling a member gives no access.
+const (
+	disabledPolicy   = "minio-disabled"
+	disabledDocument = `{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "*", "Resource": "*"}]}`
+)
+
 // Problem describes an item that was not imported or, with Warning, that was imported with changes.
 type Problem struct {
 	// Kind is policy, group, user, key or archive. Name is the one in MinIO.
@@ -212,6 +218,9 @@ func (p *plan) planGroups() {
 	for _, name := range names {
 		x := newItem(identities.Group, name, here[name])
 		x.want.Disabled = p.isOff("group", name, p.archive.groups[name].Status)
+		if x.want.Disabled {
+			x.want.InlinePolicies = []*pb.InlinePolicy{{Name: disabledPolicy, Document: disabledDocument}}
+		}
 		p.attach(x, p.archive.groupPolicies[name])
 		p.warnOfName(x)
 		p.groups, p.groupOf[name] = append(p.groups, x), x
@@ -270,7 +279,8 @@ func (p *plan) join(x *item, groups []*item) {
 		x.needs, x.want.Groups = append(x.needs, g), append(x.want.Groups, g.want.Name)
 		if g.want.Disabled && !x.want.Disabled {
 			x.want.Disabled = true
-			p.warn("user", x.name, "is disabled here, because MinIO refuses every member of the disabled group %s", quote(g.name))
+			p.warn("user", x.name, "is disabled here, because MinIO refuses every member of the disabled group %s, as does its inline policy %s",
+				quote(g.name), disabledPolicy)
 		}
 	}
 }

@@ -242,6 +242,9 @@ func findDifference(have, want *pb.Identity) string {
 		return slices.Equal(fold(a), fold(b))
 	}
 	isSamePolicy := func(a, b *pb.InlinePolicy) bool { return proto.Equal(a, b) }
+	// Earlier releases imported a disabled group without disabledPolicy.
+	hasSameInline := slices.EqualFunc(have.InlinePolicies, want.InlinePolicies, isSamePolicy) ||
+		want.Kind == identities.Group && len(have.InlinePolicies) == 0
 	switch {
 	case have.Account != nil || have.Mirror != nil:
 		return "a provider"
@@ -249,7 +252,7 @@ func findDifference(have, want *pb.Identity) string {
 		return "another spelling"
 	case identities.Document(have) != identities.Document(want):
 		return "other statements"
-	case !isSameSet(have.Attached, want.Attached) || !slices.EqualFunc(have.InlinePolicies, want.InlinePolicies, isSamePolicy) || len(have.Grants) > 0:
+	case !isSameSet(have.Attached, want.Attached) || !hasSameInline || len(have.Grants) > 0:
 		return "other rights"
 	case !isSameSet(have.Groups, want.Groups):
 		return "other groups"

@@ -200,6 +200,9 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 	if s.RootKey, err = atrest.ParseRootKey([]byte(key)); err != nil {
 		return refuse("%s must have the form NAME:KEY, with a key of 32 bytes in Base64", source)
 	}
+	if len(s.unencrypted) > 0 && s.move.HasMinIOData && !movein.HasFreed(s.unencrypted[0]) {
+		return refuse("%s asks for encryption, but the store in %s was created without it; %s, or %s", source, s.unencrypted[0], undo, movein.AddKeyLater)
+	}
 	if len(s.unencrypted) > 0 {
 		return refuse("%s asks for encryption, but the store in %s was created without it; %s, or start on an empty folder and copy the buckets with `ashlar import`",
 			source, s.unencrypted[0], undo)

@@ -29,6 +29,9 @@ const (
 	// OnlineImport is the advice for a store that cannot move in.
 	OnlineImport = "keep MinIO running, start Ashlar on other disks, and copy with `ashlar import http://MINIO:9000 --source-key FILE` " +
 		"(see docs/start/from-minio.md#move-while-minio-runs)"
+	// AddKeyLater is the advice for a store that has moved in without MinIO's KMS key.
+	AddKeyLater = "rename " + StoreFolder + " in each data folder to " + OldStorePrefix + "unencrypted, and start with the key; " +
+		"the move begins again, without what clients have written to Ashlar"
 	goBack = "To go back, start MinIO again. Its files are unchanged."
 )
 
@@ -74,6 +77,9 @@ func (m *Mover) SetAside() error {
 		}
 		if !slices.ContainsFunc(m.cfg.Source.Folders, miniofolder.IsDrive) {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but that is no longer in " + m.where() + "; unset the variable")
+		}
+		if slices.ContainsFunc(m.disks(), HasFreed) {
+			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but after `ashlar minio free` Ashlar's store has the only complete copy; unset the variable")
 		}
 		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")
 		if err := machine.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {

@@ -22,6 +22,24 @@ import (
 // it has what no import reads: the server's settings and unfinished uploads.
 const SettingsPrefix = "_minio-settings-"
 
+// freedMarker is an empty file in each StoreFolder. It repeats record.IsFreed for decisions before the cluster runs.
+const freedMarker = "minio-freed"
+
+// HasFreed reports whether Free has begun to delete the originals of the store on disk.
+func HasFreed(disk string) bool {
+	_, err := os.Lstat(filepath.Join(disk, freedMarker))
+	return err == nil
+}
+
+func markFreed(folders []string) error {
+	for _, folder := range folders {
+		if err := durablefile.Replace(filepath.Join(folder, StoreFolder, freedMarker), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Free verifies the copy, and then deletes MinIO's files. It writes a plan that names each file, commits that in the
 // record, and executes it. After a crash, it executes the same plan again.
 type Free struct {
@@ -42,7 +60,7 @@ type Counts struct {
 	Superseded int64 `json:"superseded"`
 	// Bytes is the size of their files.
 	Bytes int64 `json:"bytes"`
-	// Kept counts the objects whose files stay.
+	// Kept counts the objects and empty buckets whose files stay.
 	Kept int64 `json:"kept"`
 }
 
@@ -168,6 +186,9 @@ func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record)
 	begun := rec.Freeing
 	if !begun.IsExecuted {
 		if err := f.checkRedundancy(ctx); err != nil {
+			return err
+		}
+		if err := markFreed(f.Source.Folders); err != nil {
 			return err
 		}
 		err := executePlan(ctx, f.Source.Folders, begun.Plan, store.CheckStopped)

@@ -2,6 +2,8 @@ package movein
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -40,6 +42,8 @@ func (r *run) move(ctx context.Context) error {
 	if now.Missing > 0 {
 		r.log.Warn("some of MinIO's drives are missing; their data is rebuilt from parity", "missing", now.Missing)
 	}
+	r.log.Warn("settings made with `mc admin config set` are not taken over: the root user has access despite root_access=off, " +
+		"and no policy plugin is asked; if you relied on either, change the root password and review the policies")
 	r.record.Seen = now
 	if r.record.Phase == copying {
 		if err := r.copyObjects(ctx); err != nil {
@@ -48,6 +52,9 @@ func (r *run) move(ctx context.Context) error {
 	}
 	settings, err := r.runImport(ctx, s3.Import{OnlySettings: true})
 	if err != nil {
+		return err
+	}
+	if err := r.checkLosses(settings, r.skipChoice(settings)); err != nil {
 		return err
 	}
 	r.record.Problems = max(r.record.Problems, settings.Lost+settings.LeftOut)
@@ -67,21 +74,9 @@ func (r *run) copyObjects(ctx context.Context) error {
 	if err := r.enter(ctx, copying); err != nil {
 		return err
 	}
-	out, err := r.runImport(ctx, s3.Import{HoldLifecycle: true})
+	out, err := r.importAccepted(ctx)
 	if err != nil {
 		return err
-	}
-	if out.Lost > 0 {
-		skip := choiceFor("skip", r.client.Cluster(), r.record.Seen.Fingerprint, out.Lost)
-		if r.cfg.Choice != skip {
-			return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
-				text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
-				"If you can fix the cause, start again. The move resumes.",
-				offer("go on without these items, which stay in MinIO's files", skip), goBack)
-		}
-		if out, err = r.runImport(ctx, s3.Import{HoldLifecycle: true, SkipFailed: true}); err != nil {
-			return err
-		}
 	}
 	r.record.Problems = out.Lost + out.LeftOut
 	if !out.lacksObjects && out.Versions == r.size.versions {
@@ -91,11 +86,57 @@ func (r *run) copyObjects(ctx context.Context) error {
 	return r.enter(ctx, copied)
 }
 
+// importAccepted succeeds if nothing is lost, or exactly what the operator has accepted.
+func (r *run) importAccepted(ctx context.Context) (out outcome, err error) {
+	if r.cfg.Choice == "" || r.cfg.Choice != r.record.Offered {
+		if out, err = r.runImport(ctx, s3.Import{HoldLifecycle: true}); err != nil || out.Lost == 0 {
+			return out, err
+		}
+		if err := r.checkLosses(out, r.skipChoice(out)); err != nil {
+			return out, err
+		}
+	}
+	if out, err = r.runImport(ctx, s3.Import{HoldLifecycle: true, SkipFailed: true}); err != nil {
+		return out, err
+	}
+	r.record.Offered = r.skipChoice(out)
+	if err := r.enter(ctx, copying); err != nil {
+		return out, err
+	}
+	return out, r.checkLosses(out, r.record.Offered)
+}
+
+func (r *run) skipChoice(out outcome) string {
+	return choiceFor("skip", r.client.Cluster(), r.record.Seen.Fingerprint, out.lostSum)
+}
+
+func (m *Mover) checkLosses(out outcome, skip string) error {
+	if out.Lost == 0 || m.cfg.Choice == skip {
+		return nil
+	}
+	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
+		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
+		"If you can fix the cause, start again. The move resumes.",
+		offer("go on without these items, which stay in MinIO's files", skip), goBack)
+}
+
 type outcome struct {
 	minio.Outcome
 	// lacksObjects means that a version, or one of its attributes, is missing.
 	lacksObjects bool
 	examples     []string
+	// lostSum adds up the hashes of the lost items, which arrive in any order.
+	lostSum uint64
+}
+
+func (o *outcome) addLoss(item, what string) {
+	if len(o.examples) < maxExamples {
+		o.examples = append(o.examples, text.SafeName(item)+": "+text.SafeName(what))
+	}
+	if !strings.HasPrefix(what, "the version waits for an older") { // A pass with SkipFailed copies it, or reports it again.
+		hash := sha256.Sum256([]byte(item))
+		o.lostSum += binary.BigEndian.Uint64(hash[:])
+	}
 }
 
 // runImport logs the progress and each problem.
@@ -106,8 +147,8 @@ func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err erro
 			level, message = slog.LevelWarn, "differs from MinIO"
 		}
 		r.log.Log(ctx, level, message, "item", item, "why", what)
-		if isLost && len(out.examples) < maxExamples {
-			out.examples = append(out.examples, text.SafeName(item)+": "+text.SafeName(what))
+		if isLost {
+			out.addLoss(item, what)
 		}
 	}
 	m.Client = r.client

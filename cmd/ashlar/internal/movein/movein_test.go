@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 func must(t *testing.T, err error) {
@@ -46,6 +47,41 @@ func TestCheckLeadsToTheOnlineImport(t *testing.T) {
 	must(t, check(large, anyway))
 	if _, err := New(Config{Choice: "skip"}); err == nil {
 		t.Error("a choice without its code is accepted")
+	}
+}
+
+func TestFreedStoreIsNotSetAside(t *testing.T) {
+	drives, _ := miniotest.Unpack(t, "four-drives")
+	for _, drive := range drives {
+		must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
+	}
+	must(t, markFreed(drives[1:]))
+	var unformatted protocol.ID
+	m, err := New(Config{Source: s3.MinIOFolders{Folders: drives}, Choice: choiceFor("again", unformatted)})
+	must(t, err)
+	if err := m.SetAside(); err == nil || !strings.Contains(err.Error(), "only complete copy") || len(listWithPrefix(drives[0], OldStorePrefix)) > 0 {
+		t.Errorf("got %v, want a refusal before any disk is renamed", err)
+	}
+}
+
+func TestClientsWaitBeforeRun(t *testing.T) {
+	m, err := New(Config{HasMinIOData: true})
+	must(t, err)
+	if m.Obstacle() == nil {
+		t.Error("clients are admitted before the move")
+	}
+}
+
+func TestLossesAreIdentifiedByTheirItems(t *testing.T) {
+	sum := func(items ...string) uint64 {
+		var out outcome
+		for _, item := range items {
+			out.addLoss(item, "damaged")
+		}
+		return out.lostSum
+	}
+	if sum("a", "b") != sum("b", "a") || sum("a", "b") == sum("a", "c") {
+		t.Error("the sum must depend on the items, and not on their order")
 	}
 }
 

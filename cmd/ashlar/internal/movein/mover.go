@@ -51,10 +51,12 @@ func New(cfg Config) (*Mover, error) {
 		}
 		cfg.Source.Folders[i] = path
 	}
-	return &Mover{cfg: cfg}, nil
+	m := &Mover{cfg: cfg}
+	m.holdClients("the server is starting, and waits for the cluster")
+	return m, nil
 }
 
-// Obstacle says why clients must wait, or is nil.
+// Obstacle says why clients must wait. It is nil once Run has succeeded.
 func (m *Mover) Obstacle() *protocol.Obstacle { return m.obstacle.Load() }
 
 func (m *Mover) holdClients(why string) {
@@ -110,8 +112,12 @@ func (m *Mover) Check(ctx context.Context, log *slog.Logger) error {
 }
 
 // Run returns nil when clients may be served. It can be repeated. c needs the role admin.
-func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) error {
-	defer m.obstacle.Store(nil)
+func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) (err error) {
+	defer func() {
+		if err == nil {
+			m.obstacle.Store(nil)
+		}
+	}()
 	rec, err := loadRecord(ctx, c)
 	if err != nil {
 		return err

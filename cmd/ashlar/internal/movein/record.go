@@ -34,6 +34,8 @@ type record struct {
 	Seen sourceState `json:"seen"`
 	// Complete is the fingerprint of which every version was copied, with all its attributes. It is empty if there is none.
 	Complete string `json:"complete,omitempty"`
+	// Offered is the choice that accepts the losses of the last pass with SkipFailed. Other passes do not find them all.
+	Offered string `json:"offered,omitempty"`
 	// Problems counts what the move has left out.
 	Problems int `json:"problems,omitempty"`
 	// IsFreed means that MinIO's folders no longer have all that they had. Freeing is set until that deletion is finished.

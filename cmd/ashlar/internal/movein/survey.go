@@ -104,7 +104,8 @@ func (m *Mover) survey(ctx context.Context, store *miniofolder.Store, log *slog.
 func refuseKey(err error) error {
 	return refuse("MinIO's data is encrypted, and nothing was copied: "+err.Error(),
 		"Start with the MINIO_KMS_SECRET_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD that MinIO had.",
-		offer("copy what can be read without them", anyway))
+		offer("copy what can be read without them", anyway),
+		"A store that is created without the KMS key cannot take it later. If you find the key before you free MinIO's files, "+AddKeyLater+".")
 }
 
 // fileSystem holds some of the data folders. free excludes the reserve.

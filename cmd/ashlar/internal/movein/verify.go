@@ -70,6 +70,13 @@ func (v *verifier) verifyBucket(ctx context.Context, bucket string) error {
 	if err := group.Wait(); err != nil || v.counts.Kept > keptBefore {
 		return err
 	}
+	if !v.wasAllCopied {
+		if b, err := v.Client.Bucket(ctx, bucket); err != nil || b.State == client.BucketAbsent {
+			v.counts.Kept++
+			v.Keep(nameItem(bucket, "", ""), cmp.Or(err, errNoCopy).Error())
+			return ctx.Err()
+		}
+	}
 	for _, drive := range v.Source.Folders {
 		if e, err := describeFile(v.Source.Folders, filepath.Join(drive, bucket)); err == nil && e.IsFolder {
 			if err := v.plan.Encode(e); err != nil {
