@@ -67,6 +67,15 @@ func (s *runningServer) reportExit(ctx context.Context, m diagnosis.Machine, fou
 	s.cfg.Notifier.ReportExit(ctx, m.Name, found, working)
 }
 
+// ReportRefusedStart tells the receivers of an error that keeps `ashlar server` from calling Run.
+func ReportRefusedStart(ctx context.Context, n *notify.Notifier, folders []string, err error) {
+	f := advice.ServerStopped.New("", "`ashlar server` cannot start")
+	f.Severity, f.Evidence = pb.Finding_CRITICAL, []string{protocol.AsError(err).Detail}
+	// An empty mount point must stay empty.
+	lacksStore := func(dir string) bool { return !machine.HasAnyStore([]string{dir}) }
+	n.ReportExit(ctx, "", []*pb.Finding{f}, slices.DeleteFunc(slices.Clone(folders), lacksStore))
+}
+
 // ObserveMetaserver returns the cluster's findings as a separately run metaserver sees them.
 func ObserveMetaserver(ctx context.Context, s *metaserver.Server) notify.Observation {
 	r := readThrough(ctx, s)

@@ -105,7 +105,10 @@ type Started struct {
 func Run(ctx context.Context, cfg Config) error {
 	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, installation: cfg.Machine.Installation()}
 	s.cfg.Machine.ShareLogin = s.shareLogin
-	return s.explainFailure(ctx, RunUntilStopped(ctx, s.logger, StopTimeout, s.serve))
+	cfg.Notifier.RecordStart(ctx)
+	err := RunUntilStopped(ctx, s.logger, StopTimeout, s.serve)
+	cfg.Notifier.RecordStop()
+	return s.explainFailure(ctx, err)
 }
 
 // runningServer is one run of `ashlar server`.

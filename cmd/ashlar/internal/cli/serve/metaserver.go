@@ -170,12 +170,14 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		}
 		notifier.Run(ctx, func(ctx context.Context) notify.Observation { return server.ObserveMetaserver(ctx, s) })
 	}
+	notifier.RecordStart(cmd.Context())
 	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) (err error) {
 		if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), logger); err != nil {
 			return err
 		}
 		return metaserver.Run(ctx, m.cfg)
 	})
+	notifier.RecordStop()
 	server.ReportMetaserverExit(cmd.Context(), notifier, err)
 	return server.ExplainPort(err, server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
 		server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})

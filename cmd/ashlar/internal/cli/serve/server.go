@@ -142,32 +142,36 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if err := checkConsoleURL(f.console.URL); err != nil {
 		return err
 	}
-	if f.cfg.ClusterSecret, err = f.readClusterSecret(a); err != nil {
-		return err
-	}
 	if f.recoveryKeyFile != "" {
 		f.cfg.Restore.RecoveryKey = func(ctx context.Context) (string, error) { return cmdutil.ReadRecoveryKey(ctx, a, f.recoveryKeyFile) }
 	}
 	// The log may drop lines, so secrets that are shown only once must bypass it.
 	out := a.Out
-	f.setup.Env = a.Env
-	f.setup.AccessKey, _ = a.Env(apply.AccessKeyVariable)
-	f.setup.SecretKey, _ = a.Env(apply.SecretKeyVariable)
-	setup, err := apply.Load(f.setup)
-	if err != nil {
-		return err
-	}
 	logger, service, err := cmdutil.StartService(cmd.Context(), a)
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	if err := f.gateway.check(cmd, logger, server.DivideMemory(gateway.FindResources(), &f.cfg)); err != nil {
-		return err
-	}
 	notifier, err := newNotifier(a, f.notify, f.cfg.Listen+":"+strconv.Itoa(f.cfg.BasePort), logger)
 	if err != nil {
 		return err
+	}
+	refuse := func(err error) error {
+		server.ReportRefusedStart(cmd.Context(), notifier, pathsOf(f.cfg.Disks), err)
+		return err
+	}
+	if f.cfg.ClusterSecret, err = f.readClusterSecret(a); err != nil {
+		return refuse(err)
+	}
+	f.setup.Env = a.Env
+	f.setup.AccessKey, _ = a.Env(apply.AccessKeyVariable)
+	f.setup.SecretKey, _ = a.Env(apply.SecretKeyVariable)
+	setup, err := apply.Load(f.setup)
+	if err != nil {
+		return refuse(err)
+	}
+	if err := f.gateway.check(cmd, logger, server.DivideMemory(gateway.FindResources(), &f.cfg)); err != nil {
+		return refuse(err)
 	}
 	warnOfLiteralRanges(logger, f.cfg.Disks)
 	if !f.cfg.LogInSegments && len(f.cfg.Disks) > 1 {

@@ -38,13 +38,16 @@ type ledger struct {
 	// Attempts counts those since the last delivery.
 	Attempts    int       `json:"attempts"`
 	LastAttempt time.Time `json:"last_attempt"`
+	// IsRunning is set from a start until the run is stable or ends cleanly. Crashes counts the starts in a row that found it set.
+	IsRunning bool `json:"running"`
+	Crashes   int  `json:"crashes"`
 
 	every time.Duration
 }
 
 type entry struct {
 	Finding finding `json:"finding"`
-	// Due is the worst severity that has lasted long enough, and Told the one that was delivered. Both are empty at
+	// Due is the latest severity that has lasted long enough, and Told the one that was delivered. Both are empty at
 	// first, and again once the end was delivered.
 	Due     string    `json:"due"`
 	Told    string    `json:"told"`
@@ -53,7 +56,7 @@ type entry struct {
 	Ends int `json:"ends"`
 
 	// These start over with the process, which knows nothing of the time before it.
-	seenSince, criticalSince, absentSince time.Time
+	seenSince, criticalSince, warningSince, absentSince time.Time
 }
 
 func startOnce(since *time.Time, now time.Time) time.Duration {
@@ -103,13 +106,27 @@ func (l *ledger) markPresent(e *entry, f *pb.Finding, o Observation, now time.Ti
 	age, delay := startOnce(&e.seenSince, now), warningAfter*l.every
 	if e.Finding.Severity == critical {
 		age, delay = startOnce(&e.criticalSince, now), criticalAfter*l.every
+		e.warningSince = time.Time{}
 	} else {
 		e.criticalSince = time.Time{}
+		if startOnce(&e.warningSince, now) >= delay {
+			e.lowerToWarning()
+		}
 	}
 	rank := o.rankFor(f)
 	isDue := o.isLast || rank < Senders && age >= delay*time.Duration(max(1, rank*rankFactor))
 	if isDue && e.Due != critical {
 		e.Due = e.Finding.Severity
+	}
+}
+
+// lowerToWarning causes no message, but makes a return to critical news.
+func (e *entry) lowerToWarning() {
+	if e.Due == critical {
+		e.Due = warning
+	}
+	if e.Told == critical {
+		e.Told = warning
 	}
 }
 
@@ -122,7 +139,7 @@ func (l *ledger) markAbsent(e *entry, now time.Time) {
 		return
 	}
 	e.EndedAt = now
-	e.seenSince, e.criticalSince = time.Time{}, time.Time{}
+	e.seenSince, e.criticalSince, e.warningSince = time.Time{}, time.Time{}, time.Time{}
 	if e.Due != "" {
 		e.Ends++
 	}

@@ -53,15 +53,25 @@ func (r *receiver) save() error {
 
 // claimFailureReport limits the reports of a crash loop in which no ledger survives, as in a container. If no disk can
 // be written either, only a start that fails in the first minute of an hour reports, and it waits for that minute's end.
-func claimFailureReport(ctx context.Context, disks []string) bool {
+// stamp is the file that it has renewed, or "".
+func claimFailureReport(ctx context.Context, disks []string) (stamp string, isClaimed bool) {
 	for _, dir := range disks {
-		isClaimed, err := hung.Call(new(hung.Guard), fileTimeout, func() (bool, error) { return renewStamp(filepath.Join(dir, stampFile)) })
+		path := filepath.Join(dir, stampFile)
+		isRenewed, err := hung.Call(new(hung.Guard), fileTimeout, func() (bool, error) { return renewStamp(path) })
+		if err == nil && isRenewed {
+			return path, true
+		}
 		if err == nil {
-			return isClaimed
+			return "", false
 		}
 	}
 	left := time.Until(time.Now().Truncate(failureEvery).Add(time.Minute))
-	return left > 0 && sleep.For(ctx, left)
+	return "", left > 0 && sleep.For(ctx, left)
+}
+
+// removeStamp lets the next start report again. If it fails, that report comes after failureEvery.
+func removeStamp(path string) {
+	_, _ = hung.Call(new(hung.Guard), fileTimeout, func() (struct{}, error) { return struct{}{}, os.Remove(path) })
 }
 
 func renewStamp(path string) (isRenewed bool, err error) {

@@ -143,6 +143,10 @@ func (n *Notifier) serve(ctx context.Context, r *receiver, inbox <-chan Observat
 		case <-ctx.Done():
 			return
 		case o := <-inbox:
+			if n.isStable() {
+				r.forgetCrashes()
+			}
+			o.Findings = append(r.ledger.findCrashLoop(), o.Findings...)
 			n.update(ctx, r, o)
 		}
 	}
@@ -205,7 +209,14 @@ func (n *Notifier) Failures() (lines []string) {
 // ReportExit tells the receivers why the server ends, unless they know. Run must have returned. disks are working
 // folders of the server, in which it may leave a file.
 func (n *Notifier) ReportExit(ctx context.Context, machine string, found []*pb.Finding, disks []string) {
-	claim := sync.OnceValue(func() bool { return time.Since(n.created) > failureEvery || claimFailureReport(ctx, disks) })
+	var stamp string
+	claim := sync.OnceValue(func() (isClaimed bool) {
+		if time.Since(n.created) > failureEvery {
+			return true
+		}
+		stamp, isClaimed = claimFailureReport(ctx, disks)
+		return isClaimed
+	})
 	var sending sync.WaitGroup
 	for _, r := range n.receivers {
 		sending.Go(func() {
@@ -217,6 +228,11 @@ func (n *Notifier) ReportExit(ctx context.Context, machine string, found []*pb.F
 		})
 	}
 	sending.Wait()
+	// The receivers share the stamp, so a broken one must not cause a flood for the others.
+	works := func(r *receiver) bool { return r.ledger.Attempts == 0 }
+	if stamp != "" && !slices.ContainsFunc(n.receivers, works) {
+		removeStamp(stamp)
+	}
 }
 
 // Result is the outcome of a test for one receiver.

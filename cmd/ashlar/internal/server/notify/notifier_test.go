@@ -237,3 +237,60 @@ func TestACrashLoopDoesNotFlood(t *testing.T) {
 		})
 	}
 }
+
+func TestAFindingThatTurnsCriticalAgainIsNews(t *testing.T) {
+	inBed(t, func(b *bed) {
+		worse := advice.BlockserverSilent.New("node 1", "other words")
+		worse.Severity = pb.Finding_CRITICAL
+		for range 3 {
+			b.run(10*time.Minute, led(worse))
+			b.run(3*time.Minute, led(silent))
+		}
+		b.run(3*time.Minute, led(silent))
+		b.expect("began blockserver-silent")
+		b.run(2*time.Minute, led(worse))
+		b.expect("began blockserver-silent")
+	})
+}
+
+func TestAFailedStartIsReportedUntilAReceiverAccepts(t *testing.T) {
+	inBed(t, func(b *bed) {
+		disks := []string{b.t.TempDir()}
+		refuse := func(context.Context, message) error { return errors.New("refused") }
+		for i := range 4 {
+			b.restart("")
+			b.add("broken", "broken", refuse)
+			if i == 0 {
+				b.receivers[0].send = refuse
+			}
+			b.ReportExit(b.t.Context(), "one", []*pb.Finding{noLeader}, disks)
+		}
+		b.expect("began no-leader")
+	})
+}
+
+func TestOnlyRepeatedShortUncleanRunsAreReported(t *testing.T) {
+	inBed(t, func(b *bed) {
+		dir := b.t.TempDir()
+		start := func(times int, d time.Duration) {
+			for range times {
+				b.restart(dir)
+				b.RecordStart(b.t.Context())
+				b.run(d, led())
+			}
+		}
+		for range minCrashes {
+			start(2, 0)
+			b.RecordStop()
+		}
+		start(minCrashes+1, time.Hour)
+		start(minCrashes, 0)
+		b.expect()
+		start(1, 0)
+		b.expect("began server-stopped")
+		start(10, 5*time.Minute)
+		b.expect()
+		start(1, time.Hour)
+		b.expect("ended server-stopped")
+	})
+}
