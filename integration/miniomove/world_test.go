@@ -28,7 +28,7 @@ import (
 var ashlar string
 
 func TestMain(m *testing.M) {
-	if !tier.Includes(tier.Full) { // No test needs the binary.
+	if !tier.Includes(tier.Full) || tier.Raced { // No test needs the binary.
 		os.Exit(m.Run())
 	}
 	os.Exit(cluster.PlainMain(func(binary string) int {
@@ -158,7 +158,7 @@ func describe(v miniotest.Seen) string {
 	if until, err := time.Parse(time.RFC3339, v.Header.Get(retainUntil)); err == nil {
 		v.Header.Set(retainUntil, until.Format(time.RFC3339Nano))
 	}
-	v.Header.Del("X-Amz-Checksum-Type") // These releases do not send it.
+	v.Header.Del("X-Amz-Checksum-Type")                                      // These releases do not send it.
 	if hold := "X-Amz-Object-Lock-Legal-Hold"; v.Header.Get(hold) == "OFF" { // Ashlar omits a lifted hold.
 		v.Header.Del(hold)
 	}
