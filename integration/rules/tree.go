@@ -108,7 +108,7 @@ func walkFiles(root string, visit func(rel string) error) error {
 		rel = filepath.ToSlash(rel)
 		if d.IsDir() {
 			name := d.Name()
-			hidden := strings.HasPrefix(name, ".") && rel != "." && name != ".ci"
+			hidden := strings.HasPrefix(name, ".") && rel != "." && name != ".ci" && name != ".github"
 			if hidden || (rel != "." && (name == "testdata" || name == "bin")) {
 				return filepath.SkipDir
 			}
