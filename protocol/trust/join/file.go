@@ -66,18 +66,24 @@ func (f *File) Save(path string) error { return f.SaveSealed(path, nil) }
 // SaveSealed is Save for a server's folder. It encrypts the private key, unless folderKey is nil. Load and SetServers
 // need no key.
 func (f *File) SaveSealed(path string, folderKey *atrest.Key) error {
-	key, err := x509.MarshalPKCS8PrivateKey(f.key)
+	text, err := f.PEM()
 	if err != nil {
-		return protocol.Errorf(protocol.Internal, "save the key: %w", err)
-	}
-	text := append([]byte(f.Certificate), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	if _, err := tls.X509KeyPair(text, text); err != nil { // the process has got another key since it asked
-		return protocol.Errorf(protocol.Internal, "the certificate is not for this key: %w", err)
-	}
-	if text, err = withServers(text, f.Servers); err != nil {
 		return err
 	}
 	return WriteSecret(path, folderKey.SealPEM(text))
+}
+
+// PEM returns what Save writes, including the private key.
+func (f *File) PEM() ([]byte, error) {
+	key, err := x509.MarshalPKCS8PrivateKey(f.key)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.Internal, "save the key: %w", err)
+	}
+	text := append([]byte(f.Certificate), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if _, err := tls.X509KeyPair(text, text); err != nil { // the process has got another key since it asked
+		return nil, protocol.Errorf(protocol.Internal, "the certificate is not for this key: %w", err)
+	}
+	return withServers(text, f.Servers)
 }
 
 // SetServers changes only the addresses in the saved file at path.

@@ -107,6 +107,20 @@ func (b *drillBed) watchDrill(key sealed.Key, look func()) (*drill.Result, error
 	})
 }
 
+func TestBackupOnStandardOutput(t *testing.T) {
+	b := newDrillBed(t, atrest.Keys{Root: atrest.NewRootKey()})
+	b.put("planted-name", 2000)
+	b.newKey("key")
+	for _, format := range []string{"table", "json"} {
+		printed := b.expect(0, "to standard output", "cluster", "backup", "-", "-o", format)
+		if strings.Contains(printed, "planted-") {
+			t.Error("the backup of an encrypted cluster shows a name")
+		}
+		b.must(os.WriteFile(b.file(format), []byte(printed), 0o600))
+		b.drill(0, "1 of 1 object", "key", b.file(format))
+	}
+}
+
 func TestDrillFollowsKeys(t *testing.T) {
 	b := newDrillBed(t, atrest.Keys{Root: atrest.NewRootKey()})
 	b.put("planted-name", 2000)

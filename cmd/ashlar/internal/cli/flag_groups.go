@@ -23,7 +23,7 @@ var flagGroups = map[string][]flagGroup{
 		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone"}},
 		{"S3", []string{"s3-listen", "s3-url", "domain", "region", "allow-public", "minio-access", "cors-origins", "no-signature-v2", "keep-uploads"}},
 		{"Websites", []string{"website-listen", "website-url", "website-domain", "website-exclude"}},
-		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "allow-http", "trusted-proxies"}},
+		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "https-hosts", "allow-http", "trusted-proxies"}},
 		{"Web console", []string{"console-listen", "console-url", "no-console"}},
 		{"Encryption", []string{"root-key-file", "root-key-command", "old-root-key-file", "disks-are-encrypted"}},
 		{"Monitoring", []string{"notify", "notify-command", "metrics-listen", "access-log"}},

@@ -24,6 +24,8 @@ type GatewayConfig struct {
 	Limits gateway.Limits
 	// Certificate is the TLS certificate supplied by the operator, or nil.
 	Certificate *gateway.Certificate
+	// HTTPSHosts are further names for the certificate from the cluster's CA.
+	HTTPSHosts []string
 	// AllowHTTP accepts plain HTTP from other machines.
 	AllowHTTP bool
 	// NoIssuedCertificate serves only plain HTTP if Certificate is nil. It needs AllowHTTP.
@@ -63,6 +65,7 @@ type Gateway struct {
 	cfg                 gateway.Config
 	listener            net.Listener
 	noIssuedCertificate bool
+	httpsHosts          []string
 	// url is the URL derived from the listener's address.
 	url string
 	// publicURL, websiteURL and consoleURL are what the operator has named, or "".
@@ -77,7 +80,7 @@ func OpenGateway(address string, cfg GatewayConfig) (*Gateway, error) {
 
 func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	g := &Gateway{cfg: gateway.Config{S3: cfg.S3, Limits: cfg.Limits, AllowHTTP: cfg.AllowHTTP, AllowLocalHTTP: place.machine != nil}}
-	g.noIssuedCertificate = cfg.NoIssuedCertificate
+	g.noIssuedCertificate, g.httpsHosts = cfg.NoIssuedCertificate, cfg.HTTPSHosts
 	g.publicURL, g.websiteURL, g.cfg.InProcess = cfg.URL, cfg.WebsiteURL, &gateway.InProcess{}
 	// With AllowHTTP, or as part of `ashlar server`, accept forwarding headers only from trusted proxies. In other
 	// cases, plain HTTP can only come from a proxy on this machine.
@@ -127,7 +130,7 @@ func (g *Gateway) listen(place gatewayPlace) (err error) {
 func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error {
 	logger := g.cfg.S3.Logger
 	named, _, _ := net.SplitHostPort(place.address)
-	hosts := []string{place.machine.host, named, at.IP.String()}
+	hosts := append([]string{place.machine.host, named, at.IP.String()}, g.httpsHosts...)
 	if !at.IP.IsUnspecified() {
 		local, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(at.Port)))
 		if err != nil {

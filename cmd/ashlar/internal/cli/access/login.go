@@ -5,13 +5,17 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,39 +25,49 @@ import (
 
 // LoginCommand returns `ashlar login`.
 func LoginCommand(a *app.App) *cobra.Command {
-	var token, role, dir, save string
+	var token, role, dir, secretFile, save string
 	var keys cmdutil.KeyFlags
 	cmd := &cobra.Command{
-		Use:   "login ADMIN-ADDRESS (--token TOKEN | --dir DIR)",
+		Use:   "login ADMIN-ADDRESS (--token TOKEN | --dir DIR | --cluster-secret-file FILE)",
 		Short: "Log in to a cluster from another machine, with a join token",
 		Long: "login gets a certificate from a metaserver and stores it in your configuration folder. All later\n" +
 			"commands use it, and the cluster that it belongs to, unless --endpoints or --tls-cert name another.\n" +
 			"It is valid for 30 days. Commands and programs that use it renew it long before that.\n\n" +
 			"On the machine of a metaserver, --dir can replace the token. It names the folder of that\n" +
-			"metaserver, which only its user can read.",
-		Example: "  ashlar login 10.0.0.1:7430 --token ashlar-join.…\n  ashlar login 10.0.0.1:7430 --dir /srv/meta",
-		Args:    cobra.ExactArgs(1),
+			"metaserver, which only its user can read.\n\n" +
+			"If the servers run with --peers, their shared secret can replace the token, as for a job in Kubernetes.\n" +
+			"The address is then a list of hosts as in --peers, and the role is admin.",
+		Example: "  ashlar login 10.0.0.1:7430 --token ashlar-join.…\n  ashlar login 10.0.0.1:7430 --dir /srv/meta\n" +
+			"  ashlar login host1,host2,host3 --cluster-secret-file secret",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case token == "" && dir == "":
+			case token == "" && dir == "" && secretFile == "":
 				return protocol.Errorf(protocol.InvalidArgument, "name a join token with --token, or with --dir the folder of a metaserver on this machine")
 			case role == trust.Metrics.String() && save == "":
 				return protocol.Errorf(protocol.InvalidArgument, "a certificate with the role metrics is only for Prometheus; name a file for it with --save")
 			case cmd.Flags().Changed("token"):
-				dir = "" // the environment may have it
+				dir, secretFile = "", "" // the environment may have them
 			}
-			if err := a.CheckLoginPlace(save); err != nil {
-				return err
+			if save != "-" {
+				if err := a.CheckLoginPlace(save); err != nil {
+					return err
+				}
 			}
 			var f *join.File
 			var err error
-			if dir != "" {
+			switch {
+			case secretFile != "":
+				f, err = loginWithSecret(cmd.Context(), args[0], role, secretFile)
+			case dir != "":
 				f, err = loginWithFolder(cmd.Context(), a, args[0], role, dir, keys)
-			} else {
-				f, err = getLogin(cmd.Context(), args[0], token, role)
+			default:
+				f, err = getLogin(cmd.Context(), args, token, role)
 			}
 			switch {
 			case err != nil:
+			case save == "-":
+				return printLogin(a, f)
 			case save != "":
 				err = f.Save(save)
 			default:
@@ -72,13 +86,22 @@ func LoginCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&token, "token", "", "join `token` of the role in --role")
 	cmd.Flags().StringVar(&role, "role", trust.Admin.String(), "`role` in the certificate: admin, client or metrics; a token has to be for the same one")
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine, instead of a token")
-	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for Prometheus or `ashlar replicate --from-login`")
+	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for Prometheus or `ashlar replicate --from-login`; - prints it")
+	cmd.Flags().StringVar(&secretFile, "cluster-secret-file", "", "`file` with the secret of the servers' --peers, instead of a token")
 	keys.Add(cmd)
-	cmd.MarkFlagsMutuallyExclusive("token", "dir")
+	cmd.MarkFlagsMutuallyExclusive("token", "dir", "cluster-secret-file")
 	return cmd
 }
 
-func getLogin(ctx context.Context, addr, token, role string) (*join.File, error) {
+func printLogin(a *app.App, f *join.File) error {
+	text, err := f.PEM()
+	if err == nil {
+		_, err = a.Out.Write(text)
+	}
+	return err
+}
+
+func getLogin(ctx context.Context, addresses []string, token, role string) (*join.File, error) {
 	t, err := join.ParseToken(token)
 	if err != nil {
 		return nil, err
@@ -87,7 +110,32 @@ func getLogin(ctx context.Context, addr, token, role string) (*join.File, error)
 	if err != nil {
 		return nil, err
 	}
-	return join.Enroll(ctx, []string{addr}, t, key, join.Request{Role: role})
+	return join.Enroll(ctx, addresses, t, key, join.Request{Role: role})
+}
+
+// loginWithSecret gets its join token as a new machine does.
+func loginWithSecret(ctx context.Context, hosts, role, secretFile string) (*join.File, error) {
+	if role != trust.Admin.String() {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the cluster secret gives only the role admin; for %s, use a token", protocol.Quote(role))
+	}
+	secret, err := textfile.Read(secretFile)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--cluster-secret-file: %w", err)
+	}
+	self, _ := os.Hostname() // only for the server's log
+	cfg := peers.Config{Self: self, Secret: strings.TrimSpace(string(secret))}
+	for host := range strings.SplitSeq(hosts, ",") {
+		address, err := peers.Address(host, machine.DefaultPeerPort)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Peers = append(cfg.Peers, address)
+	}
+	invitation, err := peers.RequestInvitation(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return getLogin(ctx, invitation.Admin, invitation.Token, role)
 }
 
 // loginWithFolder creates a join token and logs in with it. To be allowed to create the token, it authenticates with a
@@ -101,7 +149,7 @@ func loginWithFolder(ctx context.Context, a *app.App, addr, role, dir string, ke
 	if err != nil {
 		return nil, err
 	}
-	tmp, err := os.MkdirTemp("", "ashlar-login-*")
+	tmp, err := os.MkdirTemp(cmdutil.DefaultScratch(), "ashlar-login-*")
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Disk, "%w", err)
 	}
@@ -124,7 +172,7 @@ func loginWithFolder(ctx context.Context, a *app.App, addr, role, dir string, ke
 	if err != nil {
 		return nil, err
 	}
-	return getLogin(ctx, addr, created.Token, role)
+	return getLogin(ctx, []string{addr}, created.Token, role)
 }
 
 // LogoutCommand returns `ashlar logout`.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -32,10 +33,12 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 			"If the cluster has a recovery key, the file also contains its secrets, encrypted for this key: the CA\n" +
 			"of the certificates, and the key that protects access keys.\n\n" +
 			"The file of an encrypted cluster is encrypted whole for the recovery key, unless you add --plain.\n\n" +
+			"If FILE is -, the backup goes to standard output, so that it can leave a container. It is complete only\n" +
+			"if the exit code is 0.\n\n" +
 			"`ashlar metaserver --restore-from FILE` starts a new group of metaservers from this file.\n\n" +
 			"With --into-blocks, the leader makes its automatic backup now, and the command waits for it. That is\n" +
 			"the backup that `ashlar rebuild` finds. Garbage that the previous backup references can then be deleted.",
-		Example: "  ashlar cluster backup /backups/ashlar-monday\n  ashlar cluster backup --into-blocks",
+		Example: "  ashlar cluster backup /backups/ashlar-monday\n  ashlar cluster backup - > ashlar-monday\n  ashlar cluster backup --into-blocks",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if intoBlocks == (len(args) == 1) {
@@ -72,8 +75,8 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 }
 
 func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool) error {
-	if _, err := os.Lstat(path); err == nil {
-		return protocol.Errorf(protocol.InvalidArgument, "%s exists, and a backup overwrites nothing; choose another name", protocol.Quote(path))
+	if err := checkBackupPlace(a, path); err != nil {
+		return err
 	}
 	c, addr, err := cmdutil.ConnectLeader(ctx, a, named)
 	if err != nil {
@@ -88,26 +91,28 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
-	if err != nil {
-		return protocol.Errorf(protocol.Disk, "backup: %w", err)
-	}
 	var b replica.CheckedBackup
-	err = sealed.WriteFile(f, public, leader.Cluster, func(w io.Writer) (err error) {
-		b, err = c.Backup(ctx, addr, w)
-		if err == nil && public != nil && b.Secrets != nil && !bytes.Equal(b.Secrets.Public(), public) {
-			err = protocol.Errorf(protocol.Changed, "the cluster got another recovery key during the backup; run the command again")
-		}
+	write := func(out io.Writer) error {
+		return sealed.WriteFile(out, public, leader.Cluster, func(w io.Writer) (err error) {
+			b, err = c.Backup(ctx, addr, w)
+			if err == nil && public != nil && b.Secrets != nil && !bytes.Equal(b.Secrets.Public(), public) {
+				err = protocol.Errorf(protocol.Changed, "the cluster got another recovery key during the backup; run the command again")
+			}
+			return err
+		})
+	}
+	var size int64
+	if path == standardOutput {
+		err = write(a.Out)
+	} else {
+		size, err = createBackupFile(path, write)
+	}
+	switch {
+	case err != nil:
 		return err
-	})
-	size, seek := f.Seek(0, io.SeekCurrent)
-	if err = errors.Join(err, seek, f.Sync(), f.Close()); err == nil {
-		err = publishBackup(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	if a.Screen.JSON {
+	case path == standardOutput:
+		a.Screen.Notef("wrote the metadata of cluster %s to standard output", b.Cluster)
+	case a.Screen.JSON:
 		out := map[string]any{"file": path, "bytes": size, "cluster": b.Cluster.String()}
 		if b.Secrets != nil {
 			out["recovery_key_ends_in"] = b.Secrets.KeyName()
@@ -116,8 +121,9 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 			out["encrypted"], out["recovery_key_ends_in"] = true, sealed.NameOf(public)
 		}
 		return a.Screen.PrintJSON(out)
+	default:
+		a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
 	}
-	a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
 	if public != nil {
 		a.Screen.Notef("the file is encrypted; a restore needs the recovery key that ends in %s", sealed.NameOf(public))
 	}
@@ -129,6 +135,39 @@ func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool
 		a.Screen.Notef("the backup has no secrets, so after a restore, servers and clients have to join again; `ashlar cluster recovery-key` changes this for later backups")
 	}
 	return nil
+}
+
+// standardOutput is the FILE that names it.
+const standardOutput = "-"
+
+func checkBackupPlace(a *app.App, path string) error {
+	if path == standardOutput {
+		if terminal.IsTerminal(a.Out) {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"a terminal would damage the backup; redirect the output to a file, and leave out -t of `kubectl exec` or `docker exec`")
+		}
+		return nil
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%s exists, and a backup overwrites nothing; choose another name", protocol.Quote(path))
+	}
+	return nil
+}
+
+func createBackupFile(path string, write func(io.Writer) error) (size int64, err error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
+	if err != nil {
+		return 0, app.WithHint(protocol.Errorf(protocol.Disk, "backup: %w", err), "name a file in a writable folder, or - for standard output")
+	}
+	err = write(f)
+	size, seek := f.Seek(0, io.SeekCurrent)
+	if err = errors.Join(err, seek, f.Sync(), f.Close()); err == nil {
+		err = publishBackup(f.Name(), path)
+	}
+	if err != nil {
+		return 0, errors.Join(err, os.Remove(f.Name()))
+	}
+	return size, nil
 }
 
 // publishBackup gives a complete file its final name, durably, unless that name exists.

@@ -31,7 +31,7 @@ type gatewayFlags struct {
 	trustedProxies, corsOrigins           []string
 	websiteListen, websiteDomain          string
 	s3URL, websiteURL                     string
-	websiteExclude                        []string
+	websiteExclude, httpsHosts            []string
 	keepUploads, stallTimeout             time.Duration
 	allowHTTP, allowPublic, noSignatureV2 bool
 	minioAccess                           bool
@@ -132,7 +132,7 @@ func (f *gatewayFlags) config(logger *slog.Logger) server.GatewayConfig {
 			Websites: s3.Websites{Domain: cmp.Or(f.websiteDomain, f.domain), Reserved: f.websiteExclude},
 		},
 		Limits: f.limits, Certificate: f.certificate, AllowHTTP: f.allowHTTP, AccessLog: f.accessLog, MetricsListen: f.metricsListen,
-		WebsiteListen: f.websiteListen, URL: f.s3URL, WebsiteURL: f.websiteURL,
+		WebsiteListen: f.websiteListen, URL: f.s3URL, WebsiteURL: f.websiteURL, HTTPSHosts: f.httpsHosts,
 	}
 }
 

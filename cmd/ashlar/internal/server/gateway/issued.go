@@ -66,7 +66,7 @@ func NewIssuedCertificate(hosts []string, file string, folderKey *atrest.Key, lo
 		}
 		if !join.IsHost(strings.TrimPrefix(host, "*.")) {
 			return nil, protocol.Errorf(protocol.InvalidArgument,
-				"the HTTPS certificate cannot be for %s; --listen and --domain take a DNS name without a port", protocol.Quote(host))
+				"the HTTPS certificate cannot be for %s; --listen, --domain and --https-hosts take a DNS name without a port", protocol.Quote(host))
 		}
 		c.hosts = append(c.hosts, host)
 	}

@@ -30,6 +30,8 @@ const (
 	ConsolePort = 90
 	// peerPort is the offset of the peer discovery port, which is open only if Config.Peers is set.
 	peerPort = 70
+	// DefaultPeerPort is that port with DefaultBasePort.
+	DefaultPeerPort = DefaultBasePort + peerPort
 
 	clientPorts, raftPorts, blockPorts, adminPorts = 0, 10, 20, 30
 	// Only the blockserver ports of the first nearDisks disks fit below the admin ports. Further disks use the range at
