@@ -278,7 +278,7 @@ func (q *request) fail(err error) {
 		q.response.WriteHeader(status)
 		return
 	}
-	clearObject(h)
+	clearObject(h, healthHeaders...)
 	describeMarker(h, err)
 	out := q.describeError(e, err)
 	if out.ActualObjectSize != nil {

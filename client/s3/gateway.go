@@ -77,6 +77,9 @@ type Config struct {
 	Logger *slog.Logger
 	// Served is called after each request, if it is set. It must be safe for concurrent use.
 	Served func(Served)
+	// CheckRedundancy and CheckMaintenance may be nil. They let storage servers in the same process fail two health checks:
+	// one with the header "X-Ashlar-Check: redundancy", and one with the query "maintenance=true".
+	CheckRedundancy, CheckMaintenance func(context.Context) error
 	// Now replaces the clock in tests.
 	Now func() time.Time
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,17 @@ const healthOperation = "CheckHealth"
 // Programs that were made for MinIO send unsigned health checks before they begin: `mc ready`, `mc ping` and container
 // probes. So these paths respond as they do in MinIO.
 const healthPrefix = "/minio/health/"
+
+// A health check can ask for more in a header. Unlike a new path, it does not fail on an earlier release.
+const checkHeader, redundancyCheck = "X-Ashlar-Check", "redundancy"
+
+// MinIO's clients read these headers of the checks cluster and cluster/read, whatever their status.
+const writeQuorumHeader, readQuorumHeader, classDefaultsHeader = "X-Minio-Write-Quorum", "X-Minio-Read-Quorum", "X-Minio-Storage-Class-Defaults"
+
+var healthHeaders = []string{writeQuorumHeader, readQuorumHeader, classDefaultsHeader}
+
+// maintenanceQuery asks whether the server may be stopped now.
+const maintenanceQuery = "maintenance=true"
 
 const (
 	// healthTimeout is how long a health check waits for the cluster. Kubernetes waits one second for the check.
@@ -51,12 +63,14 @@ func canWrite(s *pb.ClusterStatus) bool {
 	return canRead(s) && !isLeaderless && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
 }
 
-// isHealthCheck reports whether the request is a health check. With a signature or a query, it is about an object of
-// the bucket minio.
+// isHealthCheck reports whether the request is a health check. With a signature or another query than MinIO's, it is
+// about an object of the bucket minio.
 func (q *request) isHealthCheck() bool {
 	r := q.http
 	path, found := strings.CutPrefix(r.URL.Path, healthPrefix)
-	if !found || r.URL.RawQuery != "" || r.Header.Get("Authorization") != "" || r.Method != http.MethodGet && r.Method != http.MethodHead {
+	isKnownQuery := r.URL.RawQuery == "" ||
+		strings.HasPrefix(path, "cluster") && (r.URL.RawQuery == maintenanceQuery || r.URL.RawQuery == "maintenance=false")
+	if !found || !isKnownQuery || r.Header.Get("Authorization") != "" || r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
 	}
 	_, known := healthChecks[path]
@@ -66,20 +80,46 @@ func (q *request) isHealthCheck() bool {
 
 func (q *request) checkHealth() error {
 	q.operation = operation{name: healthOperation}
-	if check := healthChecks[strings.TrimPrefix(q.http.URL.Path, healthPrefix)]; check != nil {
-		status, err := q.gateway.prober.awaitStatus(q.ctx(), q.gateway.client)
-		if err != nil {
-			return err
-		}
-		if !check(status) {
-			return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
-		}
-		if err := q.gateway.selfCheck.findFault(status, q.gateway.probeNode); err != nil {
-			return err
+	path, cfg := strings.TrimPrefix(q.http.URL.Path, healthPrefix), &q.gateway.cfg
+	var err error
+	if healthChecks[path] != nil {
+		err = q.checkCluster(path)
+		if err == nil && cfg.CheckRedundancy != nil && q.http.Header.Get(checkHeader) == redundancyCheck {
+			err = cfg.CheckRedundancy(q.ctx())
 		}
 	}
-	q.response.WriteHeader(http.StatusOK)
-	return nil
+	// As in MinIO, a server that is still starting responds with 503, and every other no is 412.
+	if q.http.URL.RawQuery == maintenanceQuery && q.gateway.client != nil {
+		if err == nil && cfg.CheckMaintenance != nil {
+			err = cfg.CheckMaintenance(q.ctx())
+		}
+		if err != nil {
+			err = refuse("PreconditionFailed", asS3(err).Message)
+		}
+	}
+	if err == nil {
+		q.response.WriteHeader(http.StatusOK)
+	}
+	return err
+}
+
+func (q *request) checkCluster(path string) error {
+	status, err := q.gateway.prober.awaitStatus(q.ctx(), q.gateway.client)
+	if err != nil {
+		return err
+	}
+	switch h := q.response.Header(); path {
+	case "cluster":
+		h.Set(writeQuorumHeader, strconv.Itoa(int(status.Quorum)))
+		h.Set(classDefaultsHeader, "false")
+	case "cluster/read":
+		h.Set(readQuorumHeader, "1")
+		h.Set(classDefaultsHeader, "false")
+	}
+	if !healthChecks[path](status) {
+		return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
+	}
+	return q.gateway.selfCheck.findFault(status, q.gateway.probeNode)
 }
 
 // prober lets all health checks share one request to the cluster. They bypass admission control, so their number has no

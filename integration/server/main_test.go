@@ -72,6 +72,7 @@ type status struct {
 	Redundancy int
 	Paused     []string
 	AtRisk     int `json:"at_risk_blocks"`
+	Unreadable int `json:"unreadable_blocks"`
 	Counters   struct {
 		UnderReplicated int `json:"under_replicated_blocks"`
 	}

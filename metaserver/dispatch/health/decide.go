@@ -69,8 +69,12 @@ func (v View) nextState(id protocol.NodeID, n *record.Node) *record.SetNodeState
 		switch {
 		case seen.Answers:
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_UP}
-		case !n.Away && (seen.Silent >= AwayAfter(v.Settings) || v.hasSuccessor(id, n)) && v.canRebuildElsewhere(id):
+		case !n.Away && (seen.Silent >= AwayAfter(v.Settings) && v.canRebuildElsewhere(id) || v.hasSuccessor(id, n)):
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_DOWN, Away: true}
+		}
+	case pb.NodeState_NODE_STATE_MAINTENANCE:
+		if v.hasSuccessor(id, n) { // The log has no direct step to down.
+			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_UP}
 		}
 	case pb.NodeState_NODE_STATE_DRAINING:
 		if n.Copies == 0 && n.OwedDeletes == 0 {

@@ -19,7 +19,7 @@
 //   - Clocks only decide when a change is proposed. Downtime is measured by a local timer that restarts with each
 //     leader term, never by comparing clocks, and no log entry depends on the measured duration.
 //   - A node's blocks are re-replicated on other nodes only while at least as many other nodes
-//     are up and respond as a block has copies. So a leader that is cut off from most nodes
-//     moves nothing.
+//     are up and respond as a block has copies, or if its successor responds. So a leader that
+//     is cut off from most nodes moves nothing.
 //   - A Loop belongs to one leadership and ends with it.
 package health

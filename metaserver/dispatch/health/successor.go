@@ -10,14 +10,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// hasSuccessor reports whether the machine of a silent node has come back with other disks: only newer nodes respond
-// there, and one of them has the address of an older one. Waiting for the node is pointless then. A wrong guess costs
-// only copies, which are deleted when the node returns.
+// hasSuccessor reports whether a newer node responds at the address of a silent one. That also holds if its whole machine
+// has come back with other disks: only newer nodes respond there, and one of them has the address of an older one.
+// Waiting for the node is pointless then. A wrong guess costs only copies, which are deleted when the node returns.
 func (v View) hasSuccessor(id protocol.NodeID, n *record.Node) bool {
 	if n.Address == "" || v.See(id).Silent == 0 {
 		return false
 	}
 	var former []string
+	hasOldDisks := false
 	for i, other := range v.Nodes {
 		if !state.IsMember(other) || other.Zone != n.Zone || hostport.Host(other.Address) != hostport.Host(n.Address) {
 			continue
@@ -26,8 +27,9 @@ func (v View) hasSuccessor(id protocol.NodeID, n *record.Node) bool {
 		case !v.See(number).Answers:
 			former = append(former, other.Address)
 		case number < id:
-			return false
-		case other.State == pb.NodeState_NODE_STATE_UP && slices.Contains(former, other.Address):
+			hasOldDisks = true
+		case other.State != pb.NodeState_NODE_STATE_UP:
+		case other.Address == n.Address, !hasOldDisks && slices.Contains(former, other.Address):
 			return true
 		}
 	}

@@ -19,12 +19,16 @@ func TestTheBlocksOfAPredecessorAreRebuiltAtOnce(t *testing.T) {
 			[]*record.Node{{Address: "a:1", State: down}, {Address: "a:2", State: down}, {Address: "b:1", State: down}, {Address: "a:1", State: up}},
 			[]uint32{1, 2},
 		},
+		"the second of two disks": {
+			[]*record.Node{{Address: "a:1", State: up}, {Address: "a:2", State: down}, {Address: "a:3", State: down}, {Address: "a:2", State: up}},
+			[]uint32{2},
+		},
 		"the first disk has failed": {nodes: []*record.Node{{Address: "a:1", State: down}, {Address: "a:2", State: up}}},
 		"not in the layout yet":     {nodes: []*record.Node{{Address: "a:1", State: down}, {Address: "b:1", State: up}, {Address: "a:1", State: joining}}},
 		"replaced long ago":         {nodes: []*record.Node{{Address: "a:1", State: removed}, {Address: "a:2", State: down}, {Address: "a:1", State: up}}},
 		"the old disk is back":      {nodes: []*record.Node{{Address: "a:1", State: up}, {Address: "a:1", State: down}}},
 	} {
-		v := View{Nodes: c.nodes, Settings: &record.Settings{Redundancy: 1}, See: func(id protocol.NodeID) Sight {
+		v := View{Nodes: c.nodes, Settings: &record.Settings{Redundancy: 3}, See: func(id protocol.NodeID) Sight {
 			if s := c.nodes[id-1].State; s == down || s == removed {
 				return silent(time.Second)
 			}

@@ -171,6 +171,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	defer s.gateway.Close()
 	s.gateway.cfg.AllDisksHang = s.machine.AllDisksHang
+	s.gateway.cfg.S3.CheckRedundancy, s.gateway.cfg.S3.CheckMaintenance = s.machine.CheckRedundancy, s.machine.CheckMaintenance
 	s.gateway.cfg.Obstacle = s.obstacle
 	if err := s.openConsole(); err != nil {
 		return err

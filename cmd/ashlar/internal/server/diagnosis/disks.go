@@ -77,6 +77,9 @@ func (j *judge) mendDisk(d Disk) []advice.Step {
 	if d.IsUnnamed {
 		return []advice.Step{advice.Read("mount it, and name its folder beside the others")}
 	}
+	if d.HasSuccessor && j.IsRunning && j.hasLeader() && j.countUnreadable() == 0 {
+		return []advice.Step{advice.Wait("an empty disk has taken its place; it leaves the cluster by itself when its blocks are rebuilt")}
+	}
 	var step advice.Step
 	switch d.Fault {
 	case Missing:

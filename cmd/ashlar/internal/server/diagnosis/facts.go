@@ -84,6 +84,8 @@ type Disk struct {
 	Error                     string
 	// IsUnnamed means that Path must not be used, because it may lead to the original of which the others are copies.
 	IsUnnamed bool
+	// HasSuccessor means that it is missing, and an empty disk has taken its folder.
+	HasSuccessor bool
 	// LacksSpace means that a copy of its metadata may not fit on it. It is set only for a stopped server.
 	LacksSpace bool
 }

@@ -125,7 +125,10 @@ func describeMachine(r record, s start) diagnosis.Machine {
 	facts.S3Port = facts.BasePort + S3Port
 	facts.Place.Hosts = union(s.Place.Hosts, []string{r.Name, facts.Host})
 	for _, e := range r.Disks {
-		facts.Disks = append(facts.Disks, diagnosis.Disk{ID: e.ID, Path: e.Path, Node: e.Node, Member: e.Meta.ID, MetadataOnly: e.MetadataOnly})
+		facts.Disks = append(facts.Disks, diagnosis.Disk{
+			ID: e.ID, Path: e.Path, Node: e.Node, Member: e.Meta.ID, MetadataOnly: e.MetadataOnly,
+			HasSuccessor: e.HasSuccessor,
+		})
 	}
 	return facts
 }

@@ -96,11 +96,15 @@ func errWorks(e entry) error {
 		describeDisks([]entry{e}), e.Node, e.Node)
 }
 
-// findNamed returns the disk with this id, or else the last one in this folder; nil if there is none.
+// findNamed returns the disk with this id, or else the one in this folder that has a successor, or else the last one
+// there; nil if there is none.
 func (r *record) findNamed(name string) *entry {
 	all := slices.Concat(r.Disks, r.Lost)
 	if e := find(all, name); e != nil {
 		return e
+	}
+	if at := slices.IndexFunc(r.Disks, func(e entry) bool { return e.HasSuccessor && e.Path == name }); at >= 0 {
+		return &r.Disks[at]
 	}
 	// The folder is often one below the mount point, as with `ashlar minio`.
 	var below []string

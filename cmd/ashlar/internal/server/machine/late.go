@@ -12,7 +12,7 @@ import (
 )
 
 // A disk that was missing at the start is used as soon as it appears in a folder of the command line. A running machine
-// initializes a folder only in the place of a disk that was given up (newdisk.go).
+// initializes a folder only in the place of a disk that was given up (newdisk.go), or as a successor (predecessor.go).
 
 // keepDisks looks for missing and new disks, and for disks that hang or have returned, until ctx is done.
 func (m *Machine) keepDisks(ctx context.Context) {
@@ -102,8 +102,7 @@ func (m *Machine) adoptDisk(ctx context.Context, f folder) error {
 	// The roles start even if no disk takes the record, as they do on full disks at a start.
 	err = m.save(true, func(r *record) {
 		r.Revision = max(r.Revision, f.marker.Revision)
-		e := r.disk(d.id)
-		e.Path, e.Mount = f.path, f.mount
+		r.noteFound(f)
 	})
 	if err != nil {
 		m.log.Warn("the list of disks could not be saved", "error", err)

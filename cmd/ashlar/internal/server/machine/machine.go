@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/direct"
@@ -69,6 +71,11 @@ type Machine struct {
 	// shared is the certificate file content last passed to Config.ShareLogin.
 	shared []byte
 
+	// maintenance lets concurrent health checks share their requests to the leader.
+	maintenance singleflight.Group
+	// hasSeenLeader is set once the cluster has taken changes since this start.
+	hasSeenLeader atomic.Bool
+
 	blockToken sharedToken
 	// local lists the running blockservers, so that the machine's client can call them in-process.
 	local direct.Table
@@ -86,6 +93,8 @@ type Machine struct {
 	readOnly map[part]bool
 	// others is from the last status of the cluster.
 	others otherMachines
+	// filling is from the last round of reconciliation.
+	filling filling
 
 	// client is set before connected is closed. ready is closed when the roles have started.
 	client           *client.Client

@@ -28,7 +28,7 @@ func (m *Machine) addDisk(f folder) error {
 	d := newDisk(f)
 	d.isNew = true
 	m.useDisk(d)
-	r, err := d.format(f, m.record.clone(), m.cfg.Keys)
+	r, err := d.format(f, m.record.clone(), "", m.cfg.Keys)
 	if err == nil {
 		m.record = r
 		m.log.Info("a new disk is added", "disk", d.id, "folder", d.path)
@@ -40,8 +40,9 @@ func newDisk(f folder) *disk {
 	return &disk{id: hex.EncodeToString(draw.Bytes(diskIDSize)), path: f.path, capacity: f.capacity, metadataOnly: f.metadataOnly}
 }
 
-// format locks the disk, and gives it its key and its marker. It returns r with the disk.
-func (d *disk) format(f folder, r record, keys atrest.Keys) (_ record, err error) {
+// format locks the disk, and gives it its key and its marker. It returns r with the disk. succeeds is the id of the disk
+// that was in its folder, or "".
+func (d *disk) format(f folder, r record, succeeds string, keys atrest.Keys) (_ record, err error) {
 	if err := durablefile.MakeDir(d.path); err != nil {
 		return r, protocol.Errorf(protocol.Disk, "%w", err)
 	}
@@ -61,12 +62,17 @@ func (d *disk) format(f folder, r record, keys atrest.Keys) (_ record, err error
 	if d.folder, err = atrest.CreateFolder(atrest.Dir(d.path), keys); err != nil {
 		return r, err
 	}
+	if former := find(r.Disks, succeeds); former != nil {
+		// The leader recognizes a successor by its address.
+		former.HasSuccessor, former.Slot, slot = true, slot, former.Slot
+	}
 	r.Revision++
+	r.IsFilling = true
 	r.Disks = append(r.Disks, entry{ID: d.id, Path: d.path, Mount: f.mount, Slot: slot, MetadataOnly: d.metadataOnly})
 	return r, d.writeMarker(r)
 }
 
-// vacancy is a folder of the command line whose disk was given up.
+// vacancy is a folder of the command line whose disk was given up, or may get a successor.
 type vacancy struct {
 	// guard is replaced when mounts changes, because a call to the former disk may never return.
 	guard  *hung.Guard
@@ -96,11 +102,15 @@ func (m *Machine) fillVacancies(ctx context.Context, vacancies map[string]*vacan
 	}
 }
 
-// findVacated returns the lost disk whose place in a folder of the command line is still free; nil if there is none.
+// findVacated returns the lost or missing disk whose place in a folder of the command line an empty one may take; nil if
+// there is none.
 func (m *Machine) findVacated(named folder) *entry {
 	r := m.snapshot()
 	former := r.formerDisk(named.path)
-	if former == nil || former.Replaced || find(r.Lost, former.ID) == nil || named.metadataOnly && !m.usesMetadataDisks {
+	if former == nil || former.Replaced || named.metadataOnly && !m.usesMetadataDisks {
+		return nil
+	}
+	if find(r.Lost, former.ID) == nil && !m.acceptsSuccessor(*former) {
 		return nil
 	}
 	return former
@@ -116,6 +126,8 @@ func (m *Machine) fillVacancy(ctx context.Context, v *vacancy, named folder, for
 		return f.err
 	case err != nil || f.err != nil || f.isUnmounted(former) || f.unmounted != "" || f.marker != nil && f.marker.Disk == former.ID:
 		return nil // no other disk is there yet
+	case (f.marker != nil || f.foreign != "") && find(m.snapshot().Lost, former.ID) == nil:
+		return nil // it may be another disk of this machine (late.go)
 	case f.marker != nil || f.foreign != "":
 		return refuse("%s is not empty; mount an empty disk there", f.path)
 	}
@@ -164,7 +176,7 @@ func (m *Machine) formatReplacement(guard *hung.Guard, d *disk, f folder) error 
 	defer m.saving.Unlock()
 	before, login := m.snapshot(), m.shared
 	r, err := hung.Call(guard, formatTimeout, func() (record, error) {
-		r, err := d.format(f, before, m.cfg.Keys)
+		r, err := d.format(f, before, before.formerDisk(f.path).ID, m.cfg.Keys)
 		if err != nil || login == nil {
 			return r, err
 		}

@@ -136,8 +136,7 @@ func (m *Machine) open() error {
 		r.Host = m.cfg.Advertise
 		r.LostMachines = slices.DeleteFunc(r.LostMachines, func(name string) bool { return !slices.Contains(m.cfg.Lost, name) })
 		for _, f := range p.known {
-			e := find(r.Disks, f.marker.Disk)
-			e.Path, e.Mount = f.path, f.mount
+			r.noteFound(f)
 		}
 	})
 }

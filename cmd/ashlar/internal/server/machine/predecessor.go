@@ -9,21 +9,43 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A machine that joins with empty disks, under its former name and address, finds its predecessor in the cluster. The
+// A machine that joins with empty disks, under its former name and address, finds its predecessor in the cluster. So
+// does an empty disk in the folder of a missing one, on a machine with Config.Peers, which no operator attends. The
 // leader rebuilds the predecessor's copies at once (package health). No operator has said that the old disks are gone,
-// so their nodes are removed only when every block has all its copies without them.
+// so their nodes are removed only when the blocks have been rebuilt without them, and the log checks that none needs them.
 
-// retirePredecessor takes the next step in removing the predecessor. The machine's own roles must have started.
+// acceptsSuccessor reports whether an empty disk may take the folder of e, although e was not given up. Without a
+// leader the machine may need e for its quorum, and the folder stays free for it.
+func (m *Machine) acceptsSuccessor(e entry) bool {
+	isUsed := slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.id == e.ID || d.path == e.Path })
+	return len(m.cfg.Peers) > 0 && m.hasSeenLeader.Load() && !e.MetadataOnly && !isUsed
+}
+
+// noteFound records where a known disk is. If it has returned to the folder of its successor, they change roles.
+func (r *record) noteFound(f folder) {
+	found := r.disk(f.marker.Disk)
+	for i, e := range r.Disks {
+		if found.HasSuccessor && found.Path == f.path && e.Path == f.path {
+			r.Disks[i].HasSuccessor, r.IsFilling = true, true
+		}
+	}
+	found.Path, found.Mount, found.HasSuccessor = f.path, f.mount, false
+}
+
+// retirePredecessor takes the next step in removing the predecessor. The machine's own roles must have started, and the
+// caller holds m.changing.
 func (m *Machine) retirePredecessor(ctx context.Context, status *pb.ClusterStatus) (err error) {
+	for _, e := range m.listSucceeded() {
+		if e.Node == 0 { // releaseRemoved waits for the removal of a node
+			return m.releaseDisks([]string{e.ID})
+		}
+	}
 	nodes, members := m.findPredecessor(status)
-	c := admin.New(m.client)
 	switch {
 	case len(members) > 0:
-		_, err = c.RemoveMember(ctx, members[0], false)
-	case len(nodes) > 0 && status.GetAtRiskBlocks()+status.GetUnreadableBlocks() == 0:
-		if err = c.Remove(ctx, nodes[0], false); err == nil {
-			m.log.Info("a node of this machine's former disks has left the cluster, because all its blocks are rebuilt", "node", nodes[0])
-		}
+		_, err = admin.New(m.client).RemoveMember(ctx, members[0], false)
+	case len(nodes) > 0:
+		err = m.removeIfRebuilt(ctx, status, nodes)
 	}
 	if protocol.KindOf(err) == protocol.PreconditionFailed {
 		return nil // the cluster still needs it
@@ -31,13 +53,35 @@ func (m *Machine) retirePredecessor(ctx context.Context, status *pb.ClusterStatu
 	return err
 }
 
-// findPredecessor returns the silent servers that have this machine's name and ports, and are older than all its disks.
-// A newer node may be on a disk that the record does not list, because it was read from an outdated disk.
+// removeIfRebuilt removes one of the predecessor's nodes, if the other nodes have all copies that they can take.
+func (m *Machine) removeIfRebuilt(ctx context.Context, status *pb.ClusterStatus, nodes []uint32) error {
+	// Blocks are always at risk while clients write, or while the dead nodes raise an automatic replication factor.
+	if status.GetAtRiskBlocks()+status.GetUnreadableBlocks() > 0 {
+		if p, err := m.readProgress(ctx); err != nil || !p.isRebuiltWithout(nodes) {
+			return err
+		}
+	}
+	err := admin.New(m.client).Remove(ctx, nodes[0], false)
+	if err == nil {
+		m.log.Info("a node of this machine's former disks has left the cluster, because all its blocks are rebuilt", "node", nodes[0])
+	}
+	return err
+}
+
+// listSucceeded returns the missing disks that have a successor.
+func (m *Machine) listSucceeded() []entry {
+	return slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return !e.HasSuccessor || m.findDisk(e.ID) != nil })
+}
+
+// findPredecessor returns the silent servers of disks with a successor, and those that have this machine's name and
+// ports, and are older than all its disks. A newer node may be on a disk that the record does not list, because it was
+// read from an outdated disk.
 func (m *Machine) findPredecessor(status *pb.ClusterStatus) (nodes []uint32, members []string) {
-	r := m.snapshot()
+	r, succeeded := m.snapshot(), m.listSucceeded()
 	all := nodesIn(status, r.Name)
+	present := slices.DeleteFunc(r.Disks, func(e entry) bool { return find(succeeded, e.ID) != nil })
 	var own []uint32
-	for _, e := range r.Disks {
+	for _, e := range present {
 		isUp := func(n *pb.BlockNode) bool { return n.GetNode() == e.Node && n.GetState() == pb.NodeState_NODE_STATE_UP }
 		switch {
 		case e.MetadataOnly || e.Replaced:
@@ -48,14 +92,14 @@ func (m *Machine) findPredecessor(status *pb.ClusterStatus) (nodes []uint32, mem
 		}
 	}
 	for _, n := range all {
-		if !n.GetReachable() && len(own) > 0 && n.GetNode() < slices.Min(own) && m.hasAddress(n.GetAddress(), maxDisks, blockPort) {
+		isOlder := len(own) > 0 && n.GetNode() < slices.Min(own) && m.hasAddress(n.GetAddress(), maxDisks, blockPort)
+		if !n.GetReachable() && (isOlder || slices.ContainsFunc(succeeded, func(e entry) bool { return e.Node == n.GetNode() })) {
 			nodes = append(nodes, n.GetNode())
 		}
 	}
 	for _, member := range status.GetMembers() {
-		isOwn := slices.ContainsFunc(r.Disks, func(e entry) bool { return e.Meta.ID == member.GetId() })
-		if len(nodes) > 0 && member.GetSilent() && !isOwn && member.GetMachine() == r.Name &&
-			m.hasAddress(member.GetClientAddress(), maxMetaNumber, func(i int) int { return clientPorts + i }) {
+		isOwn := slices.ContainsFunc(present, func(e entry) bool { return e.Meta.ID == member.GetId() })
+		if len(nodes) > 0 && member.GetSilent() && !isOwn && m.isMemberHere(member) {
 			members = append(members, member.GetId())
 		}
 	}

@@ -85,6 +85,9 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 		servers.Admin = union(servers.Admin, []string{member.GetAdminAddress()})
 	}
 	m.setServers(servers)
+	if slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader) {
+		m.hasSeenLeader.Store(true)
+	}
 	m.tellBlockservers()
 	m.probeSilentDisks(status.GetMembers())
 	started, err = m.adaptRoles(ctx, status)
@@ -120,7 +123,8 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 		}
 		removal = errors.Join(removal, err)
 	}
-	return started && m.haveBlockserversStarted(status), errors.Join(removal, err)
+	filling := m.followFilling(ctx, status, started && err == nil)
+	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, filling)
 }
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.

@@ -78,6 +78,8 @@ type record struct {
 	// shown to the operator.
 	OwesKey        bool `json:"owes_key,omitempty"`
 	OwesInvitation bool `json:"owes_invitation,omitempty"`
+	// IsFilling means that a disk was added, and the cluster has not restored its redundancy since (filling.go).
+	IsFilling bool `json:"filling,omitempty"`
 	// hanging has the lost disks whose roles have not stopped yet, and may still hold their ports.
 	hanging []entry
 }
@@ -99,6 +101,8 @@ type entry struct {
 	// Replaced marks an unencrypted disk that encrypted ones have replaced (convert.go), or a metadata disk that the
 	// machine no longer uses.
 	Replaced bool `json:"replaced,omitempty"`
+	// HasSuccessor marks a missing disk whose folder another disk has taken (predecessor.go).
+	HasSuccessor bool `json:"has_successor,omitempty"`
 }
 
 type metaEntry struct {

@@ -302,7 +302,7 @@ func (m *Machine) foundCluster(ctx context.Context) error {
 	}
 	// Record the cluster id only now that the metaserver has created the cluster.
 	err = m.update(func(r *record) {
-		r.Cluster, r.OwesKey, r.OwesInvitation = s.Cluster(), true, !hostport.IsLoopback(r.Host)
+		r.Cluster, r.OwesKey, r.OwesInvitation, r.IsFilling = s.Cluster(), true, !hostport.IsLoopback(r.Host), false
 	})
 	m.keepMetaserver(d, s)
 	return err
