@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/leaving"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/suffrage"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -82,6 +83,9 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 			members[i].Away, members[i].Answers = true, false
 		}
 	}
+	if err := s.markLeaving(members); err != nil {
+		return step, err
+	}
 	if suffrage.Next(members) == step {
 		return step, nil // nobody needs to be asked
 	}
@@ -109,6 +113,27 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 		err = s.replica.TransferLeadershipTo(ctx, step.ID)
 	}
 	return step, err
+}
+
+// markLeaving tells suffrage which machines are drained.
+func (s *Server) markLeaving(members []suffrage.Member) error {
+	if len(members) < 2 {
+		return nil
+	}
+	status, err := readStale(s.replica, func(r state.Reader) (*pb.ClusterStatus, error) {
+		if row, err := state.ClusterRow(r); err != nil || len(row.GetAway()) == 0 { // Away has the drained nodes.
+			return nil, err
+		}
+		return state.Status(r)
+	})
+	for _, row := range status.GetMembers() {
+		row.Voter = slices.ContainsFunc(members, func(m suffrage.Member) bool { return m.ID == row.GetId() && m.Voter })
+	}
+	found := leaving.Find(status)
+	for i, m := range members {
+		members[i].Leaving, members[i].HasAllBlocks = slices.Contains(found.Leaving, m.Machine), m.Machine != "" && m.Machine == found.Last
+	}
+	return err
 }
 
 func (s *Server) readConvertingZones(r state.Reader) ([]string, error) {
@@ -142,7 +167,7 @@ func findConvertingZones(nodes []*record.Node, observe func(protocol.NodeID) dis
 	return zones
 }
 
-// countDisks counts the nodes in each zone. `ashlar server` has one for each disk, in the zone of its machine.
+// countDisks counts the nodes in each zone that are not drained. `ashlar server` has one for each disk, in the zone of its machine.
 func (s *Server) countDisks(ctx context.Context) (map[string]int, error) {
 	v, err := s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
 	if err != nil {
@@ -151,7 +176,7 @@ func (s *Server) countDisks(ctx context.Context) (map[string]int, error) {
 	nodes, err := state.Nodes(v)
 	disks := map[string]int{}
 	for _, n := range nodes {
-		if state.IsMember(n) {
+		if state.IsMember(n) && n.GetState() != pb.NodeState_NODE_STATE_DRAINED {
 			disks[n.GetRegisteredZone()]++
 		}
 	}

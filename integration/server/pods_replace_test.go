@@ -90,7 +90,9 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 	p.start(p.all...)
 	load := NewLoad(t, p.s3(first))
 	load.Write(p.s3(first), 30)
-	isWhole := func(s status) bool { return s.hasCopies(3) && len(s.Blockservers) == 6 && s.voters() == 3 && len(s.Metaservers) == 3 }
+	isWhole := func(s status) bool {
+		return s.hasCopies(3) && len(s.Blockservers) == 6 && s.voters() == 3 && len(s.Metaservers) == 3
+	}
 
 	// The first disk has the voter.
 	p.wipe(last, "a")
@@ -108,10 +110,10 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 	awaitHeldBack(second, "job sweep-")
 	awaitRefusal(second, "data could be lost", "disk", "forget", disk)
 	load.Write(p.s3(second), 30)
-	p.wipe(second, "a")
-	must(t, os.Rename(away, disk))
-	p.launch(second)
-	awaitHealth(second, readyCheck, http.StatusOK, "")
+	// The successor has got last copies too.
+	second.Kill()
+	p.disks = append(p.disks, "away")
+	p.start(second)
 	awaitStatus(second, "the disk is back", func(s status) bool { return s.voters() == 3 && s.Unreadable == 0 })
 	verify(p.s3(second))
 	load.Verify(p.s3(second))

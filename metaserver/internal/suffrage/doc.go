@@ -15,6 +15,9 @@
 // A voter that has been unreachable for long is away. A spare takes its seat: a metaserver on another disk of its machine,
 // or, if three machines vote, on a fourth machine (replace.go).
 //
+// A drained machine is leaving. Its seat goes to a machine that stays, or is dropped if only one stays (handover.go). Only
+// that last case is exempt from the invariants.
+//
 // Invariants, by name:
 //   - No weaker group: if the Raft group would keep its quorum after losing some member or machine, it still would
 //     after a membership change. The exception is going from one voter to two. On one machine, that puts every entry on

@@ -23,6 +23,8 @@ type Member struct {
 	Answers, CaughtUp bool
 	// Away is set if the member has been unreachable for so long that a spare should replace it.
 	Away bool
+	// Leaving is set if the member's machine is drained, and HasAllBlocks if all other machines are.
+	Leaving, HasAllBlocks bool
 }
 
 func (m Member) isReady() bool { return m.Answers && m.CaughtUp }

@@ -29,6 +29,12 @@ func Next(members []Member, moving ...string) Step {
 	if len(g) == 0 || !hasQuorumWithout(members, nil) {
 		return Step{}
 	}
+	if at := slices.IndexFunc(members, func(m Member) bool { return m.Leaving && !m.Voter }); at >= 0 {
+		return Step{Retire, members[at].ID}
+	}
+	if s := g.handOver(members); s != (Step{}) {
+		return s
+	}
 	if s := g.replaceVoter(members); s != (Step{}) {
 		return s
 	}
@@ -61,8 +67,9 @@ func (g group) spread() (steps []Step) {
 			steps = append(steps, Step{Promote, m[0].ID})
 		}
 	}
-	// Remove non-voters only while all voters are reachable: a non-voter may be about to replace an unreachable voter.
-	if all := slices.Concat(g...); complete && !slices.ContainsFunc(all, func(m Member) bool { return m.Voter && !m.Answers }) {
+	// Remove non-voters only while all voters are reachable: a non-voter may be about to replace an unreachable voter,
+	// or one that is leaving.
+	if all := slices.Concat(g...); complete && !slices.ContainsFunc(all, func(m Member) bool { return m.Voter && (!m.Answers || m.Leaving) }) {
 		steps = append(steps, retireNonvoters(all)...)
 	}
 	return steps

@@ -10,14 +10,14 @@ import (
 )
 
 // parse reads members such as "a1* a2 b1-!". The letter is the machine, and u means none. The marks are
-// * leader, - non-voter, ! silent, !! away, ~ behind, + more disks.
+// * leader, - non-voter, ! silent, !! away, ~ behind, + more disks, > leaving, = has all blocks.
 func parse(text string) (members []Member) {
 	for word := range strings.FieldsSeq(text) {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
 		members = append(members, Member{
 			ID: word[:2], Address: word[:2], Machine: strings.TrimPrefix(word[:1], "u"),
 			Voter: !has("-"), Leader: has("*"), Answers: !has("!"), CaughtUp: !has("!") && !has("~"),
-			Disks: strings.Count(word, "+"), Away: has("!!"),
+			Disks: strings.Count(word, "+"), Away: has("!!"), Leaving: has(">"), HasAllBlocks: has("="),
 		})
 	}
 	return members
@@ -79,6 +79,14 @@ func TestNext(t *testing.T) {
 		{"the away machine returns halfway", "a1 b1 c1 d1*", "retire c1"},
 		{"the away disk returns halfway", "a1* a2 a3 a4", "retire a4"},
 		{"an away voter among five", "a1* b1 c1!! u1 u2 d1-", ""},
+		{"two of three are drained", "a1= b1*> c1>", "transfer a1, retire b1, retire c1"},
+		{"a drained one is off already", "a1*= b1> c1>!", "retire c1, retire b1"},
+		{"the last machine is behind", "a1=~ b1*> c1>", ""},
+		{"the first of two is drained", "a1*> a2> b1-=", "promote b1, transfer b1, retire a1, retire a2"},
+		{"one of four is drained", "a1* b1 c1> d1-", "promote d1, retire c1"},
+		{"its successor is behind", "a1* b1 c1> d1-~", ""},
+		{"two of five are drained", "a1* b1> c1> d1- e1-", "promote d1, retire b1, promote e1, retire c1"},
+		{"a drained one never gets a vote", "a1* b1- c1->", "retire c1"},
 		{"no quorum", "a1* a2! a3-", ""},
 		{"no labels", "u1* u2 u3-", ""},
 		{"one without a label is first", "u1* a1-", ""},

@@ -131,6 +131,7 @@ func FindMachines(ctx context.Context, c *client.Client, status *pb.ClusterStatu
 	if err != nil {
 		return l, err
 	}
+	names = ResolveNames(names, all)
 	var known []string
 	for _, n := range all {
 		known = append(known, n.GetNode().GetZone())

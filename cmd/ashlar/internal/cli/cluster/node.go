@@ -120,6 +120,23 @@ func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *ad
 	}
 }
 
+// acceptMachines gives a command of nodeVerbCommand the flag --machine, which takes the place of the node's number.
+func acceptMachines(cmd *cobra.Command, usage string, run func(ctx context.Context, names []string) error) {
+	machines, runForNode := cmd.Flags().StringSlice("machine", nil, usage), cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("machine") && len(*machines) > 0 {
+			return cobra.ExactArgs(0)(cmd, args)
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return run(cmd.Context(), *machines)
+		}
+		return runForNode(cmd, args)
+	}
+}
+
 // respondsText says whether a server responds and, if not, since when.
 func respondsText(does bool, silentSinceUnixMs int64) string {
 	if does {

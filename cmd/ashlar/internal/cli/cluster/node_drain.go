@@ -17,7 +17,7 @@ import (
 
 func nodeDrainCommand(a *app.App) *cobra.Command {
 	var wait bool
-	cmd := nodeVerbCommand(a, "drain N", "Move all copies off a node", func(ctx context.Context, c *admin.Client, n uint32) error {
+	cmd := nodeVerbCommand(a, "drain {N | --machine NAME}", "Move all copies off a node or a machine", func(ctx context.Context, c *admin.Client, n uint32) error {
 		if now, err := report.FindNode(ctx, c, n); err != nil {
 			return err
 		} else if wait && (now.State == "draining" || now.State == "drained") {
@@ -39,8 +39,13 @@ func nodeDrainCommand(a *app.App) *cobra.Command {
 		"copy on it and it has no file left to delete. Then `ashlar node remove` removes it from the\n" +
 		"cluster.\n\n" +
 		"`ashlar node show` shows the progress of the drain and what it is waiting for.\n" +
-		"`ashlar node cancel-drain` undoes the drain."
-	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4"
+		"`ashlar node cancel-drain` undoes the drain.\n\n" +
+		"--machine drains all nodes of machines of `ashlar server`, and can be repeated. With --wait, it also\n" +
+		"waits until the quorum does not need them. Then stop them, and run `ashlar node remove --machine`."
+	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node drain --machine host4,host5 --wait"
+	acceptMachines(cmd, "`names` or hosts of machines, as ashlar node list shows them", func(ctx context.Context, names []string) error {
+		return drainMachines(ctx, a, names, wait)
+	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node is drained, and print the progress; also works for a drain that is already running")
 	return cmd
 }

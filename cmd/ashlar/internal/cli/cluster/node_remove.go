@@ -52,22 +52,12 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"removed when it has died, if the other one has every block.\n\n" +
 		"--machine removes all nodes and metaservers of lost machines of `ashlar server`. It is refused if they\n" +
 		"respond, or may hold the last copy of a block. If the quorum was lost with them, run it on one surviving\n" +
-		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost."
+		"machine, beside its server. It then needs --accept-loss, because the last changes may be lost.\n" +
+		"While there is a quorum, a machine's host name, or its first label, also names it."
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4\n  ashlar node remove --machine host3"
-	machines := cmd.Flags().StringSlice("machine", nil, "`names` of lost machines, as in the column ZONE of ashlar node list")
-	removeNode := cmd.RunE
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed("machine") && len(*machines) > 0 {
-			return cobra.ExactArgs(0)(cmd, args)
-		}
-		return cobra.ExactArgs(1)(cmd, args)
-	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return giveUpMachines(cmd.Context(), a, *machines, loss)
-		}
-		return removeNode(cmd, args)
-	}
+	acceptMachines(cmd, "`names` of lost or stopped machines, as in the column ZONE of ashlar node list", func(ctx context.Context, names []string) error {
+		return giveUpMachines(ctx, a, names, loss)
+	})
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")
 	return cmd
 }

@@ -31,8 +31,9 @@ func (m *Machine) noteTrouble(p part, err error) {
 		_, hasMeta := m.metas[d]
 		return !d.metadataOnly && m.troubles[part{d.id, roleBlock}] == nil && !d.isReplaced.Load() || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
 	}
-	// Beside a quorum of other machines, the only disk can be replaced without a restart.
-	awaitsDisk := m.others.haveQuorum && protocol.KindOf(err) != protocol.Removed
+	// Beside a quorum of other machines, the only disk can be replaced without a restart. With peers, a restart would
+	// undo a removal (rejoin.go).
+	awaitsDisk := m.others.haveQuorum && (protocol.KindOf(err) != protocol.Removed || len(m.cfg.Peers) > 0)
 	if !awaitsDisk && !slices.ContainsFunc(m.disks.all(), works) {
 		m.fail(protocol.Errorf(protocol.Disk, "no disk of this machine works: %s", protocol.AsError(err).Detail))
 	}

@@ -14,6 +14,7 @@
 // A disk or another machine is permanently removed (given up) only if the operator names it in Config.Lost or to
 // [Machine.GiveUp] (lost.go), has removed its node (release.go), or has drained an unencrypted disk beside an encrypted
 // one (convert.go). A machine that has joined again with empty disks removes its former nodes (predecessor.go).
+// With peers, a disk whose node was removed joins again at the next start (rejoin.go).
 // Health checks can ask whether new disks are filled (filling.go), and whether the machine may stop (maintenance.go).
 // Metadata disks have no blockserver, and take over the metaservers (metadatadisk.go).
 //

@@ -33,12 +33,15 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	isMissing := func(e entry) bool { return !e.Replaced && !e.HasSuccessor && m.findDisk(e.ID) == nil }
+	isRemoved := func(e entry) bool { return protocol.KindOf(m.troubles[part{e.ID, roleBlock}]) == protocol.Removed }
 	why := "this machine has a new disk, and waits for its copies and its vote"
 	switch {
 	case m.filling.isAlone:
 		return nil
 	case slices.ContainsFunc(m.record.Disks, isMissing):
 		why = "a disk of this machine is missing"
+	case slices.ContainsFunc(m.record.Disks, isRemoved):
+		why = "a node of this machine was removed"
 	case !m.record.IsFilling:
 		return nil
 	case m.filling.waitsFor != "":
@@ -99,7 +102,9 @@ func (m *Machine) isMemberHere(member *pb.MetaMember) bool {
 func (m *Machine) findFillingWait(ctx context.Context, status *pb.ClusterStatus, hasRoles bool) (string, error) {
 	used := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return e.Replaced || m.findDisk(e.ID) == nil })
 	for _, e := range used {
-		isPlaced := func(n *pb.BlockNode) bool { return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_JOINING }
+		isPlaced := func(n *pb.BlockNode) bool {
+			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_JOINING
+		}
 		if !e.MetadataOnly && !slices.ContainsFunc(status.GetNodes(), isPlaced) {
 			return "a disk is not in the layout", nil
 		}

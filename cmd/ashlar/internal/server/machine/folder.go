@@ -93,6 +93,8 @@ type disk struct {
 	// or given up (release.go).
 	isNew      bool
 	isReplaced atomic.Bool
+	// hadNode means that a node has run on the disk in this process, or was renewed (rejoin.go).
+	hadNode atomic.Bool
 	// blockserver and metaserver keep the disk's roles running.
 	blockserver, metaserver supervisor
 

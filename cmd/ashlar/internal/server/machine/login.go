@@ -386,8 +386,18 @@ func (m *Machine) replaceLogin(ctx context.Context) error {
 	if err == nil || isPassing(err) && !m.distrustsServers(ctx) {
 		return err
 	}
-	if d := m.findMetaFolder(); d != nil {
-		return m.logInWithCA(ctx, d)
+	d := m.findMetaFolder()
+	if d != nil {
+		err = m.logInWithCA(ctx, d)
+	}
+	// The folder of a metaserver that was left behind may have a former CA.
+	if err != nil && len(m.cfg.Peers) > 0 && m.cfg.Token == "" {
+		if byPeer := m.logInByPeer(ctx); byPeer == nil || d == nil && isPassing(byPeer) {
+			return byPeer
+		}
+	}
+	if d != nil {
+		return err
 	}
 	if m.cfg.Token != "" {
 		if err = m.logInWith(ctx, m.cfg.Token, nil, ""); protocol.KindOf(err) != protocol.Unauthorized {

@@ -23,7 +23,9 @@ func TestProgress(t *testing.T) {
 		"not cleared":        {func(p *progress) { p.nodes[0].Node.State = removed }, false, true},
 		"a lacking shard":    {func(p *progress) { p.counters.StripesByLack = []uint64{5, 1} }, false, true},
 		"a broken stripe": {
-			func(p *progress) { p.counters.StripesByLack, p.counters.StripesByStrength = []uint64{5, 0, 0, 1}, []uint64{1} }, true, true,
+			func(p *progress) {
+				p.counters.StripesByLack, p.counters.StripesByStrength = []uint64{5, 0, 0, 1}, []uint64{1}
+			}, true, true,
 		},
 	} {
 		p := progress{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/leaving"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -114,7 +115,7 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 	if hasReleased {
 		return false, removal
 	}
-	started, err = m.addMetaserver(ctx, status.GetMembers(), status.GetFeatureLevel())
+	started, err = m.addMetaserver(ctx, status)
 	if started && err == nil {
 		// Removing a Raft member makes status stale, so skip the other steps in a round that attempts a removal.
 		hasTried, err := m.retireMisplaced(ctx, status.GetMembers())
@@ -129,13 +130,14 @@ func (m *Machine) adaptRoles(ctx context.Context, status *pb.ClusterStatus) (sta
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.
 // It reports whether nothing is left to wait for.
-func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, level uint32) (done bool, err error) {
+func (m *Machine) addMetaserver(ctx context.Context, status *pb.ClusterStatus) (done bool, err error) {
+	members, level := status.GetMembers(), status.GetFeatureLevel()
 	replaceable, err := m.findReplaceable(members)
 	if err != nil {
 		return false, err
 	}
 	r := m.snapshot()
-	wanted := metaserver.Wanted(members, r.Name)
+	wanted := m.countWanted(status)
 	var spare *disk
 	m.mu.Lock()
 	count, starting := len(m.metas), false
@@ -162,6 +164,21 @@ func (m *Machine) addMetaserver(ctx context.Context, members []*pb.MetaMember, l
 	}
 	m.keepMetaserver(spare, nil)
 	return false, nil
+}
+
+// countWanted returns how many metaservers this machine should run.
+func (m *Machine) countWanted(status *pb.ClusterStatus) int {
+	r, drained := m.snapshot(), leaving.Find(status)
+	keepsBlocks := func(e entry) bool {
+		isKept := func(n *pb.BlockNode) bool {
+			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_DRAINED
+		}
+		return !e.MetadataOnly && (e.Node == 0 || slices.ContainsFunc(status.GetNodes(), isKept))
+	}
+	if slices.Contains(drained.Leaving, r.Name) || !drained.NeedsDrained && !slices.ContainsFunc(r.Disks, keepsBlocks) {
+		return 0
+	}
+	return metaserver.Wanted(drained.Staying(status.GetMembers()), r.Name)
 }
 
 // haveBlockserversStarted reports whether each working disk has a running blockserver that status lists as a node.

@@ -174,7 +174,11 @@ func (m *Machine) mayRelease(e entry, status *pb.ClusterStatus) bool {
 	}
 	// A disk that works keeps its vote while another one is missing, and while no other disk could take it.
 	hasOther := slices.ContainsFunc(m.dataDisks(), func(other *disk) bool {
-		return other != d && m.isIntact(other) && len(m.nodesOf(status, m.entry(other))) > 0
+		// A machine with peers that leaves as a whole keeps its disks, to join with them again (rejoin.go).
+		isKept := func(n *pb.BlockNode) bool {
+			return m.isNodeOf(m.entry(other), n) && (len(m.cfg.Peers) == 0 || n.GetState() != pb.NodeState_NODE_STATE_DRAINED)
+		}
+		return other != d && m.isIntact(other) && slices.ContainsFunc(status.GetNodes(), isKept)
 	})
 	isWhole := !slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetSilent)
 	return hasOther && (e.Meta.ID == "" || isWhole)

@@ -54,6 +54,11 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		if ctx.Err() != nil || d.isReplaced.Load() || m.isOutdated(d) && role == roleBlock && protocol.KindOf(err) == protocol.Removed {
 			return
 		}
+		if role == roleBlock && protocol.KindOf(err) == protocol.Removed && m.mayRenewNode(d) {
+			if err = m.renewNode(d); err == nil {
+				continue
+			}
+		}
 		if !isClosed(m.ready) && isConfigurationError(err) || errors.Is(err, metaserver.ErrCopy) {
 			m.fail(err)
 			return
@@ -187,6 +192,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 		if err := d.findFailure(func() error { d.probeIfStalled(s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
 			return err
 		}
+		d.hadNode.Store(true)
 		m.noteTrouble(part{d.id, roleBlock}, nil)
 		return m.update(func(r *record) { r.disk(d.id).Node = uint32(s.Node()) })
 	})
