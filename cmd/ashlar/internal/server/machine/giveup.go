@@ -41,6 +41,8 @@ func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.R
 	if err != nil {
 		return result, err
 	}
+	m.givesUpMachines.Store(len(r.machines) > 0)
+	defer m.givesUpMachines.Store(false)
 	switch {
 	case !m.hasLeader(ctx):
 		result, err = m.recoverQuorum(ctx, r)

@@ -49,6 +49,8 @@ type Machine struct {
 	replica    replica.Config
 	// usesMetadataDisks means that metaservers belong on dedicated metadata disks instead of data disks.
 	usesMetadataDisks bool
+	// ignoredRestore is the file of a restore that is meant for another peer, or "".
+	ignoredRestore string
 
 	disks diskList
 	// named are the folders of the command line. Open uses them and survey, and then keepDisks.
@@ -62,6 +64,8 @@ type Machine struct {
 	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
 	// lost servers are removed from the cluster. They are locked in this order, and before saving.
 	givingUp, changing, removing sync.Mutex
+	// givesUpMachines is set while GiveUp removes machines.
+	givesUpMachines atomic.Bool
 	// supervising is closed when the start has handed all roles to their supervisors.
 	supervising chan struct{}
 
@@ -240,6 +244,8 @@ func (m *Machine) start(ctx context.Context) error {
 	case !m.snapshot().Cluster.IsZero():
 	case len(m.cfg.Join) > 0 && m.IsNew():
 		err = m.joinCluster(ctx)
+	case m.ignoredRestore != "":
+		err = refuse("--restore-from %s: there is no such file, and no peer belongs to a cluster; start without the flag to create a new one", m.ignoredRestore)
 	default:
 		err = m.foundCluster(ctx)
 	}

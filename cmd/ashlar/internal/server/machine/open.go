@@ -57,6 +57,7 @@ func (m *Machine) closeUnused(d *disk) {
 }
 
 func (m *Machine) open() error {
+	m.ignoreRestoreOfPeer()
 	folders, locked, err := m.inspectAndLock()
 	m.named = folders
 	defer func() {

@@ -2,7 +2,10 @@ package machine
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"net"
+	"os"
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
@@ -65,5 +68,28 @@ func (m *Machine) meetPeers(ctx context.Context) (*peers.Port, error) {
 func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
 	login, _ := m.findLogin()
 	token, leader, err := m.createToken(ctx, login, trust.Admin, 1, ownTokenTime)
+	if err == nil && m.isRemovingMachines() {
+		// The new machine may have the name of a lost one, which would then seem to respond.
+		return peers.Invitation{}, protocol.Errorf(protocol.Busy, "it is removing lost machines first")
+	}
 	return peers.Invitation{Admin: union([]string{leader}, m.addresses().Admin), Token: token}, err
+}
+
+// isRemovingMachines reports whether machines that a command or Config.Lost has named have yet to leave the cluster.
+func (m *Machine) isRemovingMachines() bool {
+	done := m.snapshot().LostMachines
+	return m.givesUpMachines.Load() || slices.ContainsFunc(m.recovery.machines, func(name string) bool { return !slices.Contains(done, name) })
+}
+
+// ignoreRestoreOfPeer drops Config.Restore unless its file is on this machine. All peers may have the same command line,
+// and only one of them may restore.
+func (m *Machine) ignoreRestoreOfPeer() {
+	from := m.cfg.Restore.From
+	if len(m.cfg.Peers) == 0 || from == "" {
+		return
+	}
+	if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
+		m.log.Warn("--restore-from is ignored, because its file is not on this machine; the peer that has it restores the cluster", "file", from)
+		m.cfg.Restore, m.ignoredRestore = Restore{}, from
+	}
 }
