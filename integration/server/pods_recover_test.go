@@ -2,6 +2,9 @@ package server
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,4 +38,31 @@ func TestPodsLoseTheQuorum(t *testing.T) {
 	p.start(second)
 	expect(t, second.Log(), "--lost is ignored", "--restore-from is ignored")
 	awaitStatus(second, "nothing was given up", hasThreeMachines(1))
+}
+
+// The disks of four machines start on others, which have other addresses and another list of peers.
+func TestPodsAreRestoredUnderOtherNames(t *testing.T) {
+	p := newPods(t, 8, "a")
+	old, moved := p.all[:4], p.all[4:]
+	p.start(old[:3]...)
+	p.start(old[3])
+	load := NewLoad(t, p.s3(old[0]))
+	load.Write(p.s3(old[0]), 20)
+	for i, m := range old {
+		m.Kill()
+		must(t, os.Rename(filepath.Join(m.Dir, "a"), filepath.Join(moved[i].Dir, "a")))
+	}
+	p.peers = moved[:3]
+	p.start(moved...)
+	isWhole := func(s status) bool {
+		isOld := func(n struct{ Address, Zone, State string }) bool { return strings.HasPrefix(n.Address, n.Zone+":") }
+		return s.hasCopies(3) && s.voters() == 3 && len(s.Blockservers) == 4 && !slices.ContainsFunc(s.Blockservers, isOld)
+	}
+	awaitStatus(moved[3], "all have new addresses and their old names", isWhole)
+	load.Verify(p.s3(moved[3]))
+
+	p.wipe(moved[1], "a")
+	p.start(moved[1])
+	awaitStatus(moved[1], "the successor has the old name", isWhole)
+	load.Verify(p.s3(moved[1]))
 }

@@ -231,6 +231,12 @@ func (m *Machine) chooseName(ctx context.Context) (string, error) {
 	}
 	defer c.Close()
 	status, err := c.Status(ctx)
+	for _, n := range status.GetNodes() {
+		// The predecessor may have got its name at another address.
+		if len(m.cfg.Peers) > 0 && n.GetZone() != "" && m.hasAddress(n.GetAddress(), maxDisks, blockPort) {
+			r.Name = n.GetZone()
+		}
+	}
 	isElsewhere := func(n *pb.BlockNode) bool {
 		return hostport.IsLoopback(m.cfg.Advertise) || hostport.Host(n.GetAddress()) != m.cfg.Advertise
 	}
@@ -313,7 +319,7 @@ func (m *Machine) connect(ctx context.Context) error {
 				c, err = m.openClientWithNewLogin(ctx)
 			}
 		}
-		if isPassing(err) && len(m.cfg.Join) > 0 {
+		if isPassing(err) && len(m.cfg.Join)+len(m.guessMovedPeers()) > 0 {
 			_ = m.renewLogin(ctx) // the response has the addresses of the metaservers, which may all have moved
 		}
 		m.client = c

@@ -309,8 +309,10 @@ func (m *Machine) addresses() (all join.Servers) {
 	return join.Servers{Client: union(all.Client, m.servers.Client), Admin: union(all.Admin, m.servers.Admin)}
 }
 
-// adminAddresses returns the known admin addresses of the metaservers, plus those in Config.Join.
-func (m *Machine) adminAddresses() []string { return union(m.addresses().Admin, m.cfg.joinAddresses()) }
+// adminAddresses returns the known admin addresses of the metaservers, plus those that Config.Join and Config.Peers suggest.
+func (m *Machine) adminAddresses() []string {
+	return union(m.addresses().Admin, m.cfg.joinAddresses(), m.guessMovedPeers())
+}
 
 // union returns the strings in their order, without empty and repeated ones.
 func union(lists ...[]string) (all []string) {

@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -79,6 +81,31 @@ func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
 func (m *Machine) isRemovingMachines() bool {
 	done := m.snapshot().LostMachines
 	return m.givesUpMachines.Load() || slices.ContainsFunc(m.recovery.machines, func(name string) bool { return !slices.Contains(done, name) })
+}
+
+// guessMovedPeers returns the admin addresses that the other peers can have, if this machine knows metaservers only on
+// other hosts. Then all machines may have new names, as when their disks were restored elsewhere.
+func (m *Machine) guessMovedPeers() (all []string) {
+	if len(m.cfg.Peers) == 0 {
+		return nil
+	}
+	cfg, _ := m.cfg.peerConfig() // Open has checked it
+	var known []string
+	for _, address := range m.addresses().Admin {
+		if host := hostport.Host(address); host != m.cfg.Advertise {
+			known = append(known, strings.ToLower(host))
+		}
+	}
+	for _, peer := range cfg.Peers {
+		host, port := splitAddress(peer)
+		if len(known) == 0 || slices.Contains(known, host) {
+			return nil
+		}
+		for slot := 0; slot < maxMetaservers && peer != cfg.Self; slot++ {
+			all = append(all, net.JoinHostPort(host, strconv.Itoa(port-peerPort+adminPorts+slot)))
+		}
+	}
+	return all
 }
 
 // ignoreRestoreOfPeer drops Config.Restore unless its file is on this machine. All peers may have the same command line,
