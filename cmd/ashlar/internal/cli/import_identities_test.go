@@ -72,6 +72,8 @@ type minioPrincipal struct {
 // difference has a pattern of calls that only MinIO allows, and what the import says of them.
 type difference struct {
 	calls, named string
+	// isWider means that only Ashlar allows them, as --accept-wider-access permits.
+	isWider bool
 }
 
 // These are differences of several principals.
@@ -93,6 +95,7 @@ var minioPrincipals = []minioPrincipal{
 	{id: "carol", policies: "readwrite no-purge"},
 	{id: "dave", policies: "teams", differs: []difference{ofACLs}},
 	{id: "erin", policies: "tagged", differs: []difference{
+		{calls: `/file\?attributes`, named: "or its attributes are read", isWider: true},
 		{calls: `^PUT \S+{secret}\?tagging`, named: "both the old and the new tags"},
 		{calls: `copy-source=/finance/audit/file x-amz-tagging-directive`, named: "also when it is copied"},
 	}},
@@ -192,7 +195,7 @@ func TestIdentitiesOfMinIO(plain *testing.T) {
 				there, errThere := stores[0].allows(t.Context(), call, p.key())
 				here, errHere := stores[1].allows(t.Context(), call, p.key())
 				i := slices.IndexFunc(p.differs, func(d difference) bool {
-					return !here && regexp.MustCompile(d.calls).MatchString(string(call))
+					return d.isWider == here && regexp.MustCompile(d.calls).MatchString(string(call))
 				})
 				switch err := cmp.Or(errThere, errHere); {
 				case err != nil:

@@ -63,15 +63,15 @@ func TestPutWithoutQuorum(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
 	run, file := startPair(t, metaserver.Config{})
-	const why, next = "a write needs 2 blockservers (the write quorum), and the cluster has only 1", "`ashlar cluster set --copies 1 --quorum 1`"
+	const why, command = "a write needs 2 blockservers (the write quorum), and the cluster has only 1", "ashlar cluster set --copies 1 --quorum 1"
 	wait.Until(t, "a put fails without waiting", func() bool {
 		code, _, stderr := run("put", file, "docs/file")
-		if code != app.ExitUnavailable || !strings.Contains(stderr, why) || !strings.Contains(stderr, next) {
+		if code != app.ExitUnavailable || !strings.Contains(stderr, why) || !strings.Contains(stderr, "`"+command+"`") {
 			t.Fatalf("put: exit %d, %s", code, stderr)
 		}
 		return !strings.Contains(stderr, "still trying")
 	})
-	if found := findWrongBy(t, run); found[0].Code != "no-write-quorum" || !strings.Contains(found[0].Next, next) {
+	if found := findWrongBy(t, run); found[0].Code != "no-write-quorum" || !strings.Contains(found[0].Next, "`"+command+" --endpoints ") {
 		t.Errorf("doctor finds %+v", found)
 	}
 }
