@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +61,30 @@ func TestATableThatLacksRowsIsReplacedByItsPeers(t *testing.T) {
 	awaitRebuilt(b.Machine, "c", old)
 	expect(t, b.Run("ls", "load"), "ledger")
 	b.load.Verify(b.client)
+}
+
+func TestNoGroupBeginsFromATableThatLacksRows(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	b, two, three := newStoreBed(t, "a --zone=one"), NewMachine(t, ashlar, nil), NewMachine(t, ashlar, nil)
+	two.Start(append(b.JoinWords(), "a", "--zone=two")...)
+	three.Start(append(b.JoinWords(), "a", "--zone=three")...)
+	awaitWholeCluster(b.Machine, 3)
+	b.shell("head -c 300000 /dev/urandom >ledger")
+	b.Run("put", "ledger", "load/ledger")
+	b.load.Write(b.client, 8)
+	b.Stop()
+	two.Kill()
+	three.Kill()
+	refused := func(flags ...string) string {
+		b.Launch(slices.Concat(b.line, []string{"--lost", "two,three"}, flags)...)
+		wait.Until(t, "the start is refused", func() bool { return !b.IsRunning() })
+		return b.Log()
+	}
+	expect(t, refused(), "A backup on the blockservers may be newer")
+	b.dropRows("a", "ledger")
+	b.Run(b.rebuildLine()...)
+	expect(t, refused("--accept-loss"), "no new Raft group can begin from it")
 }
 
 // The copy has passed disk b before a block arrived there, and reaches disk a after it has left. No client has written to b.

@@ -107,6 +107,10 @@ func (m *Machine) checkCost(c cost, err error, voters int) error {
 	if c.Damaged.Total() > 0 {
 		text += "\n\nKeep the old disks, if you have them: `ashlar heal` recovers objects from them, from a second site, or from the original files."
 	}
+	if r.survivor != nil && r.mayLoseChanges(voters) {
+		text += "\n\nA backup on the blockservers may be newer than this metadata, and --lost does not look for one. " +
+			"To have that checked, start without --lost, and run `ashlar doctor`."
+	}
 	return refuse("nothing was done; it needs --accept-loss.\n\n%s\n\nTo continue:\n\n  %s\n", text, command)
 }
 

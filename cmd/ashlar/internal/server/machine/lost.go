@@ -104,6 +104,10 @@ func (m *Machine) chooseSurvivor() (int, error) {
 		return 0, m.checkWithoutMetadata(missing, awaited)
 	case !takesQuorum(slices.Concat(missing, unremoved), voters) && len(r.machines) == 0:
 	case len(awaited) == 0:
+		if damage := survivor.refuseDamagedTable(); damage != nil {
+			return 0, refuse("nothing was done: %s, so no new Raft group can begin from it. Start without --lost, and run `ashlar doctor`",
+				protocol.AsError(damage).Detail)
+		}
 		r.survivor = survivor
 	case m.mayStartForReads(survivor, voters):
 	case len(r.disks)+len(r.machines) == 0:
@@ -155,9 +159,17 @@ func (m *Machine) otherMetaservers() []string {
 }
 
 // findSurvivor returns a disk with a metaserver, preferably a Raft voter, and the voters in that metaserver's
-// configuration.
+// configuration. It returns one whose table has failed its check only if there is no other.
 func (m *Machine) findSurvivor() (survivor *disk, voters []string) {
-	for _, d := range m.disks.all() {
+	intact := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return d.refuseDamagedTable() != nil })
+	if survivor, voters = m.findSurvivorAmong(intact); survivor != nil {
+		return survivor, voters
+	}
+	return m.findSurvivorAmong(m.disks.all())
+}
+
+func (m *Machine) findSurvivorAmong(disks []*disk) (survivor *disk, voters []string) {
+	for _, d := range disks {
 		if !hasMetaFolder(d) {
 			continue
 		}
