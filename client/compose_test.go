@@ -76,7 +76,7 @@ func testCompose(t *testing.T, w *world) {
 			}
 		}
 	})
-	for round := range tier.Pick(8, 30, 30) {
+	for round := range tier.Sample(8, 30, 30) {
 		var sources []client.Source
 		var want []byte
 		for range w.rng.IntN(6) {

@@ -174,7 +174,7 @@ func TestCutWithTwoDisks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step := tier.Pick(7, 3, 3)
+	step := tier.Sample(7, 3, 3)
 	if isThorough() {
 		step = 1
 	}

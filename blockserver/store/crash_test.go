@@ -78,7 +78,7 @@ func selectChanges(ops []crashfs.Op) []crashfs.Op {
 
 // sample returns every third operation in the quick tier, and all of them otherwise.
 func sample(ops []crashfs.Op) (some []crashfs.Op) {
-	for part := range slices.Chunk(ops, tier.Pick(3, 1, 1)) {
+	for part := range slices.Chunk(ops, tier.Sample(3, 1, 1)) {
 		some = append(some, part[0])
 	}
 	return some
@@ -169,7 +169,7 @@ func testKillAnywhere(t *testing.T, keys atrest.Keys) {
 func TestCrashAfterCrash(t *testing.T) { onBothKindsOfDisk(t, testCrashAfterCrash) }
 
 func testCrashAfterCrash(t *testing.T, keys atrest.Keys) {
-	step := tier.Pick(7, 3, 3)
+	step := tier.Sample(7, 3, 3)
 	if isThorough() {
 		step = 1
 	}

@@ -72,7 +72,7 @@ func (w *twin) quarantine(h protocol.Hash) protocol.Kind {
 func TestTwin(t *testing.T) { onBothKindsOfDisk(t, testTwin) }
 
 func testTwin(t *testing.T, keys atrest.Keys) {
-	for seed := range tier.Pick[uint64](4, 12, 12) {
+	for seed := range tier.Sample[uint64](4, 12, 12) {
 		luck := rand.New(rand.NewPCG(seed, 1))
 		disks := []*crashfs.FS{crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{})}
 		open := func() *store.Store {

@@ -27,7 +27,7 @@ func inWorlds(t *testing.T, test func(*world)) {
 	if tier.Includes(tier.Full) || os.Getenv("ASHLAR_SEED") != "" {
 		seed = chance.New(t).Uint64()
 	}
-	for i := range tier.Pick(1, 2, 25) {
+	for i := range tier.Sample(1, 2, 25) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) { test(newWorld(t, rand.New(rand.NewPCG(seed, uint64(i))))) })
 	}
 }
@@ -107,7 +107,7 @@ func TestAllowsOnlyGiveAndDeniesOnlyTake(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.mayDenyOperator = true
 		before := w.observeAt(w.site)
-		for range tier.Pick(4, 8, 12) {
+		for range tier.Sample(4, 8, 12) {
 			what, after := thrice(w.addAllow)(), w.observeAt(w.site)
 			w.expectNone(what+" has refused", before.beyond(after))
 			before = w.expectNoGain(after, thrice(w.removeAllow), w.addDeny)

@@ -258,7 +258,7 @@ func TestSessionsAddNothingToTheLog(t *testing.T) {
 	w.session(w.sts(key, "GetSessionToken")) // it begins the epoch
 	before, err := w.cluster.Client().Status(t.Context())
 	w.noError(err)
-	count, ids, begun := tier.Pick(300, 5000, 100_000), map[string]bool{}, time.Now()
+	count, ids, begun := tier.Sample(300, 5000, 100_000), map[string]bool{}, time.Now()
 	for i := range count {
 		session := w.session(w.sts(key, "AssumeRole", "Policy", allowing("s3:GetObject", "docs/a/*")))
 		if ids[session.ID] = true; i%50 == 0 {

@@ -58,6 +58,15 @@ func Need(t testing.TB, least Tier) {
 // Pick returns the size that belongs to this run's tier.
 func Pick[T any](quick, full, release T) T { return []T{quick, full, release}[current()] }
 
+// Sample is like Pick, for how many cases of one kind a test tries. The race detector is up to ten times slower, and
+// learns little from repetitions, so it gets the quick tier's sample in every tier.
+func Sample[T any](quick, full, release T) T {
+	if Raced {
+		return quick
+	}
+	return Pick(quick, full, release)
+}
+
 // NeedProgram skips a test whose program is not on the PATH. It fails instead where the
 // scripts in .ci have installed the programs: in CI, and above the quick tier.
 func NeedProgram(t testing.TB, name string) {

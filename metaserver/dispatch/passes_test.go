@@ -301,7 +301,7 @@ func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
 // race may stay, until the next inventory.
 func TestPassesMissNothing(t *testing.T) {
 	seeds := chance.New(t)
-	for round := range tier.Pick(2, 12, 400) {
+	for round := range tier.Sample(2, 12, 400) {
 		random := rand.New(rand.NewPCG(seeds.Uint64(), 0))
 		synctest.Test(t, func(t *testing.T) {
 			b, section := newPassBed(t), 1+random.IntN(6)

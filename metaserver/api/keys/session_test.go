@@ -148,7 +148,7 @@ func TestSessionEndsWithItsSecret(t *testing.T) {
 func TestOnlyTheFirstSessionWritesToTheLog(t *testing.T) {
 	s := newSessions(t)
 	before := s.index
-	for range tier.Pick(1000, 100_000, 100_000) {
+	for range tier.Sample(1000, 100_000, 100_000) {
 		s.issue(s.key)
 	}
 	if s.index != before+1 {

@@ -89,7 +89,7 @@ func TestAChangedBitIsHarmlessOrReported(t *testing.T) {
 	t.Logf("seed %d, %d bytes", seed, len(places))
 	draw, reported := rand.New(rand.NewPCG(seed, 0)), 0
 	all := draw.Perm(8 * len(places))
-	for _, n := range all[:tier.Pick(100, 500, 8000)] {
+	for _, n := range all[:tier.Sample(100, 500, 8000)] {
 		p, bit := places[n/8], byte(1)<<(n%8)
 		files[p.path][p.at] ^= bit
 		for path, content := range files {

@@ -11,7 +11,7 @@ func TestAHealthyLogIsNeverCalledDamaged(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	draw, cfg := rand.New(rand.NewPCG(seed, 0)), checkedConfig(t.TempDir(), true)
-	for term := range uint64(tier.Pick(12, 60, 300)) {
+	for term := range uint64(tier.Sample(12, 60, 300)) {
 		s, err := Open(cfg)
 		must(t, err)
 		_, err = s.FindDamage()

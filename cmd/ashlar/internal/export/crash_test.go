@@ -56,7 +56,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		w.cfg.Keep = 0
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
-		stride := tier.Pick(13, 1, 1)
+		stride := tier.Sample(13, 1, 1)
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))
@@ -95,7 +95,7 @@ func TestRandomChangesAndInterruptions(t *testing.T) {
 		w.cfg.PortableNames = random.IntN(2) == 0
 		w.export()
 		names, buckets := []string{"a", "A", "a/b", "A/c", "../d"}, []string{"plain", "versioned"}
-		for round := range tier.Pick(20, 200, 2000) {
+		for round := range tier.Sample(20, 200, 2000) {
 			for i := range random.IntN(4) {
 				switch bucket, name := buckets[random.IntN(2)], names[random.IntN(len(names))]; random.IntN(6) {
 				case 0:

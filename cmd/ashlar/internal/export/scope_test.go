@@ -90,7 +90,7 @@ func TestRandomIncrementalRuns(t *testing.T) {
 		random := chance.New(w)
 		w.cfg.PortableNames = true
 		segments := []string{"a", "A", "a-", "b", "B", "c:"}
-		for round := range tier.Pick(12, 60, 1000) {
+		for round := range tier.Sample(12, 60, 1000) {
 			for range random.IntN(12) {
 				bucket, name := []string{"plain", "versioned"}[random.IntN(2)], segments[random.IntN(len(segments))]
 				if random.IntN(3) > 0 {

@@ -49,7 +49,7 @@ func TestDamageToEachFile(t *testing.T) {
 		w.put("versioned/a", "2")
 		w.export()
 		w.cfg.Keep = 0
-		files, stride := slices.Sorted(maps.Keys(w.files())), tier.Pick(7, 1, 1)
+		files, stride := slices.Sorted(maps.Keys(w.files())), tier.Sample(7, 1, 1)
 		for i := chance.New(w).IntN(stride); i < 2*len(files); i += stride {
 			file := slices.Sorted(maps.Keys(w.files()))[i/2]
 			if i%2 == 0 {

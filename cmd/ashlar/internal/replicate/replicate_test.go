@@ -486,7 +486,7 @@ func testRandomHistory(s *sites) {
 	s.check(s.target.CreateBucket(ctx, s.bucket, client.BucketChange{FeedKeep: new(time.Hour)}))
 	cfg := s.config(Config{Purge: true, Every: time.Millisecond})
 	stops := []func(){s.start(cfg), s.start(cfg)}
-	for range tier.Pick(60, 1500, 20_000) {
+	for range tier.Sample(60, 1500, 20_000) {
 		if err := s.changeAtRandom(); !errors.Is(err, client.ErrNotFound) {
 			s.must(err)
 		}
