@@ -50,7 +50,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial operator browser sign-in screenshots vuln generate clean
+	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -85,7 +85,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
-	$(MAKE) partial operator
+	$(MAKE) partial operator kubernetes
 	$(MAKE) soak
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
@@ -200,6 +200,9 @@ partial: ## half-broken disks, links, DNS and clocks in every layout; ONLY=3x1/d
 
 operator: ## a scripted operator follows `ashlar doctor` after 100 random accidents, from SEED on (root)
 	$(RELEASE) -timeout 2h -run TestRandomIncidents ./integration/partial -operator.seed $(SEED)
+
+kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, scaling, an upgrade and a rollback (root)
+	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes
 
 browser: ## the console and a website in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
 	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run "TestStory|TestWebsite" ./integration/browser -tools "$$tools"

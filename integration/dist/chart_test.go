@@ -1,8 +1,6 @@
 package dist_test
 
 import (
-	"context"
-	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,7 +10,7 @@ import (
 )
 
 const (
-	// runValues are those of the cluster that the test runs.
+	// runValues are those of the release that the test installs.
 	runValues = `
 image: {repository: ashlar}
 disks: {count: 2}
@@ -39,6 +37,11 @@ tolerations: [{key: storage, operator: Exists}]
 podAnnotations: {a: b}
 priorityClassName: high
 monitoring: {dashboard: true}
+export: {schedule: "0 3 * * *", url: "https://s3.example.com/backups", secret: target, args: [--keep=90d]}
+drill: {schedule: "0 5 * * 0", secret: recovery}
+jobResources: {requests: {memory: 256Mi}}
+scratchVolume: {emptyDir: {sizeLimit: 1Gi}}
+stopDelaySeconds: 0
 `
 )
 
@@ -72,16 +75,6 @@ func TestChart(t *testing.T) {
 	if !cmp.Equal(generated, k.secret("store-ashlar")) {
 		t.Error("an upgrade or an uninstall has changed the secrets")
 	}
-
-	three := k.describePods()
-	k.run("helm", install+" --set replicas=1")
-	one := k.describePods()
-	if len(three) != 3 || len(one) != 1 {
-		t.Fatalf("%d and %d pods", len(three), len(one))
-	}
-	key := s3Key{string(generated["access-key"]), string(generated["secret-key"])}
-	t.Run("three pods", func(t *testing.T) { runCluster(ctx, t, key, three) })
-	t.Run("from one pod to three", func(t *testing.T) { growCluster(ctx, t, key, one[0], three) })
 }
 
 // TestChartWithReleasedValues renders as `helm upgrade --reuse-values` does: the old defaults replace the new ones.
@@ -100,112 +93,4 @@ func TestChartWithReleasedValues(t *testing.T) {
 			t.Errorf("%s: %s", file, diff)
 		}
 	}
-}
-
-// growCluster does what Kubernetes does after replicas is raised: it adds pods, and then updates the old one.
-func growCluster(ctx context.Context, t *testing.T, key s3Key, old container, pods []container) {
-	all := bootWithImage(ctx, t, len(pods))
-	publishNames(all, pods)
-	all[0].must(old.prepare)
-	all[0].start(old)
-	all[0].awaitHealthy()
-	kept := all[0].put(key)
-	for i := 1; i < len(all); i++ {
-		all[i].must(pods[i].prepare)
-		all[i].start(pods[i])
-	}
-	for _, m := range all {
-		m.awaitHealthy()
-	}
-	all[0].remove()
-	all[0].start(pods[0])
-	awaitWell(all, pods)
-	all[0].remove()
-	all[1].readBack(kept)
-}
-
-func (k *kubernetes) describePods() (pods []container) {
-	var set statefulSet
-	k.get("statefulset/store-ashlar", &set)
-	for i := range set.Spec.Replicas {
-		pods = append(pods, k.describePod(set, i))
-	}
-	return pods
-}
-
-// statefulSet has the fields that decide how the containers run.
-type statefulSet struct {
-	Metadata struct{ Name, Namespace string }
-	Spec     struct {
-		Replicas    int
-		ServiceName string
-		Template    struct{ Spec podSpec }
-	}
-}
-
-type podSpec struct {
-	SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup int }
-	Volumes         []struct {
-		Name   string
-		Secret struct {
-			SecretName  string
-			DefaultMode int
-		}
-	}
-	Containers []struct {
-		Image string
-		Args  []string
-		Env   []struct {
-			Name      string
-			ValueFrom struct {
-				FieldRef     struct{ FieldPath string }
-				SecretKeyRef struct{ Name, Key string }
-			}
-		}
-		Ports []struct {
-			Name          string
-			ContainerPort int
-		}
-		VolumeMounts                                []struct{ Name, MountPath string }
-		StartupProbe, LivenessProbe, ReadinessProbe struct{ HTTPGet struct{ Path, Port string } }
-	}
-}
-
-// describePod does the work of the StatefulSet's controller and of the kubelet.
-func (k *kubernetes) describePod(set statefulSet, ordinal int) container {
-	pod := set.Spec.Template.Spec
-	spec, user := pod.Containers[0], pod.SecurityContext
-	c := container{hostname: fmt.Sprint(set.Metadata.Name, "-", ordinal), image: spec.Image, args: append([]string(nil), spec.Args...)}
-	c.dnsName = fmt.Sprintf("%s.%s.%s.svc.cluster.local", c.hostname, set.Spec.ServiceName, set.Metadata.Namespace)
-	c.options = []string{"--read-only", "--cap-drop=ALL", fmt.Sprintf("--user=%d:%d", user.RunAsUser, user.RunAsGroup)}
-	for _, variable := range spec.Env {
-		value := c.hostname
-		if from := variable.ValueFrom; from.FieldRef.FieldPath != "metadata.name" {
-			value = string(k.secret(from.SecretKeyRef.Name)[from.SecretKeyRef.Key])
-		}
-		c.options = append(c.options, "--env="+variable.Name+"="+value)
-		for i := range c.args {
-			c.args[i] = strings.ReplaceAll(c.args[i], "$("+variable.Name+")", value)
-		}
-	}
-	for _, mount := range spec.VolumeMounts {
-		// As a new ext4 volume after fsGroup is applied.
-		c.prepare += fmt.Sprintf("mkdir /mnt/%s; mount -t tmpfs -o size=2g,mode=2775,gid=%d none /mnt/%[1]s; mkdir -m 2770 /mnt/%[1]s/lost+found\n", mount.Name, user.FSGroup)
-		c.options = append(c.options, "--volume=/mnt/"+mount.Name+":"+mount.MountPath)
-	}
-	for _, v := range pod.Volumes {
-		for name, text := range k.secret(v.Secret.SecretName) {
-			c.prepare += fmt.Sprintf("install -m %o <(cat <<'END'\n%s\nEND\n) /mnt/%s/%s\n", v.Secret.DefaultMode, text, v.Name, name)
-		}
-	}
-	for _, probe := range []struct{ Path, Port string }{spec.StartupProbe.HTTPGet, spec.LivenessProbe.HTTPGet, spec.ReadinessProbe.HTTPGet} {
-		port := 0
-		for _, p := range spec.Ports {
-			if p.Name == probe.Port {
-				port = p.ContainerPort
-			}
-		}
-		c.probes = append(c.probes, fmt.Sprint(":", port, probe.Path))
-	}
-	return c
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// container is what a compose file or a chart asks of a runtime.
+// container is what a compose file asks of a runtime.
 type container struct {
 	hostname string
 	// dnsName is the name at which the other containers find it.
@@ -20,10 +20,6 @@ type container struct {
 	options []string
 	image   string
 	args    []string
-	// prepare is a script that makes its volumes.
-	prepare string
-	// probes are pages that must answer, each as :PORT/PATH.
-	probes []string
 }
 
 func bootWithImage(ctx context.Context, t *testing.T, count int) []*machine {
@@ -53,7 +49,7 @@ func (m *machine) awaitHealthy() {
 // remove stops the container and deletes it. Its volumes stay.
 func (m *machine) remove() {
 	m.t.Helper()
-	m.must("podman logs ashlar >/tmp/log 2>&1; ! grep 'is no setting' /tmp/log")
+	m.must("podman logs ashlar >/tmp/log 2>&1; ! grep 'is not a setting' /tmp/log")
 	m.expect("podman stop --time 60 ashlar >/dev/null; podman inspect --format '{{.State.ExitCode}}' ashlar; podman rm ashlar >/dev/null", "^0$")
 }
 
@@ -82,16 +78,15 @@ func TestImage(t *testing.T) {
 }
 
 // runCluster runs each container on a machine of its own. Then it replaces the first one
-// by a container with the same volumes at another address, as Docker and Kubernetes do.
+// by a container with the same volumes at another address, as Docker does.
 func runCluster(ctx context.Context, t *testing.T, key s3Key, containers []container) {
 	t.Helper()
 	all := bootWithImage(ctx, t, len(containers))
 	publishNames(all, containers)
 	for i, m := range slices.Backward(all) {
-		m.must(containers[i].prepare)
 		m.start(containers[i])
 	}
-	awaitWell(all, containers)
+	awaitWell(all)
 	first, last := all[0], all[len(all)-1]
 	kept := first.put(key)
 	last.readBack(kept)
@@ -106,12 +101,12 @@ func runCluster(ctx context.Context, t *testing.T, key s3Key, containers []conta
 	first.must("ip address flush dev eth0; ip address add $1/24 dev eth0", first.address)
 	publishNames(all, containers)
 	first.start(containers[0])
-	awaitWell(all, containers)
+	awaitWell(all)
 	first.readBack(kept)
 	last.readBack(first.put(key))
 }
 
-// publishNames stands in for the DNS of Docker and Kubernetes.
+// publishNames stands in for the DNS of Docker.
 func publishNames(all []*machine, containers []container) {
 	hosts := "127.0.0.1 localhost\n"
 	for i, m := range all {
@@ -122,13 +117,10 @@ func publishNames(all []*machine, containers []container) {
 	}
 }
 
-func awaitWell(all []*machine, containers []container) {
-	for i, m := range all {
+func awaitWell(all []*machine) {
+	for _, m := range all {
 		m.t.Helper()
 		m.awaitHealthy()
-		for _, probe := range containers[i].probes {
-			m.await("curl --fail --silent --noproxy '*' $1", "http://"+m.address+probe)
-		}
 		m.await("podman exec ashlar ashlar doctor")
 	}
 }

@@ -7,10 +7,10 @@ image:
   pullSecrets: []
 
 # Each pod is one machine of the cluster. Three survive the loss of one. You can raise the number at any time.
-# Before you lower it, drain the nodes of the last pods with `ashlar node drain`.
+# Before you lower it, drain the last pods with `ashlar node drain --machine POD --wait`.
 replicas: 3
 
-# The volumes of each pod. Kubernetes cannot change these values later. Volumes stay after `helm uninstall`.
+# The volumes of each pod. They stay after `helm uninstall`.
 disks:
   count: 1
   size: 100Gi
@@ -20,7 +20,8 @@ disks:
 secrets:
   # A Secret with the keys cluster-secret (32 characters or more), access-key and secret-key.
   # Without one, the chart generates a Secret, and keeps it across upgrades and uninstalls.
-  # Tools that only render the chart, such as Argo CD, cannot keep it: name your own there.
+  # Tools that only render the chart, such as Argo CD, cannot keep it. There it is immutable, so that a second
+  # rendering is refused: name that Secret, or your own, here.
   existingSecret: ""
   # The first S3 key. Default: random.
   accessKey: ""
@@ -82,11 +83,40 @@ monitoring:
   # A ConfigMap with the dashboard, which Grafana's sidecar loads.
   dashboard: false
 
+# A CronJob for `ashlar export`.
+export:
+  # In the format of cron, such as "0 3 * * *". Default: no CronJob.
+  schedule: ""
+  # The target: either a bucket, as https://HOST/BUCKET[/PREFIX], or the name of a PersistentVolumeClaim.
+  url: ""
+  claim: ""
+  # A Secret with access-key and secret-key for that bucket. All its keys are files in /etc/ashlar/job.
+  secret: ""
+  # More flags, such as [--keep=90d, --keys, --age-identity=/etc/ashlar/job/export.key].
+  args: []
+
+# A CronJob for `ashlar cluster drill`.
+drill:
+  schedule: ""
+  # A Secret whose key recovery-key is from `ashlar cluster recovery-key`.
+  secret: ""
+  args: []
+
+# The resources of the pods of all Jobs.
+jobResources: {}
+
+# The volume for temporary files in /tmp, such as {ephemeral: {volumeClaimTemplate: ...}}. Default: an emptyDir.
+# A drill needs twice the size of the metadata there.
+scratchVolume: {}
+
+# How long a pod still serves after Kubernetes has begun to take it out of the Service. It needs Kubernetes 1.30.
+stopDelaySeconds: 5
+
 # required: no two pods on one Kubernetes node. preferred: they may share one, and then fail together.
 antiAffinity: required
 topologyKey: kubernetes.io/hostname
 
-# Lets a drain of Kubernetes nodes evict one pod at a time.
+# Lets a drain of Kubernetes nodes evict one pod at a time, and none while a new volume lacks its copies or its vote.
 podDisruptionBudget: true
 
 resources:

@@ -27,7 +27,28 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- .Values.s3.domain | default (printf "%s.%s.svc" (include "ashlar.name" .) .Release.Namespace) -}}
 {{- end -}}
 
-{{/* Further pods join through the first three, so adding them restarts no pod. */}}
+{{- define "ashlar.image" -}}
+{{ required "set image.repository to the image that you have pushed" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{- define "ashlar.scratchVolume" -}}
+{{ merge (dict "name" "scratch") (.Values.scratchVolume | default (dict "emptyDir" dict)) | toJson }}
+{{- end -}}
+
+{{/* The fields of a pod's spec that servers and Jobs share. */}}
+{{- define "ashlar.podFields" -}}
+# A Service called ashlar-server would otherwise set variables that look like settings.
+enableServiceLinks: false
+automountServiceAccountToken: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- range $field, $value := dict "imagePullSecrets" .Values.image.pullSecrets "nodeSelector" .Values.nodeSelector "tolerations" .Values.tolerations "priorityClassName" .Values.priorityClassName }}
+{{- if $value }}
+{{ $field }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Further pods join through the first three. */}}
 {{- define "ashlar.peers" -}}
 {{- range $i := until (int (min 3 .Values.replicas)) -}}
 {{ if $i }},{{ end }}{{ include "ashlar.name" $ }}-{{ $i }}.{{ include "ashlar.podDomain" $ }}

@@ -1,12 +1,21 @@
 {{- /* `helm upgrade --reuse-values` leaves out newer sections of values.yaml, so these are in parentheses. */}}
 {{- $name := include "ashlar.name" . }}
 {{- $disks := until (int .Values.disks.count) }}
+{{- $stopDelay := int (ternary .Values.stopDelaySeconds 5 (hasKey .Values "stopDelaySeconds")) }}
+{{- /* The API server rewrites sizes, so the values are compared with an annotation. */}}
+{{- $claims := printf "count=%d size=%s storageClass=%s" (len $disks) .Values.disks.size .Values.disks.storageClass }}
+{{- $before := dig "metadata" "annotations" "ashlar/disks" $claims (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- if ne $claims $before }}
+{{- fail (printf "Kubernetes cannot change the disks of a StatefulSet from %q to %q. To grow the volumes, raise the size of each claim, run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, which keeps the pods, and repeat this command. Instead of more disks, add pods with replicas" $before $claims .Release.Namespace $name) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels:
     {{- include "ashlar.labels" . | nindent 4 }}
+  annotations:
+    ashlar/disks: {{ quote $claims }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-pods
@@ -22,16 +31,13 @@ spec:
         {{- include "ashlar.labels" . | nindent 8 }}
       annotations:
         checksum/setup: {{ list .Values.setup .Values.secrets.accessKey | toYaml | sha256sum | quote }}
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: scratch
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      # A Service called ashlar-server would otherwise set variables that look like settings.
-      enableServiceLinks: false
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "ashlar.podFields" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add 30 $stopDelay }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" .Values.topologyKey "labelSelector" (dict "matchLabels" (include "ashlar.selector" . | fromYaml)) }}
@@ -42,14 +48,9 @@ spec:
           preferredDuringSchedulingIgnoredDuringExecution:
             {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 12 }}
           {{- end }}
-      {{- range $field, $value := dict "imagePullSecrets" .Values.image.pullSecrets "nodeSelector" .Values.nodeSelector "tolerations" .Values.tolerations "priorityClassName" .Values.priorityClassName }}
-      {{- if $value }}
-      {{ $field }}: {{ toJson $value }}
-      {{- end }}
-      {{- end }}
       containers:
         - name: ashlar
-          image: "{{ required "set image.repository to the image that you have pushed" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "ashlar.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - server
@@ -57,7 +58,7 @@ spec:
             - /disk{{ . }}
             {{- end }}
             - --listen=$(POD_NAME).{{ include "ashlar.podDomain" . }}
-            - --peers={{ include "ashlar.peers" . }}
+            - --peers=$(PEERS)
             - --s3-listen=:7480
             - --console-listen=:7490
             - --domain={{ include "ashlar.s3Domain" . }}
@@ -113,6 +114,12 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: PEERS
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: peers}}
+            # It is no flag, because release 0.5 would refuse that.
+            {{- $service := printf "%s.%s" $name .Release.Namespace }}
+            - name: ASHLAR_SERVER_HTTPS_HOSTS
+              value: {{ $name }},{{ $service }},{{ $service }}.svc,{{ $service }}.svc.{{ .Values.clusterDomain }}
             {{- range list "cluster-secret" "access-key" "secret-key" }}
             - name: ASHLAR_SERVER_{{ . | replace "-" "_" | upper }}
               valueFrom: {secretKeyRef: {name: {{ include "ashlar.secret" $ | quote }}, key: {{ . }}}}
@@ -138,16 +145,24 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+          # With this header, a pod with a new volume is not ready until it has its copies and its vote. Until then, the
+          # disruption budget allows no other eviction. Release 0.5 ignores the header.
           readinessProbe:
-            httpGet: {path: /minio/health/ready, port: s3}
+            httpGet: {path: /minio/health/ready, port: s3, httpHeaders: [{name: X-Ashlar-Check, value: redundancy}]}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
+          {{- if and $stopDelay (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+          lifecycle:
+            preStop:
+              sleep: {seconds: {{ $stopDelay }}}
+          {{- end }}
           securityContext:
             {{- toYaml .Values.securityContext | nindent 12 }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
+            - {name: scratch, mountPath: /tmp}
             {{- range $disks }}
             - {name: disk{{ . }}, mountPath: /disk{{ . }}}
             {{- end }}
@@ -160,8 +175,8 @@ spec:
             {{- if (.Values.encryption).rootKeySecret }}
             - {name: encryption, mountPath: /etc/ashlar/encryption, readOnly: true}
             {{- end }}
-      {{- if or .Values.s3.tlsSecret .Values.setup (.Values.encryption).rootKeySecret }}
       volumes:
+        - {{ include "ashlar.scratchVolume" . }}
         {{- with (.Values.encryption).rootKeySecret }}
         - {name: encryption, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
@@ -171,7 +186,6 @@ spec:
         {{- if .Values.setup }}
         - {name: setup, secret: {secretName: {{ $name }}-setup, defaultMode: 0440}}
         {{- end }}
-      {{- end }}
   volumeClaimTemplates:
     {{- range $disks }}
     - metadata:

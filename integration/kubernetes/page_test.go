@@ -1,0 +1,40 @@
+package kubernetes_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const page = "../../docs/operate/kubernetes.md"
+
+func readBlocks(t *testing.T) (blocks []string) {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// findBlock returns the only block of commands in the page that contains part.
+func findBlock(t *testing.T, part string) (found string) {
+	t.Helper()
+	for _, block := range readBlocks(t) {
+		if !strings.Contains(block, part) {
+			continue
+		}
+		if found != "" {
+			t.Fatalf("%q is in two blocks of the page", part)
+		}
+		found = block
+	}
+	if found == "" {
+		t.Fatalf("no block of the page has %q", part)
+	}
+	return found
+}
