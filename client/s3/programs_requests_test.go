@@ -39,7 +39,7 @@ func testProgramRequests(t *testing.T, w *world) {
 			}
 		}
 	}
-	for _, path := range []string{"/minio/health/cluster?maintenance=true", "/minio/health/other", "/minio/health", "/programs/health/live"} {
+	for _, path := range []string{"/minio/health/cluster?maintenance=other", "/minio/health/other", "/minio/health", "/programs/health/live"} {
 		if got := w.anonymous("GET", path, ""); got.code() != "AccessDenied" {
 			t.Errorf("%s: %d %s", path, got.status, got.body)
 		}

@@ -10,12 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 // pods are machines that all have one command line, as in a StatefulSet. Only their disks outlive a process.
@@ -89,12 +87,8 @@ var (
 	maintenanceCheck = healthCheck{path: "cluster?maintenance=true"}
 )
 
-// probePeriod keeps the checks from taking the CPU of the servers.
-const probePeriod = 400 * time.Millisecond
-
 // ask returns status 0 if the machine does not respond.
 func (c healthCheck) ask(m *Machine) (status int, text string) {
-	sleep.For(m.t.Context(), probePeriod)
 	q, err := http.NewRequestWithContext(m.t.Context(), http.MethodGet, "http://"+m.Address+":7480/minio/health/"+c.path, nil)
 	must(m.t, err)
 	q.Header.Set("X-Ashlar-Check", c.header)

@@ -43,7 +43,8 @@ func LoginCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case token == "" && dir == "" && secretFile == "":
-				return protocol.Errorf(protocol.InvalidArgument, "name a join token with --token, or with --dir the folder of a metaserver on this machine")
+				return protocol.Errorf(protocol.InvalidArgument,
+					"name a join token with --token, or with --dir the folder of a metaserver on this machine, or with --cluster-secret-file the secret of --peers")
 			case role == trust.Metrics.String() && save == "":
 				return protocol.Errorf(protocol.InvalidArgument, "a certificate with the role metrics is only for Prometheus; name a file for it with --save")
 			case cmd.Flags().Changed("token"):

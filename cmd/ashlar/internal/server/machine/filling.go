@@ -12,7 +12,7 @@ import (
 
 // A machine with a new disk is filling until the cluster has its redundancy back. An orchestrator must not take another
 // machine away meanwhile, so it asks CheckRedundancy. The record keeps the fact across restarts. Once it is cleared, only
-// another new disk sets it, so trouble on one machine never fails the check of the others.
+// a new or forgotten disk sets it, so trouble on one machine never fails the check of the others.
 
 // fillingEvery is the interval between log lines about the wait.
 const fillingEvery = 5 * time.Minute
@@ -27,13 +27,16 @@ type filling struct {
 	nextLog time.Time
 }
 
-// CheckRedundancy fails while a disk of this machine is missing, or is new and lacks its copies or its vote. It does no
-// I/O.
+// CheckRedundancy fails while a disk of this machine is missing or has failed, or is new and lacks its copies or its
+// vote. It does no I/O.
 func (m *Machine) CheckRedundancy(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	isMissing := func(e entry) bool { return !e.Replaced && !e.HasSuccessor && m.findDisk(e.ID) == nil }
 	isRemoved := func(e entry) bool { return protocol.KindOf(m.troubles[part{e.ID, roleBlock}]) == protocol.Removed }
+	hasFailed := func(e entry) bool {
+		return !e.Replaced && !e.HasSuccessor && protocol.KindOf(m.troubleOf(e.ID)) == protocol.Disk
+	}
 	why := "this machine has a new disk, and waits for its copies and its vote"
 	switch {
 	case m.filling.isAlone:
@@ -42,6 +45,8 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 		why = "a disk of this machine is missing"
 	case slices.ContainsFunc(m.record.Disks, isRemoved):
 		why = "a node of this machine was removed"
+	case slices.ContainsFunc(m.record.Disks, hasFailed):
+		why = "a disk of this machine has failed"
 	case !m.record.IsFilling:
 		return nil
 	case m.filling.waitsFor != "":

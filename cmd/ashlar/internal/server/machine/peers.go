@@ -68,11 +68,15 @@ func (m *Machine) meetPeers(ctx context.Context) (*peers.Port, error) {
 
 // invitePeer creates a single-use join token for a machine that has proved that it knows the cluster secret.
 func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
+	// The new machine may have the name of a lost one, which would then seem to respond.
+	busy := protocol.Errorf(protocol.Busy, "it is removing lost machines first")
+	if m.isRemovingMachines() {
+		return peers.Invitation{}, busy
+	}
 	login, _ := m.findLogin()
 	token, leader, err := m.createToken(ctx, login, trust.Admin, 1, ownTokenTime)
-	if err == nil && m.isRemovingMachines() {
-		// The new machine may have the name of a lost one, which would then seem to respond.
-		return peers.Invitation{}, protocol.Errorf(protocol.Busy, "it is removing lost machines first")
+	if err == nil && m.isRemovingMachines() { // it may have waited for the quorum that the removal brings
+		return peers.Invitation{}, busy
 	}
 	return peers.Invitation{Admin: union([]string{leader}, m.addresses().Admin), Token: token}, err
 }

@@ -15,8 +15,11 @@ import (
 // while it was off gets a new node. A node that is removed while it runs stays out until the next start, because its
 // machine is about to be switched off.
 
-// mayRenewNode reports whether the removed node of d has not run in this process. It is true only once.
-func (m *Machine) mayRenewNode(d *disk) bool { return len(m.cfg.Peers) > 0 && !d.hadNode.Swap(true) }
+// mayRenewNode reports whether the removed node of d has not run in this process. It is true only once. A
+// machine whose cluster is not among its peers may be a restored copy, which must not join the original.
+func (m *Machine) mayRenewNode(d *disk) bool {
+	return len(m.cfg.Peers) > 0 && len(m.guessMovedPeers()) == 0 && !d.hadNode.Swap(true)
+}
 
 // renewNode makes d a disk without a node. It keeps the old blocks: the node may have been removed with a last copy.
 func (m *Machine) renewNode(d *disk) error {

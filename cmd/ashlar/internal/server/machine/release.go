@@ -77,6 +77,10 @@ func (m *Machine) releaseDisks(ids []string) error {
 			r.hanging = append(r.hanging, *r.disk(d.id))
 		}
 		for _, id := range ids {
+			// Its copies must be rebuilt, unless a successor or a drain has done that.
+			if e := find(r.Disks, id); e != nil && !e.HasSuccessor && !e.Replaced {
+				r.IsFilling = true
+			}
 			r.giveUp(id)
 		}
 	})
@@ -171,6 +175,8 @@ func (m *Machine) mayRelease(e entry, status *pb.ClusterStatus) bool {
 		return true
 	case m.isOutdated(d):
 		return false // it is left to releasePlainDisks
+	case len(m.cfg.Peers) > 0 && !d.hadNode.Load():
+		return false // it is left to renewNode
 	}
 	// A disk that works keeps its vote while another one is missing, and while no other disk could take it.
 	hasOther := slices.ContainsFunc(m.dataDisks(), func(other *disk) bool {
