@@ -9,5 +9,6 @@
 // restricted Pod Security Standard. A client writes and reads through the Service all the time, and a ledger checks
 // that nothing acknowledged is lost.
 //
-// The tests need root and the programs of `.ci/tools full`. They are in the full tier.
+// The tests need root and the programs of `.ci/tools full`. The replacement of all nodes and the daily operation are in
+// the full tier, and the others in the release tier.
 package kubernetes

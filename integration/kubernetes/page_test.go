@@ -2,6 +2,7 @@ package kubernetes_test
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -37,4 +38,23 @@ func findBlock(t *testing.T, part string) (found string) {
 		t.Fatalf("no block of the page has %q", part)
 	}
 	return found
+}
+
+func TestEachBlockOfThePageIsRun(t *testing.T) {
+	files, _ := filepath.Glob("*_test.go")
+	isRun := map[string]bool{}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, call := range regexp.MustCompile(`\.follow\("([^"]+)"`).FindAllSubmatch(source, -1) {
+			isRun[findBlock(t, string(call[1]))] = true
+		}
+	}
+	for _, block := range readBlocks(t) {
+		if !isRun[block] {
+			t.Errorf("no test runs:\n%s", block)
+		}
+	}
 }

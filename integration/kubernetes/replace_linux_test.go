@@ -18,6 +18,19 @@ func TestReplaceAllNodes(t *testing.T) {
 		s.awaitOutput(s.ashlar("stat ledger/object8"), `4\+2`)
 		s.replaceAll(2, nil)
 	})
+	t.Run("slow repair", func(t *testing.T) {
+		s := install(t, tier.Full, "")
+		s.run(s.ashlar("gc set --orders-per-node 1 --tranquility 500"))
+		setRepair := func(verb string) { s.run(s.ashlar("resync " + verb + " move redundancy")) }
+		setRepair("pause")
+		s.replaceAll(1, func() {
+			s.expectFilling(2)
+			t.Log("all pods restart at once")
+			s.run("kubectl delete pods --all")
+			s.expectFilling(2)
+			setRepair("resume")
+		})
+	})
 }
 
 // replaceAll replaces the node of each pod in turn. It calls afterFirst, unless that is nil, when the first one is gone.
@@ -44,4 +57,18 @@ func (s *store) replaceAll(disks int, afterFirst func()) {
 	if now := s.findVolumes(); slices.ContainsFunc(now, func(volume string) bool { return slices.Contains(old, volume) }) {
 		s.t.Errorf("the volumes were %v, and are %v", old, now)
 	}
+}
+
+// expectFilling checks that a pod that serves already is not ready, that the others serve, and that none may be evicted.
+func (s *store) expectFilling(ordinal int) {
+	s.t.Helper()
+	s.awaitOutput("kubectl exec "+s.pod(ordinal)+" -- ashlar health", "")
+	s.run("kubectl wait pdb/store-ashlar --for jsonpath={.status.currentHealthy}=2 --timeout 1h")
+	s.client.awaitWrite()
+	s.client.verify()
+	if ready := s.get("pod/"+s.pod(ordinal), ".status.containerStatuses[0].ready"); ready != "false" {
+		s.t.Fatalf("the new pod is ready:\n%s", s.run(s.ashlar("status")))
+	}
+	s.refuse(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "store-ashlar-0"}}' |
+		kubectl create --raw /api/v1/namespaces/`+s.namespace+`/pods/store-ashlar-0/eviction --filename -`, "disruption budget")
 }

@@ -6,11 +6,11 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Each pod is one machine of the cluster. Three survive the loss of one. You can raise the number at any time.
-# Before you lower it, drain the last pods with `ashlar node drain --machine POD --wait`.
+# Each pod is one machine of the cluster. Three survive the loss of one. You can change the number with `helm upgrade`.
+# Before Helm lowers it, a Job moves all copies and votes off the last pods. `kubectl scale` and `helm rollback` do not run that Job.
 replicas: 3
 
-# The volumes of each pod. They stay after `helm uninstall`.
+# The volumes of each pod. They stay after `helm uninstall`. The manual's page on Kubernetes says how they grow.
 disks:
   count: 1
   size: 100Gi
