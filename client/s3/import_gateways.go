@@ -19,6 +19,6 @@ func (m Import) findGatewayAdvice(ctx context.Context) *gatewayAdvice {
 	}
 	return &gatewayAdvice{
 		allowPublic: !slices.ContainsFunc(running.Gateways, (*pb.Gateway).GetAllowsPublic),
-		corsOrigins: true,
+		corsOrigins: !slices.ContainsFunc(running.Gateways, (*pb.Gateway).GetHasCorsOrigins),
 	}
 }

@@ -59,7 +59,7 @@ func testLastOnlinePass(t *testing.T, w *world) {
 	if strings.Contains(string(uploads), "<Upload>") && !strings.Contains(said, "plain: it has unfinished") {
 		t.Error("the import does not name the unfinished upload")
 	}
-	for _, needless := range []string{"--allow-public", "never copies", "locked: it has unfinished"} {
+	for _, needless := range []string{"--allow-public", "--cors-origins", "never copies", "locked: it has unfinished"} {
 		if strings.Contains(said, needless) {
 			t.Errorf("the import says %q, which does not apply", needless)
 		}

@@ -38,9 +38,11 @@ type Gateway struct {
 	// It serves requests without a signature.
 	AllowsPublic bool `protobuf:"varint,6,opt,name=allows_public,json=allowsPublic,proto3" json:"allows_public,omitempty"`
 	// s3_url is the value of --s3-url, and not the address of the listener.
-	HasPublicUrl  bool `protobuf:"varint,7,opt,name=has_public_url,json=hasPublicUrl,proto3" json:"has_public_url,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HasPublicUrl bool `protobuf:"varint,7,opt,name=has_public_url,json=hasPublicUrl,proto3" json:"has_public_url,omitempty"`
+	// It runs with --cors-origins.
+	HasCorsOrigins bool `protobuf:"varint,8,opt,name=has_cors_origins,json=hasCorsOrigins,proto3" json:"has_cors_origins,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Gateway) Reset() {
@@ -118,6 +120,13 @@ func (x *Gateway) GetAllowsPublic() bool {
 func (x *Gateway) GetHasPublicUrl() bool {
 	if x != nil {
 		return x.HasPublicUrl
+	}
+	return false
+}
+
+func (x *Gateway) GetHasCorsOrigins() bool {
+	if x != nil {
+		return x.HasCorsOrigins
 	}
 	return false
 }
@@ -216,7 +225,7 @@ var File_wire_gateway_proto protoreflect.FileDescriptor
 
 const file_wire_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire_gateway.proto\x12\tashlar.v1\"\xe4\x01\n" +
+	"\x12wire_gateway.proto\x12\tashlar.v1\"\x8e\x02\n" +
 	"\aGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06s3_url\x18\x02 \x01(\tR\x05s3Url\x12\x1f\n" +
@@ -226,7 +235,8 @@ const file_wire_gateway_proto_rawDesc = "" +
 	"websiteUrl\x12%\n" +
 	"\x0eexcluded_hosts\x18\x05 \x03(\tR\rexcludedHosts\x12#\n" +
 	"\rallows_public\x18\x06 \x01(\bR\fallowsPublic\x12$\n" +
-	"\x0ehas_public_url\x18\a \x01(\bR\fhasPublicUrl\"=\n" +
+	"\x0ehas_public_url\x18\a \x01(\bR\fhasPublicUrl\x12(\n" +
+	"\x10has_cors_origins\x18\b \x01(\bR\x0ehasCorsOrigins\"=\n" +
 	"\x0fGatewaysRequest\x12*\n" +
 	"\x06report\x18\x01 \x01(\v2\x12.ashlar.v1.GatewayR\x06report\"@\n" +
 	"\x0eGatewaysAnswer\x12.\n" +

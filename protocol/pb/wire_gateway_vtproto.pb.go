@@ -48,6 +48,16 @@ func (m *Gateway) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasCorsOrigins {
+		i--
+		if m.HasCorsOrigins {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.HasPublicUrl {
 		i--
 		if m.HasPublicUrl {
@@ -228,6 +238,9 @@ func (m *Gateway) SizeVT() (n int) {
 		n += 2
 	}
 	if m.HasPublicUrl {
+		n += 2
+	}
+	if m.HasCorsOrigins {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -493,6 +506,26 @@ func (m *Gateway) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HasPublicUrl = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasCorsOrigins", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasCorsOrigins = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
