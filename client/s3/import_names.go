@@ -202,13 +202,23 @@ func (g *nameGroup) start(work func(context.Context) error) {
 
 func (g *nameGroup) wait() error { return g.group.Wait() }
 
+// maxNamedOutvoted bounds the warnings of one bucket, since a drive that was offline causes one for every change that it missed.
+const maxNamedOutvoted = 100
+
 // bringObjects imports the versions of each name in order.
 func (b *bucketImport) bringObjects(ctx context.Context) error {
 	work, unlisted := b.newNameGroup(ctx), map[string]bool{}
 	if protocol.CheckName(b.place.Prefix) == nil {
 		unlisted[b.place.Prefix] = true
 	}
-	err := b.pairNames(work.ctx, b.listing(), func(theirs []remote.Version, ours []ownVersion) {
+	listing, outvoted := b.listing(), 0
+	listing.Outvoted = func(name string) {
+		outvoted++
+		if outvoted <= maxNamedOutvoted {
+			b.warn(remote.Version{Name: name}, "a minority of the drives has a version of it that MinIO did not show, as after a failed write or a missed delete; that is not imported")
+		}
+	}
+	err := b.pairNames(work.ctx, listing, func(theirs []remote.Version, ours []ownVersion) {
 		switch {
 		case len(theirs) > 0:
 			delete(unlisted, theirs[0].Name)
@@ -231,6 +241,10 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 	})
 	if err := cmp.Or(work.wait(), err); err != nil {
 		return err
+	}
+	if outvoted > maxNamedOutvoted {
+		b.warn(remote.Version{}, "%d objects have versions on only a minority of the drives, and the first %d are named; a drive may have been offline",
+			outvoted, maxNamedOutvoted)
 	}
 	return b.bringUnlisted(ctx, unlisted)
 }

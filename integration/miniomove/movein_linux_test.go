@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -94,10 +95,11 @@ func (w *world) killMoveAt(object string, meanwhile func()) {
 		must(w.t, err)
 		leases = append(leases, f)
 	}
-	addresses, err := cluster.FreeAddresses(1)
+	addresses, err := cluster.FreeAddresses(2)
 	must(w.t, err)
 	w.endpoint = "http://" + addresses[0]
-	w.launch(append([]string{"--address", addresses[0]}, w.minio.Folders...)...)
+	w.console = "http://" + addresses[1]
+	w.launch(append([]string{"--address", addresses[0], "--console-address", addresses[1]}, w.minio.Folders...)...)
 	wait.Until(w.t, "the move reaches "+object, func() bool {
 		if !w.IsRunning() {
 			w.t.Fatal("the server has ended")
@@ -123,6 +125,21 @@ func (w *world) expectLiveButNotReady() {
 	}
 }
 
+func (w *world) expectNoSignIn() {
+	form := url.Values{"id": {rootKey.ID}, "secret": {rootKey.Secret}}
+	r, err := http.NewRequest(http.MethodPost, w.console+"/signin", strings.NewReader(form.Encode()))
+	must(w.t, err)
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r.Header.Set("Origin", w.console)
+	got, err := http.DefaultClient.Do(r)
+	must(w.t, err)
+	body, _ := io.ReadAll(got.Body)
+	must(w.t, got.Body.Close())
+	if !strings.Contains(string(body), "nobody can sign in yet") {
+		w.t.Errorf("a sign-in during the move: %s %s", got.Status, body)
+	}
+}
+
 func TestMoveInThroughKills(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
@@ -135,6 +152,7 @@ func TestMoveInThroughKills(t *testing.T) {
 				}
 				w.killMoveAt("plain/large", func() {
 					w.expectLiveButNotReady()
+					w.expectNoSignIn()
 					if i+j > 0 { // A request waits for half a minute.
 						return
 					}
@@ -171,7 +189,7 @@ func TestMoveInThroughKills(t *testing.T) {
 func (w *world) expectKeyNeeded() {
 	withKey := w.Env
 	w.Env = append(slices.Clone(withKey), "MINIO_KMS_SECRET_KEY=")
-	w.refused("MINIO_KMS_SECRET_KEY", "nothing was copied")
+	w.refused("MINIO_KMS_SECRET_KEY", "nothing was copied", "_ashlar-old-unencrypted")
 	w.Env = withKey
 }
 
@@ -199,6 +217,7 @@ func TestWayBack(t *testing.T) {
 	w.expectStatus(http.StatusNoContent, "DELETE /files/b", "DELETE /empty")
 	w.expectStatus(http.StatusOK, "PUT /files/of-ashlar")
 
+	must(t, os.Mkdir(filepath.Join(w.minio.Folders[0], "by-script"), 0o700))
 	w.inMinIO("GET /files/b")
 	w.startOnVolume()
 	w.expectStatus(http.StatusOK, "GET /files/of-ashlar", "GET /files/c")
@@ -209,6 +228,7 @@ func TestWayBack(t *testing.T) {
 	w.startOnVolume()
 	w.expectStatus(http.StatusNotFound, "GET /files/of-minio")
 	w.expect(exitPartial, "stays: files/of-minio", w.freeLine()...)
+	w.expect(exitPartial, "stays: bucket empty", w.freeLine()...)
 	w.expect(0, "copied 1 version", w.importLine("files/of-minio")...)
 	w.expectStatus(http.StatusOK, "GET /files/of-ashlar", "GET /files/of-minio")
 
@@ -252,6 +272,15 @@ func TestMoveInWithoutDamagedObjects(t *testing.T) {
 	w.Kill()
 	w.startOnVolume()
 	w.expectStatus(http.StatusOK, "GET /files/sound")
+}
+
+func TestMoveInWithoutAnUnreadableFolder(t *testing.T) {
+	w := newSmallWorld(t, 1, "a", "z")
+	must(t, os.Symlink("unmounted", filepath.Join(w.minio.Folders[0], "linked")))
+	w.choose("skip", w.refused("bucket linked", "cannot be listed"))
+	w.startOnVolume()
+	w.expectStatus(http.StatusOK, "GET /files/a", "GET /files/z")
+	w.expect(exitPartial, "stays: bucket linked", w.freeLine("--yes")...)
 }
 
 func TestMoveInOnAFullDisk(t *testing.T) {

@@ -1,7 +1,6 @@
 package miniomove
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,23 +17,33 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
+const parallelPuts = 8
+
 // runForPeak returns the peak memory in MiB. The child's rusage would include the memory of the test.
 func runForPeak(t *testing.T, cmd *exec.Cmd) int64 {
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	must(t, cmd.Start())
 	var peak int64
 	wait.Within(t, t.Context(), "the import ends", func() bool {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
-		_, rest, _ := strings.Cut(string(status), "VmHWM:")
-		_, err := fmt.Sscan(rest, &peak)
-		return err != nil
+		now := readPeak(cmd.Process.Pid)
+		peak = max(peak, now)
+		return now == 0
 	})
 	must(t, cmd.Wait())
-	return peak >> 10
+	return peak
 }
 
-// TestSpeedAndMemory measures the import of the same buckets from a running MinIO and from its folder, each into a new
-// store. ASHLAR_TEST_OBJECTS sets the size of the largest bucket.
+// readPeak returns 0 for a process that has ended.
+func readPeak(pid int) (mib int64) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	_, _ = fmt.Sscan(rest, &kib)
+	return kib >> 10
+}
+
+// TestSpeedAndMemory measures the import of the same buckets from a running MinIO, from its folder, and by a first start on
+// that folder, each into a new store. ASHLAR_TEST_OBJECTS sets the size of the largest bucket.
 func TestSpeedAndMemory(t *testing.T) {
 	tier.Need(t, tier.Release)
 	many, err := strconv.Atoi(os.Getenv("ASHLAR_TEST_OBJECTS"))
@@ -47,11 +57,15 @@ func TestSpeedAndMemory(t *testing.T) {
 	}{{"large", 16, 16 << 20}, {"few", many / 5, 1000}, {"many", many, 1000}}
 	for _, b := range buckets {
 		w.minio.Do(http.MethodPut, b.name, nil)
-		content := make([]byte, b.size)
-		for i := range b.objects {
-			rand.Read(content)
-			w.minio.Do(http.MethodPut, fmt.Sprint(b.name, "/", i), content)
+		var writers sync.WaitGroup
+		for first := range parallelPuts {
+			writers.Go(func() {
+				for i := first; i < b.objects; i += parallelPuts {
+					w.minio.Do(http.MethodPut, fmt.Sprint(b.name, "/", i), noise(b.size))
+				}
+			})
 		}
+		writers.Wait()
 	}
 	peaks := map[string]int64{}
 	measure := func(way, source string) {
@@ -64,6 +78,7 @@ func TestSpeedAndMemory(t *testing.T) {
 	}
 	w.start("online")
 	measure("online", w.minio.URL)
+	t.Logf("online: the server has taken at most %d MiB", readPeak(w.PID()))
 	measure("online, last pass", w.minio.URL)
 	w.minio.Stop()
 	w.Stop()
@@ -73,4 +88,11 @@ func TestSpeedAndMemory(t *testing.T) {
 	if peaks["many"] > 2*peaks["few"] {
 		t.Errorf("five times the objects take %d MiB, and not %d", peaks["many"], peaks["few"])
 	}
+	w.Stop()
+	must(t, os.RemoveAll(filepath.Join(w.Dir, "home")))
+	began := time.Now()
+	w.launch(w.minio.Folders...)
+	wait.Within(t, t.Context(), "the move ends", func() bool { return w.Output() != "" || !w.IsRunning() })
+	w.Await()
+	t.Logf("the first start: all buckets: %.1f s, at most %d MiB", time.Since(began).Seconds(), readPeak(w.PID()))
 }

@@ -55,6 +55,7 @@ type world struct {
 	random   *rand.Rand
 	minio    *miniotest.Server
 	endpoint string
+	console  string
 	// shown is what MinIO has shown last, and files what its drives must have.
 	shown, files map[string]string
 }

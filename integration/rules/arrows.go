@@ -59,7 +59,7 @@ var rooms = []room{
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
-	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"movein", program+"server/machine")},
+	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"minio", program+"movein", program+"server/machine")},
 	{program + "movein", withSDK("blockserver/durable", "blockserver/store", program+"minio", program+"server/machine")},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
 	{program + "transfer/filter", withSDK()},

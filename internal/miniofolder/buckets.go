@@ -91,6 +91,10 @@ func (s *Settings) places() []settingPlace {
 	}
 }
 
+func (s *Settings) isZero() bool {
+	return s.Created.IsZero() && !slices.ContainsFunc(s.places(), func(p settingPlace) bool { return *p.into != nil })
+}
+
 func settingsPath(bucket string) string { return "buckets/" + bucket + "/.metadata.bin" }
 
 // Settings returns the settings of a bucket, or ErrNotFound.

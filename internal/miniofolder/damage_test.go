@@ -229,3 +229,31 @@ func TestBrokenLinksAreNamed(t *testing.T) {
 		expect(t, listingError(t, s, "linked"), ErrDrives)
 	}
 }
+
+func TestBrokenLinkHidesNoDeletion(t *testing.T) {
+	tier.NeedLinux(t, "symbolic links")
+	folder := makeDrive(t, singleFormat)
+	expect(t, os.Symlink("unmounted", filepath.Join(folder, "files/link")), nil)
+	_, err := open(t, folder).Object(t.Context(), "files", "link/below/a")
+	expect(t, err, ErrDrives)
+}
+
+func TestLeftoversDoNotChangeTheFingerprint(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "four-drives")
+	s := open(t, folders...)
+	before := must(s.Fingerprint(t.Context()))
+	meta := must(os.ReadFile(filepath.Join(folders[0], "plain/dir0", metaFile)))
+	write(t, folders[0], "plain/leftover/xl.meta", meta)
+	write(t, folders[0], systemFolder+"/"+identityFolder+"users/deleted/identity.json/xl.meta", meta)
+	for _, folder := range folders {
+		expect(t, os.MkdirAll(filepath.Join(folder, "by-hand/empty"), 0o700), nil)
+	}
+	same(t, before, must(s.Fingerprint(t.Context())))
+	same(t, []string{"leftover"}, names(t, s, "plain", "left"))
+	must(s.Identities(t.Context()))
+
+	for _, folder := range folders {
+		write(t, folder, "by-hand/a/xl.meta", meta)
+	}
+	same(t, false, before == must(s.Fingerprint(t.Context())))
+}

@@ -10,6 +10,8 @@ import (
 
 // Fingerprint hashes the metadata of all buckets, versions and identities. It stays the same when MinIO merely starts, when
 // the folders are copied, and when parity covers a lost drive. It needs no key. Callers store it, so its input must not change.
+//
+// An empty folder that MinIO has not created does not count, since start scripts make those.
 func (s *Store) Fingerprint(ctx context.Context) (string, error) {
 	buckets, err := s.Buckets(ctx)
 	if err != nil {
@@ -18,6 +20,9 @@ func (s *Store) Fingerprint(ctx context.Context) (string, error) {
 	h := sha256.New()
 	for _, bucket := range buckets {
 		settings, err := s.Settings(ctx, bucket)
+		if err == nil && settings.isZero() && s.isEmpty(ctx, bucket) {
+			continue
+		}
 		fmt.Fprintf(h, "bucket %q %t\n", bucket, err == nil)
 		for _, place := range settings.places() {
 			if *place.into != nil {
@@ -38,10 +43,22 @@ func (s *Store) Fingerprint(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)), ctx.Err()
 }
 
+func (s *Store) isEmpty(ctx context.Context, bucket string) bool {
+	for o, err := range s.Objects(ctx, bucket, "") {
+		if err != nil || o.Exists() {
+			return false
+		}
+	}
+	return true
+}
+
 func hashObjects(h io.Writer, objects iter.Seq2[Object, error]) error {
 	for o, err := range objects {
 		if err != nil {
 			return err
+		}
+		if !o.Exists() { // MinIO removes such leftovers by itself.
+			continue
 		}
 		fmt.Fprintf(h, "object %q\n", o.Name)
 		for _, v := range o.Versions {

@@ -48,12 +48,14 @@ func FuzzDocuments(f *testing.F) {
 	f.Add(must(s.decryptConfig(account, must(s.readSystem(f.Context(), account)))))
 	f.Add(must(os.ReadFile(filepath.Join(folders[0], "versioned/deleted", metaFile))))
 	f.Add([]byte(singleFormat))
+	f.Add([]byte(`{"api":{"_":[{"key":"root_access","value":"on"}]}}`))
 	f.Add([]byte(`{"version":"1.0.2","meta":{"etag":"a-1"},"parts":[{"number":1,"size":5,"actualSize":5}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		check := func(_ any, err error) { expectKind(t, err) }
 		check(parseMeta(bytes.NewReader(text), int64(len(text))))
 		check(parsePools(text))
 		check(parseSettings(text))
+		check(parseServerConfig(text))
 		check(parseFSMeta(text, 5))
 		check(s.decryptConfig(account, text))
 		format, err := parseFormat(text)

@@ -52,7 +52,8 @@ func (s *Store) identityObjects(ctx context.Context) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		for o, err := range s.Objects(ctx, systemFolder, identityFolder) {
 			name := strings.TrimPrefix(o.Name, identityFolder)
-			if err == nil && (name == "format.json" || strings.HasPrefix(name, "sts/") || !strings.HasSuffix(name, ".json")) {
+			mayBeIdentity := o.Err != nil || o.Exists() && strings.HasSuffix(name, ".json")
+			if err == nil && (name == "format.json" || strings.HasPrefix(name, "sts/") || !mayBeIdentity) {
 				continue
 			}
 			if !yield(o, err) {

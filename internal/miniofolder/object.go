@@ -21,7 +21,8 @@ type Object struct {
 	Versions []Version
 	// Err means that the versions are unknown. Versions is then empty.
 	Err error
-	// Outvoted means that a minority of the drives has other versions, which MinIO does not show either.
+	// Outvoted means that a minority of the drives has other versions, which MinIO does not show either. If there are
+	// only such versions, Objects lists the name with neither Versions nor Err.
 	Outvoted bool
 
 	metaFiles []string
@@ -82,7 +83,8 @@ func (s *stored) partPath(d drive, p storedPart) string {
 	return filepath.Join(d.folder, s.path, s.dataFolder, fmt.Sprint("part.", p.Number))
 }
 
-func (o Object) exists() bool { return o.Err != nil || len(o.Versions) > 0 }
+// Exists reports whether MinIO's clients have, or may have, seen the object.
+func (o Object) Exists() bool { return o.Err != nil || len(o.Versions) > 0 }
 
 // Files returns the files that hold the object on all drives: first the content of Versions, then the metadata.
 func (o Object) Files() (paths []string) {
@@ -108,10 +110,22 @@ func (s *Store) Object(ctx context.Context, bucket, name string) (Object, error)
 		return Object{}, ErrNotFound
 	}
 	o := s.lookUp(bucket, name, s.sets)
-	if !o.exists() {
-		return Object{}, ErrNotFound
+	if !o.Exists() {
+		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), ErrNotFound)
 	}
 	return o, nil
+}
+
+// checkParents fails if a broken link hides path, so that its object is not taken for deleted.
+func (s *Store) checkParents(path string) error {
+	for _, drive := range s.layout.Folders {
+		for parent := filepath.Dir(path); parent != "."; parent = filepath.Dir(parent) {
+			if err := checkLink(filepath.Join(drive, parent)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (s *Store) lookUp(bucket, name string, sets []set) Object {

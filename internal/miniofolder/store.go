@@ -89,7 +89,7 @@ func (s *Store) checkPools(ctx context.Context) error {
 func (s *Store) checkUnlistedPools(ctx context.Context) error {
 	buckets, err := s.Buckets(ctx)
 	for _, bucket := range buckets {
-		for _, name := range []string{"config/config.json", settingsPath(bucket)} {
+		for _, name := range []string{serverConfigPath, settingsPath(bucket)} {
 			_, err := s.readSystem(ctx, name)
 			if errors.Is(err, ErrNotFound) {
 				return fail(ErrPool, "no drive has %s/%s, so a pool seems to be missing; name the drives of all pools, or %s", systemFolder, name, importOnline)

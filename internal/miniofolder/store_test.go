@@ -178,6 +178,8 @@ func TestFixturesReadAsMinIOServedThem(t *testing.T) {
 			same(t, []string{"locked", "plain", "suspended", "versioned"}, must(s.Buckets(t.Context())))
 			compareAll(t, s, seen)
 			checkSettings(t, s)
+			same(t, "on", must(s.ServerConfig(t.Context()))["api"][DefaultTarget]["root_access"])
+			same(t, 1, s.CountUploads(t.Context()))
 			compareIdentities(t, s, must(os.ReadFile(filepath.Join(folders[0], "..", miniotest.IdentitiesFile))))
 			same(t, before, snapshot(t, folders...), cmp.Comparer(func(x, y fs.FileInfo) bool { return x.ModTime().Equal(y.ModTime()) }))
 

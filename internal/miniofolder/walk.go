@@ -1,6 +1,7 @@
 package miniofolder
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,7 +23,8 @@ const (
 var errStopped = errors.New("the caller has ended the walk")
 
 // Objects iterates over the objects whose names begin with prefix, in byte order. It includes objects below other objects,
-// which MinIO's listing omits. An error ends the iteration; a problem of one object is in its Err.
+// which MinIO's listing omits. An error ends the iteration; a problem of one object is in its Err. A folder that cannot be
+// listed is an object with Err, whose name is the prefix of those that may be missing.
 func (s *Store) Objects(ctx context.Context, bucket, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		w := walk{store: s, ctx: ctx, bucket: bucket, prefix: prefix, yield: yield}
@@ -51,16 +53,20 @@ type walk struct {
 // enter walks a folder, whose name is empty or ends in a slash.
 func (w *walk) enter(folder string, sets []set) error {
 	if len(folder) > maxName {
-		return tooLarge(fmt.Sprintf("the name %.100q", folder), maxName, "bytes")
+		return w.yieldUnlisted(folder, tooLarge("its name", maxName, "bytes"))
 	}
 	steps := sorter{tempDir: w.store.config.TempDir, batchSize: maxBatch}
 	defer steps.close()
+	var listErr error
 	for i, drives := range sets {
 		suffix := string(binary.BigEndian.AppendUint32(nil, uint32(i)))
 		err := drives.list(w.ctx, filepath.Join(w.bucket, folder), func(entry fs.DirEntry) {
 			w.plan(folder, entry, func(step string) { steps.add(step + suffix) })
 		})
-		if err != nil {
+		listErr = cmp.Or(listErr, err)
+	}
+	if listErr != nil {
+		if err := w.yieldUnlisted(folder, listErr); err != nil {
 			return err
 		}
 	}
@@ -84,6 +90,19 @@ func (w *walk) enter(folder string, sets []set) error {
 		return nil
 	}
 	return w.take(folder+pending, holders)
+}
+
+func (w *walk) yieldUnlisted(folder string, cause error) error {
+	if err := w.ctx.Err(); err != nil {
+		return err
+	}
+	if len(folder) < len(w.prefix) {
+		folder = w.prefix
+	}
+	if !w.yield(Object{Name: folder, Err: fmt.Errorf("the folder cannot be listed, so objects in it may be missing: %w", cause)}, nil) {
+		return errStopped
+	}
+	return nil
 }
 
 // list calls use for the entries of a folder on each drive. It fails if too few drives can be read to see every name.
@@ -142,7 +161,7 @@ func (w *walk) take(step string, sets []set) error {
 		return w.enter(folder, sets)
 	}
 	o := w.store.lookUp(w.bucket, strings.TrimSuffix(step, visitObject), sets)
-	if !o.exists() {
+	if !o.Exists() && !o.Outvoted {
 		return nil
 	}
 	w.dataFolders = map[string]bool{}

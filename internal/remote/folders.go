@@ -50,6 +50,9 @@ func (f Folders) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, erro
 				yield(nil, markUnreadable(err))
 				return
 			}
+			if o.Outvoted && l.Outvoted != nil {
+				l.Outvoted(o.Name)
+			}
 			versions := versionsOf(o)
 			switch {
 			case o.Err != nil || l.Versions || len(versions) == 0:

@@ -85,6 +85,8 @@ type Listing struct {
 	OtherBorders bool
 	// Attributes asks for tags and locks too. Only MinIO lists them.
 	Attributes bool
+	// Outvoted may be nil. Folders calls it for each name of which a minority of the drives has other versions.
+	Outvoted func(name string)
 }
 
 // Names iterates over the names of a listing, in the store's order. For each it gives the versions, the oldest first.

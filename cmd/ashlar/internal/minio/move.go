@@ -16,8 +16,11 @@ import (
 // With Verify, it compares both.
 type Move struct {
 	s3.Import
-	// AcceptWiderAccess is as in Import.
-	AcceptWiderAccess bool
+	// Variables are MinIO's environment variables, which override its stored settings.
+	Variables map[string]string
+	// AcceptWiderAccess is as in Import. It includes AcceptStoredPolicies, which imports the identities even if a plugin
+	// or the like has overruled them in MinIO.
+	AcceptWiderAccess, AcceptStoredPolicies bool
 	// Identities may be nil. It is called before the first bucket.
 	Identities func(Result)
 }
@@ -76,6 +79,10 @@ func (m Move) Run(ctx context.Context) (out Outcome, err error) {
 func (m Move) bringIdentities(ctx context.Context, store *miniofolder.Store, out *Outcome) error {
 	var result Result
 	archive, err := readStored(ctx, store)
+	var disabled []Problem
+	if err == nil {
+		disabled, err = m.applySafeguards(archive, FindSafeguards(ctx, store, m.Variables))
+	}
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -86,11 +93,17 @@ func (m Move) bringIdentities(ctx context.Context, store *miniofolder.Store, out
 		if result, err = m.importArchive(ctx, archive); err != nil {
 			return err
 		}
+		result.Problems = append(result.Problems, disabled...)
 		for _, p := range result.Problems {
 			if !p.Warning {
 				out.LeftOut++
 			}
 		}
+	}
+	if uploads := store.CountUploads(ctx); uploads > 0 {
+		result.Problems = append(result.Problems, Problem{Kind: "archive", Warning: true, What: fmt.Sprintf(
+			"it has %s in %s, where MinIO stores no names; unfinished uploads are not imported, so their clients must begin again",
+			text.Count(uploads, "unfinished multipart upload"), miniofolder.UploadFolder)})
 	}
 	for i, p := range result.Problems {
 		if p.Kind == "archive" {
@@ -101,6 +114,27 @@ func (m Move) bringIdentities(ctx context.Context, store *miniofolder.Store, out
 		m.Identities(result)
 	}
 	return nil
+}
+
+// applySafeguards keeps the keys in archive from allowing what MinIO's server has refused.
+func (m Move) applySafeguards(archive *Archive, found Safeguards) (warnings []Problem, err error) {
+	hasKeys := len(archive.users)+len(archive.serviceAccounts) > 0
+	for _, s := range found.List {
+		if s.overrulesPolicies && hasKeys && !m.AcceptWiderAccess && !m.AcceptStoredPolicies {
+			return nil, fmt.Errorf("%s: %s; --accept-wider-access imports them anyway", s.Setting, s.Loss)
+		}
+		if s.Setting != rootAccess {
+			continue
+		}
+		for _, id := range sortedNames(archive.serviceAccounts) {
+			if account := archive.serviceAccounts[id]; account.Parent == m.Source.MinIO.RootUser {
+				account.Status = "off"
+				archive.serviceAccounts[id] = account
+				warnings = append(warnings, Problem{Kind: "key", Name: id, Warning: true, What: "is inactive, because root_access=off has disabled root's service accounts in MinIO"})
+			}
+		}
+	}
+	return warnings, nil
 }
 
 func (m Move) importArchive(ctx context.Context, archive *Archive) (Result, error) {

@@ -1,8 +1,10 @@
 package minio
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -49,10 +51,18 @@ func TestMove(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	expectQuota := func(want bool) {
+		t.Helper()
+		if b, err := c.Bucket(t.Context(), "versioned"); err != nil || (b.Quota.Bytes > 0) != want {
+			t.Fatalf("the quota is %+v, %v", b.Quota, err)
+		}
+	}
 
 	repair := damage("plain/large/*/part.1")
 	expect(s3.Import{HoldLifecycle: true}, len(seen)-1, 1, false)
+	expectQuota(false)
 	expect(s3.Import{OnlySettings: true}, 0, 0, true)
+	expectQuota(true)
 	repair()
 	setQuota(1)
 	if got, err := run(s3.Import{SkipFailed: true}); err == nil || got.Lost > 0 {
@@ -68,4 +78,26 @@ func TestMove(t *testing.T) {
 	expect(s3.Import{Verify: true}, len(seen), 0, true)
 	damage(".minio.sys/config/iam/policies/read-plain/policy.json/xl.meta")
 	expect(s3.Import{}, len(seen), 1, true)
+}
+
+func TestMoveNamesLeftovers(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "four-drives")
+	for i := range 101 {
+		noError(t, os.CopyFS(filepath.Join(folders[0], "plain", fmt.Sprint("left", 100+i)), os.DirFS(filepath.Join(folders[0], "plain", "dir0"))))
+	}
+	var said strings.Builder
+	m := Move{Identities: func(r Result) { fmt.Fprintln(&said, r.Problems) }}
+	m.Client, m.DryRun, m.Quick = newSite(t).cluster.Client(), true, true
+	m.Source.MinIO = &s3.MinIOFolders{Folders: folders, RootUser: miniotest.RootUser}
+	m.Problem = func(p s3.ImportProblem) { fmt.Fprintf(&said, "%s/%s: %s\n", p.Bucket, p.Name, p.What) }
+	if got, err := m.Run(t.Context()); err != nil || got.Lost > 0 {
+		t.Errorf("%+v, %v", got, err)
+	}
+	for part, want := range map[string]bool{
+		"plain/left199: a minority": true, "left200": false, "101 objects": true, "1 unfinished multipart upload": true,
+	} {
+		if strings.Contains(said.String(), part) != want {
+			t.Errorf("%q is said: %t\n%s", part, !want, &said)
+		}
+	}
 }

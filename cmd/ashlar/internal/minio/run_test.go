@@ -357,3 +357,17 @@ func source(statements ...string) string {
 	}
 	return `{"Version":"2012-10-17","Statement":[` + strings.Join(all, ",") + `]}`
 }
+
+func TestDisabledGroupDeniesAMemberWhoIsEnabled(t *testing.T) {
+	s := newSite(t)
+	s.run(Import{}, export(files{
+		"users": entries(user("ann")), "user_mappings": `{"ann": {"policy": "own"}}`, "policies": entries(policy("own", "Allow * *")),
+		"groups": `{"former": {"status": "disabled", "members": ["ann"]}}`,
+	}).archive(t), "~user ann: disabled group")
+	ann, err := s.Identity(t.Context(), &pb.IdentityRef{Kind: identities.User, Name: "ann"})
+	noError(t, err)
+	ann.Disabled = false
+	_, err = s.PutIdentity(t.Context(), &pb.IdentityPutRequest{Identity: ann, IfVersion: ann.Version})
+	noError(t, err)
+	s.expect(false, "ann GetObject docs/x")
+}

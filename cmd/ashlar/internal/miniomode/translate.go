@@ -9,6 +9,7 @@ package miniomode
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"os"
@@ -70,6 +71,7 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 		return nil, err
 	}
 	s := &Start{Flags: map[string]string{"allow-public": "true", "minio-access": "true"}, seen: map[string]bool{}}
+	s.move.Variables = maps.Clone(v.unused)
 	for _, step := range []func(CommandLine, *variables) error{
 		s.findDisks, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity, s.readDefaultBuckets,
 		s.prepareMove,

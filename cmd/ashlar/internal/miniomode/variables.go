@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -146,7 +147,7 @@ func (v *variables) takeAddress(flag, name, portName string) string {
 
 func (v *variables) takeSwitch(name string, byDefault bool) bool {
 	switch value := v.take(name); {
-	case isOff(value):
+	case minio.IsOff(value):
 		return false
 	case slices.Contains([]string{"on", "true", "yes", "1", "enabled"}, strings.ToLower(value)):
 		return true
@@ -154,10 +155,6 @@ func (v *variables) takeSwitch(name string, byDefault bool) bool {
 		v.err = cmp.Or(v.err, refuse("%s must be on or off, not %s", name, protocol.Quote(value)))
 	}
 	return byDefault
-}
-
-func isOff(value string) bool {
-	return slices.Contains([]string{"off", "false", "no", "0", "disabled"}, strings.ToLower(value))
 }
 
 // unsupported gives advice on MinIO variables that Ashlar does not apply, by a pattern for the name after MINIO_.
@@ -190,7 +187,7 @@ func (s *Start) reportUnused(v *variables) error {
 		var names []string
 		pattern := regexp.MustCompile("^" + variablePrefix + "(" + u.pattern + ")")
 		for _, name := range slices.Sorted(maps.Keys(v.unused)) {
-			if pattern.MatchString(name) && !isOff(v.unused[name]) {
+			if pattern.MatchString(name) && !minio.IsOff(v.unused[name]) {
 				names = append(names, name)
 				delete(v.unused, name)
 			}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 )
@@ -32,12 +34,21 @@ func (r *run) checkFinished(ctx context.Context) error {
 // checkUnchanged refuses to serve a used store if MinIO has a history of its own. If that is unknown, it only warns: a
 // failed disk must not stop a store that has copies.
 func (r *run) checkUnchanged(ctx context.Context) error {
-	now, hasChanged, err := r.findChanges(ctx)
+	store, now, err := r.openIfStarted(ctx)
+	hasChanged := false
+	if store != nil {
+		found := minio.FindSafeguards(ctx, store, r.cfg.Variables)
+		found.List = slices.DeleteFunc(found.List, func(s minio.Safeguard) bool { return s.Setting == minio.UnknownSettings })
+		if err := r.checkSafeguards(ctx, found); err != nil {
+			return err
+		}
+		now, hasChanged, err = r.findChanges(ctx, store, now)
+	}
 	if err != nil {
 		r.log.Warn("cannot tell whether MinIO has changed its data; serving Ashlar's store, which would lack such changes", "error", err)
 		return ctx.Err()
 	}
-	if now == r.record.Seen {
+	if store == nil {
 		return nil
 	}
 	keep := choiceFor("keep", r.client.Cluster(), now.Fingerprint)
@@ -69,8 +80,8 @@ func (r *run) refuseChanged(keep string) error {
 		r.where(), strings.Join(r.disks(), " ")), choices...)
 }
 
-// findChanges reads all of MinIO's metadata only if MinIO was started.
-func (r *run) findChanges(ctx context.Context) (now sourceState, hasChanged bool, err error) {
+// openIfStarted returns no store unless MinIO was started since the last look at its folders.
+func (r *run) openIfStarted(ctx context.Context) (*miniofolder.Store, sourceState, error) {
 	type opened struct {
 		store *miniofolder.Store
 		state sourceState
@@ -79,18 +90,23 @@ func (r *run) findChanges(ctx context.Context) (now sourceState, hasChanged bool
 		store, state, err := open(ctx, r.cfg.Source)
 		return opened{store, state}, err
 	})
-	now, seen := o.state, r.record.Seen
-	if err != nil || now.LastStart == seen.LastStart {
-		return seen, false, err
+	if err != nil || o.state.LastStart == r.record.Seen.LastStart {
+		return nil, sourceState{}, err
 	}
-	if now.Fingerprint, err = r.fingerprint(ctx, o.store); err != nil || now.Fingerprint == seen.Fingerprint {
+	return o.store, o.state, nil
+}
+
+// findChanges reads all of MinIO's metadata, and adds its fingerprint to now.
+func (r *run) findChanges(ctx context.Context, store *miniofolder.Store, now sourceState) (_ sourceState, hasChanged bool, err error) {
+	seen := r.record.Seen
+	if now.Fingerprint, err = r.fingerprint(ctx, store); err != nil || now.Fingerprint == seen.Fingerprint {
 		return now, false, err
 	}
 	if now.Missing > seen.Missing {
 		return now, false, fmt.Errorf("its data differs, but %d of its drives are missing", now.Missing)
 	}
 	isEmptyExpected := r.record.Phase == "" || r.record.IsFreed
-	return now, !isEmptyExpected || !r.addsNothing(ctx, o.store), ctx.Err()
+	return now, !isEmptyExpected || !r.addsNothing(ctx, store), ctx.Err()
 }
 
 func (r *run) fingerprint(ctx context.Context, store *miniofolder.Store) (string, error) {
@@ -105,8 +121,10 @@ func (r *run) addsNothing(ctx context.Context, store *miniofolder.Store) bool {
 	if err != nil {
 		return false
 	}
-	for range listAll(ctx, store, buckets) {
-		return false
+	for o := range listAll(ctx, store, buckets) {
+		if o.Exists() {
+			return false
+		}
 	}
 	for _, name := range buckets {
 		if b, err := r.client.Bucket(ctx, name); err != nil || b.State == client.BucketAbsent {

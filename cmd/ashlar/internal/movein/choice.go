@@ -35,7 +35,7 @@ const (
 	goBack = "To go back, start MinIO again. Its files are unchanged."
 )
 
-var choicePattern = regexp.MustCompile(`^(|anyway|(skip|keep|again)-[0-9a-f]{8})$`)
+var choicePattern = regexp.MustCompile(`^(|anyway|(accept|skip|keep|again)-[0-9a-f]{8})$`)
 
 // choiceFor returns the value that chooses verb in the situation that facts describe.
 func choiceFor(verb string, facts ...any) string {

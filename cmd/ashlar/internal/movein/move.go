@@ -1,6 +1,7 @@
 package movein
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -42,9 +43,15 @@ func (r *run) move(ctx context.Context) error {
 	if now.Missing > 0 {
 		r.log.Warn("some of MinIO's drives are missing; their data is rebuilt from parity", "missing", now.Missing)
 	}
-	r.log.Warn("settings made with `mc admin config set` are not taken over: the root user has access despite root_access=off, " +
-		"and no policy plugin is asked; if you relied on either, change the root password and review the policies")
 	r.record.Seen = now
+	if isNew && r.cfg.Choice == anyway { // With a record, the next start passes the survey, and can have another choice.
+		if err := r.enter(ctx, copying); err != nil {
+			return err
+		}
+	}
+	if err := r.checkSafeguards(ctx, minio.FindSafeguards(ctx, store, r.cfg.Variables)); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
 	if r.record.Phase == copying {
 		if err := r.copyObjects(ctx); err != nil {
 			return err
@@ -155,9 +162,7 @@ func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err erro
 	m.Source.MinIO = &r.cfg.Source
 	m.Problem = func(p s3.ImportProblem) {
 		out.lacksObjects = out.lacksObjects || p.LacksData || p.Name != "" && !p.Warning
-		// The first pass has logged the same warnings. This mode sets both flags, but its gateway has not reported that yet.
-		isNeedless := m.OnlySettings || strings.Contains(p.What, "--cors-origins") || strings.Contains(p.What, "--allow-public")
-		if !p.Warning || !isNeedless {
+		if !p.Warning || !m.OnlySettings { // The first pass has logged the same warnings.
 			report(nameItem(p.Bucket, p.Name, p.VersionID), p.What, p.Warning, p.LacksData)
 		}
 	}
@@ -167,7 +172,7 @@ func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err erro
 		stop := r.showProgress(p)
 		defer stop()
 	}
-	out.Outcome, err = minio.Move{Import: m, Identities: func(result minio.Result) {
+	out.Outcome, err = minio.Move{Import: m, Variables: r.cfg.Variables, AcceptStoredPolicies: true, Identities: func(result minio.Result) {
 		for _, p := range result.Problems {
 			report(strings.TrimSpace(p.Kind+" "+p.Name), p.What, p.Warning, result.Owner == "")
 		}

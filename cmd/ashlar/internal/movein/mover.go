@@ -23,6 +23,8 @@ type Config struct {
 	// Source has all data folders. HasMinIOData means that MinIO has used one of them.
 	Source       s3.MinIOFolders
 	HasMinIOData bool
+	// Variables are MinIO's environment variables.
+	Variables map[string]string
 	// Choice is empty, or a value that a Refusal has offered.
 	Choice string
 	// Place completes the commands that are printed.

@@ -36,6 +36,8 @@ type record struct {
 	Complete string `json:"complete,omitempty"`
 	// Offered is the choice that accepts the losses of the last pass with SkipFailed. Other passes do not find them all.
 	Offered string `json:"offered,omitempty"`
+	// Accepted names the settings of MinIO's server whose loss the operator has accepted.
+	Accepted []string `json:"accepted,omitempty"`
 	// Problems counts what the move has left out.
 	Problems int `json:"problems,omitempty"`
 	// IsFreed means that MinIO's folders no longer have all that they had. Freeing is set until that deletion is finished.

@@ -42,7 +42,7 @@ func (s size) seconds() float64 {
 	return float64(s.bytes)/bytesPerSecond + float64(s.versions)/versionsPerSecond
 }
 
-// listAll yields the objects of all buckets. The rest of a bucket that cannot be listed is one object with an error.
+// listAll yields the objects of all buckets. The rest of a listing that has failed is one object with an error.
 func listAll(ctx context.Context, store *miniofolder.Store, buckets []string) iter.Seq[miniofolder.Object] {
 	return func(yield func(miniofolder.Object) bool) {
 		for _, bucket := range buckets {

@@ -93,8 +93,8 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 
 // openConsoleClient lets nobody sign in while S3 clients must wait, because the console also reads and changes objects.
 func (s *runningServer) openConsoleClient(ctx context.Context, key access.Key) (*client.Client, error) {
-	if o := s.obstacle(); o != nil {
-		return nil, protocol.Errorf(protocol.Unauthorized, "nobody can sign in yet: %s", o.Why)
+	if s.obstacle() != nil {
+		return nil, web.ErrNotReady
 	}
 	return s.machine.OpenClientWithKey(ctx, key)
 }

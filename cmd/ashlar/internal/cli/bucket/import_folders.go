@@ -49,7 +49,7 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 	if a.Environ != nil {
 		environ = a.Environ()
 	}
-	folders, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
+	folders, variables, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
 	if err != nil {
 		return app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
 	}
@@ -59,7 +59,7 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 		if len(places) > 0 {
 			return runImport(cmd.Context(), a, m, places)
 		}
-		return f.runMove(cmd.Context(), a, m)
+		return f.runMove(cmd.Context(), a, m, variables)
 	})
 }
 
@@ -75,9 +75,9 @@ func checkFolderFlags(cmd *cobra.Command, namesBuckets bool) error {
 	return nil
 }
 
-func (f *importFlags) runMove(ctx context.Context, a *app.App, m s3.Import) error {
+func (f *importFlags) runMove(ctx context.Context, a *app.App, m s3.Import, variables map[string]string) error {
 	return showImport(a, m, func(m s3.Import, outcome *app.Partial) error {
-		move := minio.Move{Import: m, AcceptWiderAccess: f.acceptWiderAccess, Identities: func(r minio.Result) {
+		move := minio.Move{Import: m, Variables: variables, AcceptWiderAccess: f.acceptWiderAccess, Identities: func(r minio.Result) {
 			*outcome = printIdentityProblems(a, r)
 			outcome.All += outcome.Failed
 			if r.Owner != "" {

@@ -35,7 +35,7 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar minio free /data\n  ashlar minio free /data{1...4} --yes",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			source, err := miniomode.ReadSecrets(listEnviron(a), "")
+			source, _, err := miniomode.ReadSecrets(listEnviron(a), "")
 			if err != nil {
 				return err
 			}

@@ -143,10 +143,13 @@ func (s *Server) open(ctx context.Context, key access.Key) (*signIn, error) {
 	return in, nil
 }
 
-// hideServers replaces all errors except Unauthorized with a generic one, so that unauthenticated users do not learn
+// ErrNotReady is what Config.OpenWithKey returns while the server must not serve anybody.
+var ErrNotReady = protocol.Errorf(protocol.Unavailable, "the server is not ready, so nobody can sign in yet. Its log shows the progress")
+
+// hideServers replaces all errors except Unauthorized and ErrNotReady with a generic one, so that unauthenticated users do not learn
 // the cluster's addresses.
 func hideServers(err error) error {
-	if protocol.KindOf(err) == protocol.Unauthorized {
+	if protocol.KindOf(err) == protocol.Unauthorized || err == ErrNotReady {
 		return err
 	}
 	return protocol.Errorf(protocol.Unavailable, "the metaservers do not respond, so the key cannot be checked. `ashlar doctor` shows why")

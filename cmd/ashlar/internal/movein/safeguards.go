@@ -1,0 +1,41 @@
+package movein
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+// checkSafeguards refuses to serve with wider access than MinIO gave, until the operator has accepted each difference.
+// That is recorded, so that the variable is free for the next choice.
+func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error {
+	var settings, losses, choices []string
+	for _, s := range found.List {
+		if !slices.Contains(r.record.Accepted, s.Setting) {
+			settings = append(settings, s.Setting)
+			losses = append(losses, s.Setting+": "+s.Loss)
+		}
+	}
+	accept := choiceFor("accept", r.client.Cluster(), settings)
+	if settings != nil && r.cfg.Choice == accept {
+		r.log.Warn("serving without these settings of MinIO", "settings", strings.Join(settings, ", "))
+		r.record.Accepted = append(r.record.Accepted, settings...)
+		if err := r.record.save(ctx, r.client); err != nil { // A store that cannot write must still serve.
+			r.log.Warn("the choice is not recorded; keep it for the next start", "error", err)
+		}
+		losses = nil
+	} else if settings != nil {
+		choices = append(choices, offer("serve without "+strings.Join(settings, ", "), accept))
+	}
+	if found.CORSOrigins != "" {
+		losses = append(losses, "api cors_allow_origin: only some origins could send requests from browsers; here all can")
+		choices = append(choices, "To keep the origins, start with the environment variable MINIO_API_CORS_ALLOW_ORIGIN="+text.SafeName(found.CORSOrigins))
+	}
+	if losses == nil {
+		return nil
+	}
+	return refuse("MinIO has settings that protect its data, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), append(choices, goBack)...)
+}
