@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -83,5 +84,8 @@ func TestImportLeavesOutUsersThatAPluginOverruled(t *testing.T) {
 	w.expect(exitPartial, "--accept-wider-access", w.importLine()...)
 	w.expectAccess(w.endpoint, map[string]int{"alice": http.StatusForbidden})
 	w.expect(0, "of-root: is inactive", w.importLine("--accept-wider-access")...)
-	w.expectAccess(w.endpoint, map[string]int{"alice": http.StatusOK, "of-root": http.StatusForbidden})
+	wait.Until(t, "the gateway forgets that alice was unknown", func() bool {
+		return w.send(w.endpoint, s3.OneKey{ID: "alice", Secret: "alice-secret"}, "GET /files").Status == http.StatusOK
+	})
+	w.expectAccess(w.endpoint, map[string]int{"of-root": http.StatusForbidden})
 }
