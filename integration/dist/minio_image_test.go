@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -126,6 +127,16 @@ func TestMinIOImage(t *testing.T) {
 			m.client.must(s.script(getGreeting))
 		})
 	}
+	m.run("a volume that MinIO has used", func(m minioMachines) {
+		drives, _ := miniotest.Unpack(m.server.t, "one-drive")
+		mustOutput(m.server.t, exec.Command("cp", "-a", drives[0]+"/.", filepath.Join("/proc", m.server.systemd, "root", "srv", "mount")))
+		s := minioSetup{command: withConsole, inside: "mc ready local", key: "alice alice-secret", options: fmt.Sprintf(
+			"-v /srv/mount:/data -e MINIO_ROOT_USER=%s -e MINIO_ROOT_PASSWORD=%s -e MINIO_KMS_SECRET_KEY=%s",
+			miniotest.RootUser, miniotest.RootPassword, miniotest.KMSKey)}
+		m.start(s)
+		m.server.expect("podman exec minio ashlar minio free /data --yes", "verified")
+		m.client.must(s.script("mc cat store/plain/text.txt >/dev/null; curl -f $url/plain/public/a"))
+	})
 	m.run("health checks", func(m minioMachines) {
 		m.start(minioSetup{options: rootVariables, command: "server /data --address :9100", port: "9100"})
 		m.server.await("podman exec minio ashlar status")
