@@ -34,7 +34,8 @@ func (s *Server) Status() *pb.BlockserverStatus {
 	response := &pb.BlockserverStatus{
 		Zone: s.cfg.Zone, HighestSeen: pbversion.To(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(),
 		MakesPieces: true, ParityFormat: parity.RawFormat, Release: release.Name(), SupportedLevel: release.FeatureLevel,
-		FreeSlots: uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
+		FreeSlots:   uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
+		MemoryBytes: uint64(s.memory.bytes.Limit()),
 	}
 	if !cluster.IsZero() {
 		response.Cluster = cluster[:]

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/protocol"
@@ -66,19 +68,28 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 		return err
 	}
 	for _, h := range refused {
-		b := pg.firstOf[h]
-		if b == nil {
+		if pg.firstOf[h] == nil {
 			return protocol.Errorf(protocol.Internal, "the metaservers refused block %s, which this request did not name", h)
 		}
-		touched := claims[h]
-		if !isQuorum(touched) || len(touched) < need.Awaited || b.pass == "" && c.fleet.NeedsPasses() { // only a node that receives the bytes issues a read token
-			if touched, err = p.storeAgain(ctx, pg, b, touched, need); err != nil {
-				return err
-			}
-		}
-		pg.replaceClaims(b, touched)
 	}
-	return nil
+	uploads, ctx := errgroup.WithContext(ctx)
+	uploads.SetLimit(c.blocksAtOnce())
+	for _, h := range refused {
+		b, touched := pg.firstOf[h], claims[h]
+		lacksPass := b.pass == "" && c.fleet.NeedsPasses() // only a node that receives the bytes issues a read token
+		if isQuorum(touched) && len(touched) >= need.Awaited && !lacksPass {
+			pg.replaceClaims(b, touched)
+			continue
+		}
+		uploads.Go(func() error {
+			stored, err := p.storeAgain(ctx, pg, b, touched, need)
+			if err == nil {
+				pg.replaceClaims(b, stored)
+			}
+			return err
+		})
+	}
+	return uploads.Wait()
 }
 
 // selectUnclaimed returns the rejected blocks that need new write acknowledgements, and how many copies each needs.
@@ -166,7 +177,9 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 	}
 	c.buffers.Put(buf)
 	if b.stripe != nil {
+		p.decoding.Lock()
 		plain, err := c.decodeBlock(ctx, b, p.compressionLevel(ctx))
+		p.decoding.Unlock()
 		if err == nil {
 			return plain, nil
 		}

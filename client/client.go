@@ -26,8 +26,7 @@ const (
 	// DefaultMemoryBudget bounds the bytes of blocks in flight. Puts and read-ahead each get this much. Every open
 	// Reader may hold two more blocks.
 	DefaultMemoryBudget = 32 << 20
-	// MaxBlocksInFlight bounds the number of blocks that all puts of a client upload at
-	// once, however small they are.
+	// MaxBlocksInFlight is how many blocks fill Config.MemoryBudget, however small they are.
 	MaxBlocksInFlight = 64
 	// DefaultReadAhead is how many blocks a Reader fetches ahead of its caller, at first.
 	DefaultReadAhead = 6
@@ -68,7 +67,12 @@ type Config struct {
 	// read-ahead of all Readers; 0 means DefaultMemoryBudget. One block is always
 	// allowed, however large, and every open Reader may hold two more. Puts into buckets with
 	// Bucket.CodeWrites may together use eight times as much again, for their stripes.
+	// Small blocks have an eighth in addition, so that they need not wait for large ones.
 	MemoryBudget int64
+	// MaxMemoryBudget lets the budget for puts grow from MemoryBudget up to this many bytes, so that all disks have work:
+	// to 16 MiB for each disk of the cluster and 4 MiB for each core, as far as the link carries that. The budget for
+	// read-ahead grows to half as much. Both follow the cluster while the client is open. 0 means that they do not grow.
+	MaxMemoryBudget int64
 	// CacheSize bounds the memory for blocks that Readers have asked for more than once, in bytes, so that they
 	// need not be fetched again. 0 means none. Every Get still asks the metaservers for the object.
 	CacheSize int64
@@ -137,6 +141,7 @@ type Client struct {
 	putBudget    *cut.Budget
 	getBudget    *readBudget
 	stripeMemory *stripeMemory
+	budgets      currentBudgets
 	// hasOwnReadAhead: the caller has set cfg.ReadAhead, so the read-ahead does not adapt.
 	hasOwnReadAhead bool
 
@@ -218,9 +223,10 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
-		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, StragglerBytes: cfg.MemoryBudget / 2,
+		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,
 		ExchangeTimeout: cfg.ExchangeTimeout, Zone: cfg.Zone, Logger: cfg.Logger, Trust: source, Direct: cfg.Direct, Cluster: wire.Cluster,
 	})
+	c.fleet.NoteNodes(status.GetNodes())
 	c.fleet.NoteDefaultBlockSize(status.GetDefaultBlockSize())
 	c.cache = blocks.NewCache(c.fleet, cfg.CacheSize)
 	known := c.Metaservers()

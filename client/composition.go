@@ -22,6 +22,8 @@ type composition struct {
 
 	put    *put
 	upload *upload
+	// fail ends the composition when a block cannot be stored.
+	fail context.CancelCauseFunc
 	// page is the batch of blocks not yet appended to the staged upload. loose buffers the bytes that follow them and
 	// are not yet stored as a block.
 	page  *page
@@ -49,13 +51,14 @@ func (c *Client) compose(ctx context.Context, bucket, name string, sources []Sou
 	m.put = c.newPut(bucket, name, m.options, &source{})
 	defer m.put.uploaded()
 	m.upload, m.page = &upload{put: m.put}, newPage()
-	ctx, cancel := context.WithCancel(ctx)
+	running, fail := context.WithCancelCause(ctx)
+	m.fail = fail
 	defer func() {
-		cancel()
+		fail(nil)
 		m.upload.reporter.Wait()
 	}()
-	m.put.source.at = sourceBytes{ctx, &m}
-	obj, err := m.run(ctx, sources)
+	m.put.source.at = sourceBytes{running, &m}
+	obj, err := m.run(running, sources)
 	if m.options.stats != nil {
 		*m.options.stats = m.put.counters.snapshot()
 	}
@@ -83,8 +86,7 @@ func (m *composition) run(ctx context.Context, sources []Source) (Object, error)
 		err = m.addLoose(ctx, m.options.trailer)
 	}
 	if err != nil {
-		m.upload.abortUpload(ctx)
-		return Object{}, err
+		return Object{}, m.abort(ctx, err)
 	}
 	if m.own != nil && m.put.request.Precondition == nil {
 		// The target is also a source, so require its version to be unchanged. Otherwise this commit could overwrite a
@@ -97,12 +99,32 @@ func (m *composition) run(ctx context.Context, sources []Source) (Object, error)
 	if len(m.page.blocks) == 0 && m.upload.id == nil && len(m.loose) <= m.put.client.maxInline {
 		return m.put.putInline(ctx, m.loose)
 	}
-	if err := m.storeLoose(ctx, 1); err != nil {
-		m.upload.abortUpload(ctx)
-		return Object{}, err
+	err = m.storeLoose(ctx, 1)
+	if err == nil {
+		err = m.awaitBlocks()
+	}
+	if err != nil {
+		return Object{}, m.abort(ctx, err)
 	}
 	m.put.request.Size = uint64(m.size)
 	return m.upload.commitLastPage(ctx, m.page)
+}
+
+// awaitBlocks waits until the new blocks in the current batch of the block list are stored.
+func (m *composition) awaitBlocks() error {
+	m.page.transfers.Wait()
+	return m.page.firstError()
+}
+
+// abort ends the uploads of blocks and the staged upload. It returns the first failure, which may have caused err.
+func (m *composition) abort(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); cause != nil && protocol.KindOf(err) == protocol.Canceled {
+		err = withCanceledKind(cause)
+	}
+	m.fail(err)
+	m.page.transfers.Wait()
+	m.upload.abortUpload(ctx)
+	return err
 }
 
 // explain turns an error into Changed if the reason for it is that a source has changed.
@@ -404,7 +426,7 @@ func (m *composition) addLoose(ctx context.Context, b []byte) error {
 	return m.storeLoose(ctx, m.put.client.cfg.BlockSize)
 }
 
-// storeLoose stores the buffered bytes (m.loose) as blocks, until fewer than least bytes remain.
+// storeLoose begins to store the buffered bytes (m.loose) as blocks, until fewer than least bytes remain.
 func (m *composition) storeLoose(ctx context.Context, least int) error {
 	c := m.put.client
 	for len(m.loose) >= least {
@@ -418,11 +440,8 @@ func (m *composition) storeLoose(ctx context.Context, least int) error {
 		}
 		pc := &cut.Piece{Offset: m.size, Plain: c.buffers.Get(n), Cost: cost}
 		copy(pc.Plain, m.loose)
-		b := m.page.addBlock(pc)
 		m.page.mixed = true
-		if m.put.storeBlock(ctx, m.page, b, pc, false); b.err != nil {
-			return b.err
-		}
+		m.put.startBlock(ctx, m.fail, m.page, pc)
 		m.size += int64(n)
 		m.loose = append(m.loose[:0], m.loose[n:]...)
 	}
@@ -434,6 +453,9 @@ func (m *composition) storeLoose(ctx context.Context, least int) error {
 func (m *composition) makeRoom(ctx context.Context) error {
 	if len(m.page.blocks) < protocol.MaxBlocksPerPage {
 		return nil
+	}
+	if err := m.awaitBlocks(); err != nil {
+		return err
 	}
 	err := m.upload.appendPage(ctx, m.page)
 	m.page = newPage()

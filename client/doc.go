@@ -7,8 +7,9 @@
 // [Client.Put] cuts a stream into blocks, then hashes and compresses them. It asks the metaservers which blocks the
 // cluster already has, and uploads only the others. It sends each block to several blockservers at once: as many as the
 // bucket wants copies ([Client.SetBucket]). When a quorum has acknowledged every block, Put commits the name. These
-// steps overlap, and Config.MemoryBudget limits their memory. In a bucket with Bucket.CodeWrites, gateways and
-// operators send most blocks once, with parity, and the commit carries their stripes.
+// steps overlap, and Config.MemoryBudget limits their memory; with Config.MaxMemoryBudget, the limit follows the
+// cluster's disks. In a bucket with Bucket.CodeWrites, gateways and operators send most blocks once, with parity, and
+// the commit carries their stripes.
 //
 // [Client.Get] returns a [Reader] that reads ahead. It reads each block from the best copy, sends a hedged request when
 // the first is slow, and tries the next copy after any failure.

@@ -9,9 +9,6 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxPulling bounds the blocks of one Pull that are in flight.
-const maxPulling = 32
-
 // Pull copies a whole object from another cluster, reading it through the client named from. It fetches only the blocks
 // that this cluster lacks, and reuses those left by an interrupted Pull. The new object has the same blocks, digest,
 // content type and metadata. Pull takes WithProgress, WithStats and WithThrottle.
@@ -167,7 +164,7 @@ func (p *pull) storePages(ctx context.Context, cancel context.CancelCauseFunc, u
 
 // storePage stores the blocks of one batch of the source's block list. The first error cancels ctx.
 func (p *pull) storePage(ctx context.Context, cancel context.CancelCauseFunc, extents []extent) *page {
-	pg, slots := p.newCodedPage(cancel), make(chan struct{}, maxPulling)
+	pg, slots := p.newCodedPage(cancel), make(chan struct{}, p.client.blocksAtOnce())
 	for _, e := range extents {
 		b := &block{offset: e.offset, size: e.ref.Size}
 		if pg.blocks = append(pg.blocks, b); !pg.setHash(b, e.ref.Hash) {

@@ -124,6 +124,8 @@ type put struct {
 	// level caches the zstd level that compressionLevel has chosen for this put.
 	level       blockzstd.Level
 	chooseLevel sync.Once
+	// decoding is held while a block is computed from its stripe, whose shards are not charged to the memory budget.
+	decoding sync.Mutex
 
 	mu   sync.Mutex
 	done int64

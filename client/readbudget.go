@@ -16,10 +16,8 @@ const slowness = DefaultReadAhead + 2
 //
 // Lock order: a Reader holds its own mu when it calls the budget, so the budget locks other Readers only with TryLock.
 type readBudget struct {
-	limit int64
-
-	mu   sync.Mutex
-	used int64
+	mu          sync.Mutex
+	limit, used int64
 	// taken counts the bytes that all callers have consumed.
 	taken int64
 	// holders lists the readShare of each Reader that holds read-ahead memory, longest idle first.
@@ -41,6 +39,12 @@ type readShare struct {
 }
 
 func newReadBudget(limit int64) *readBudget { return &readBudget{limit: limit} }
+
+func (b *readBudget) setLimit(limit int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.limit = limit
+}
 
 // newShare returns the read-ahead memory account for r, with nothing reserved yet.
 func (b *readBudget) newShare(r *Reader) readShare {

@@ -75,6 +75,7 @@ func (p *put) sendBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, 
 		}
 		p.counters.addCoding(why, len(encodedBlock.Body))
 	}
+	c.compactBlock(encodedBlock, pc)
 	b.err = p.storeCopies(ctx, pg, m, version, need)
 }
 
@@ -117,15 +118,27 @@ func (c *Client) compressPiece(h protocol.Hash, pc *cut.Piece, level blockzstd.L
 	body := c.codec.EncodeAt(c.buffers.Get(blocks.MaxEncoded(size))[:0], pc.Plain, level)
 	c.buffers.Put(pc.Plain)
 	pc.Plain = nil
-	c.putBudget.Shrink(pc, len(body))
 	encodedBlock := &blocks.EncodedBlock{Hash: h, Plain: size, Body: body, PageHashes: pc.PageHashes}
 	encodedBlock.Free = func() {
 		if !encodedBlock.IsLent() {
-			c.buffers.Put(body)
+			c.buffers.Put(encodedBlock.Body)
 		}
 		c.putBudget.Release(pc.Cost)
 	}
 	return encodedBlock
+}
+
+// compactBlock moves a block that has shrunk by half into a smaller buffer, and returns the difference to the memory
+// budget. Nothing else may use the block yet.
+func (c *Client) compactBlock(b *blocks.EncodedBlock, pc *cut.Piece) {
+	if 2*c.putBudget.CostOf(len(b.Body)) > pc.Cost {
+		return
+	}
+	body := c.buffers.Get(len(b.Body))
+	copy(body, b.Body)
+	c.buffers.Put(b.Body)
+	b.Body = body
+	c.putBudget.Shrink(pc, cap(body))
 }
 
 // releasePiece returns pc's buffer to the pool and releases its share of the memory budget.

@@ -22,17 +22,28 @@ func WithStripeMemory(take func(bytes int64) (giveBack func())) Option {
 // need that budget.
 type stripeMemory struct {
 	own *semaphore.Weighted
-	// maxSending is how many bytes may be in flight before new stripes wait.
-	maxSending int64
 
-	mu      sync.Mutex
-	sending int64
-	// sent is closed and replaced whenever the number of bytes in flight decreases, to wake waiters.
+	mu sync.Mutex
+	// maxSending is how many bytes may be in flight before new stripes wait.
+	sending, maxSending int64
+	// sent is closed and replaced to wake waiters.
 	sent chan struct{}
 }
 
 func newStripeMemory(budget int64) *stripeMemory {
 	return &stripeMemory{own: semaphore.NewWeighted(stripeBudgets * budget), maxSending: budget, sent: make(chan struct{})}
+}
+
+func (m *stripeMemory) setMaxSending(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.maxSending = bytes
+	m.wakeWaiters()
+}
+
+func (m *stripeMemory) wakeWaiters() {
+	close(m.sent)
+	m.sent = make(chan struct{})
 }
 
 func (m *stripeMemory) takeOwn(bytes int64) (giveBack func()) {
@@ -50,9 +61,9 @@ func (m *stripeMemory) reserve(ctx context.Context, bytes int64, take func(int64
 	}
 	for {
 		m.mu.Lock()
-		sending, sent := m.sending, m.sent
+		sending, maxSending, sent := m.sending, m.maxSending, m.sent
 		m.mu.Unlock()
-		if sending < m.maxSending {
+		if sending < maxSending {
 			if giveBack = take(bytes); giveBack != nil || sending == 0 {
 				return giveBack
 			}
@@ -74,7 +85,6 @@ func (m *stripeMemory) beginSending(bytes int64) (end func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.sending -= bytes
-		close(m.sent)
-		m.sent = make(chan struct{})
+		m.wakeWaiters()
 	}
 }

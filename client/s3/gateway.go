@@ -44,7 +44,8 @@ type Config struct {
 	Region string
 	// MaxMemory bounds the memory of the requests in progress, in bytes. One client, which is an access key at an
 	// address, may use seven eighths of it. More requests wait for some seconds, and then get the error SlowDown. The
-	// limit excludes the cache and the memory budgets of Client.
+	// limit excludes the cache and the MemoryBudget of Client, but includes what that budget grows by. An eighth of it is
+	// a good MaxMemoryBudget.
 	MaxMemory int64
 	// MaxRequests bounds the number of requests in progress, with the same per-client share as MaxMemory, but excess
 	// requests are refused without waiting. 0 means that only MaxMemory applies.

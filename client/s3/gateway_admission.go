@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// DefaultMaxMemory is enough for 6144 downloads at once, or 307 large uploads with 4 MiB blocks.
+	// DefaultMaxMemory is enough for 6144 downloads at once, or 307 large uploads with 4 MiB blocks, unless the client's
+	// memory budget has grown.
 	DefaultMaxMemory = 2 << 30
 	// MinMemory is the least value of Config.MaxMemory.
 	MinMemory = 32 << 20
@@ -50,6 +51,7 @@ type admission struct {
 	// requests is nil without Config.MaxRequests.
 	requests *rpc.Share
 	queue    *memoryQueue
+	growth   growth
 }
 
 func newAdmission(cfg Config) *admission {
@@ -60,16 +62,17 @@ func newAdmission(cfg Config) *admission {
 		blocks:    client.NewReadMemory(eighth),
 		queue:     newMemoryQueue(cfg.MaxMemory),
 	}
+	a.growth.measure = cfg.Client.MemoryGrowth
 	if cfg.MaxRequests > 0 {
 		a.requests = rpc.NewShareWith("requests in progress", int64(cfg.MaxRequests), fairness)
 	}
 	return a
 }
 
-// MemoryUsed returns how much of Config.MaxMemory is taken, in bytes.
+// MemoryUsed returns how much of Config.MaxMemory the requests in progress have taken, in bytes.
 func (g *Gateway) MemoryUsed() int64 {
 	a := g.admission
-	return (a.transfers.Used()+a.others.Used())<<10 + a.blocks.Used()
+	return (a.transfers.Used()-a.growth.reserved.Load()+a.others.Used())<<10 + a.blocks.Used()
 }
 
 // The indexes of request.charges.
@@ -172,7 +175,8 @@ func (a *admission) giveBack(c charge) {
 // download blocks.
 func (a *admission) noteChange(c charge) {
 	if c.share == a.transfers {
-		a.blocks.SetSpare((a.transfers.Limit() - a.transfers.Used()) << 10)
+		readAhead := a.reserveGrowth()
+		a.blocks.SetSpare((a.transfers.Limit()-a.transfers.Used())<<10 - readAhead)
 	}
 }
 

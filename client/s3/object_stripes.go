@@ -11,7 +11,8 @@ func (q *request) stripeMemory() client.Option {
 	a, sender := q.gateway.admission, q.charges[memoryCharge].sender
 	return client.WithStripeMemory(func(bytes int64) func() {
 		c := charge{a.transfers, bytes>>10 + 1, sender}
-		if c.share.Used()+c.amount > c.share.Limit()/4*stripeQuarters || c.share.Take(c.sender, c.amount) != nil {
+		grown := a.growth.reserved.Load()
+		if c.share.Used()-grown+c.amount > (c.share.Limit()-grown)/4*stripeQuarters || c.share.Take(c.sender, c.amount) != nil {
 			return nil
 		}
 		a.noteChange(c)

@@ -77,6 +77,8 @@ type Sighting struct {
 	SealsClaims bool
 	// LacksPieces is set if the node has responded, and its release does not support erasure coding operations.
 	LacksPieces bool
+	// memory is the node's limit for blocks in flight, in bytes.
+	memory uint64
 	// ParityFormat is the highest parity format that the node has reported, or 0.
 	ParityFormat uint32
 	// Release is the software release that the node reports.
@@ -106,7 +108,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces, s.ParityFormat, s.Release = !st.GetMakesPieces(), st.GetParityFormat(), st.GetRelease()
-	s.supportedLevel = st.GetSupportedLevel()
+	s.supportedLevel, s.memory = st.GetSupportedLevel(), st.GetMemoryBytes()
 	s.FailedDisks = nil
 	s.updateEncryption(st)
 	for _, d := range st.GetDisks() {
@@ -143,6 +145,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	n.Slow, n.WhySlow = s.avoided, s.whySlow
 	if s.Known {
 		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, !s.LacksPieces
+		n.MemoryBytes = s.memory
 		s.describeEncryption(n)
 		s.inventory.describe(n)
 	}

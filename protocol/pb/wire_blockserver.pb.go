@@ -1187,6 +1187,8 @@ type BlockserverStatus struct {
 	Disks       []*DiskStatus          `protobuf:"bytes,6,rep,name=disks,proto3" json:"disks,omitempty"`
 	HighestSeen *Version               `protobuf:"bytes,7,opt,name=highest_seen,json=highestSeen,proto3" json:"highest_seen,omitempty"`
 	FreeSlots   uint32                 `protobuf:"varint,8,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
+	// Its limit for blocks in flight. Releases before 0.6 send 0.
+	MemoryBytes uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// Its claims have seals.
 	SealsClaims bool `protobuf:"varint,9,opt,name=seals_claims,json=sealsClaims,proto3" json:"seals_claims,omitempty"`
 	// As in RegisterRequest.
@@ -1292,6 +1294,13 @@ func (x *BlockserverStatus) GetHighestSeen() *Version {
 func (x *BlockserverStatus) GetFreeSlots() uint32 {
 	if x != nil {
 		return x.FreeSlots
+	}
+	return 0
+}
+
+func (x *BlockserverStatus) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
 	}
 	return 0
 }
@@ -1889,7 +1898,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xfe\x04\n" +
+	"\x10ForgetDiskAnswer\"\xa2\x05\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -1901,7 +1910,8 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x05disks\x18\x06 \x03(\v2\x15.ashlar.v1.DiskStatusR\x05disks\x125\n" +
 	"\fhighest_seen\x18\a \x01(\v2\x12.ashlar.v1.VersionR\vhighestSeen\x12\x1d\n" +
 	"\n" +
-	"free_slots\x18\b \x01(\rR\tfreeSlots\x12!\n" +
+	"free_slots\x18\b \x01(\rR\tfreeSlots\x12\"\n" +
+	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytes\x12!\n" +
 	"\fseals_claims\x18\t \x01(\bR\vsealsClaims\x121\n" +
 	"\n" +
 	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12!\n" +

@@ -918,6 +918,13 @@ func (m *BlockserverStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
+	if m.MemoryBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MemoryBytes))
+		i--
+		dAtA[i] = 0x2f
+		i--
+		dAtA[i] = 0xd0
+	}
 	if m.ParityFormat != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ParityFormat))
 		i--
@@ -1846,6 +1853,9 @@ func (m *BlockserverStatus) SizeVT() (n int) {
 	}
 	if m.ParityFormat != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ParityFormat))
+	}
+	if m.MemoryBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MemoryBytes))
 	}
 	if m.SupportedLevel != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.SupportedLevel))
@@ -4790,6 +4800,25 @@ func (m *BlockserverStatus) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ParityFormat |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 762:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MemoryBytes", wireType)
+			}
+			m.MemoryBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MemoryBytes |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -182,7 +182,11 @@ type BlockNode struct {
 	// The zone that the node has registered with, if that was refused (RegisterAnswer).
 	RefusedZone *string `protobuf:"bytes,260,opt,name=refused_zone,json=refusedZone,proto3,oneof" json:"refused_zone,omitempty"`
 	// The recovery key is observed by the answering leader.
-	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// How many data folders it has registered, and its limit for blocks in flight; 0 if unknown. Clients size their
+	// windows by them.
+	Disks         uint32 `protobuf:"varint,761,opt,name=disks,proto3" json:"disks,omitempty"`
+	MemoryBytes   uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -383,6 +387,20 @@ func (x *BlockNode) GetEncryption() *FolderEncryption {
 		return x.Encryption
 	}
 	return nil
+}
+
+func (x *BlockNode) GetDisks() uint32 {
+	if x != nil {
+		return x.Disks
+	}
+	return 0
+}
+
+func (x *BlockNode) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
 }
 
 // FolderEncryption describes a data folder, or all those of a node. If it is absent, they are plain.
@@ -1797,7 +1815,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"\x0fwire_node.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"\xc7\x06\n" +
+	"wire.proto\"\x82\a\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1828,7 +1846,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\frefused_zone\x18\x84\x02 \x01(\tH\x00R\vrefusedZone\x88\x01\x01\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryptionB\x0f\n" +
+	"encryption\x12\x15\n" +
+	"\x05disks\x18\xf9\x05 \x01(\rR\x05disks\x12\"\n" +
+	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytesB\x0f\n" +
 	"\r_refused_zone\"\xaf\x01\n" +
 	"\x10FolderEncryption\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\x05state\x12!\n" +

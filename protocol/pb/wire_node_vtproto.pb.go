@@ -48,6 +48,20 @@ func (m *BlockNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MemoryBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MemoryBytes))
+		i--
+		dAtA[i] = 0x2f
+		i--
+		dAtA[i] = 0xd0
+	}
+	if m.Disks != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Disks))
+		i--
+		dAtA[i] = 0x2f
+		i--
+		dAtA[i] = 0xc8
+	}
 	if len(m.WhySlow) > 0 {
 		i -= len(m.WhySlow)
 		copy(dAtA[i:], m.WhySlow)
@@ -1564,6 +1578,12 @@ func (m *BlockNode) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Disks != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Disks))
+	}
+	if m.MemoryBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MemoryBytes))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2654,6 +2674,44 @@ func (m *BlockNode) UnmarshalVT(dAtA []byte) error {
 			}
 			m.WhySlow = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 761:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Disks", wireType)
+			}
+			m.Disks = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Disks |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 762:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MemoryBytes", wireType)
+			}
+			m.MemoryBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MemoryBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

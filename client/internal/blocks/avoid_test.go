@@ -156,14 +156,11 @@ func TestSilentNodesAreNotAwaited(t *testing.T) {
 				}
 			}
 			if inLine {
+				p.Body = make([]byte, smallUpload) // A small block would pass.
 				up := w.fleet.up
 				up.acquire(t.Context(), firstUp)
 				ended.Go(run)
-				wait.Until(t, "the put stands in line", func() bool {
-					up.mu.Lock()
-					defer up.mu.Unlock()
-					return len(up.waiting) == 1
-				})
+				synctest.Wait()
 				w.silence()
 				if _, err := w.fleet.fetchLayout(t.Context()); err != nil {
 					t.Fatal(err)

@@ -31,6 +31,8 @@
 //   - One link. The bytes in flight in each direction are limited to what the link can carry.
 //     The limit follows from how long transfers take. On a slow link, few transfers run at
 //     once, and each of them finishes.
+//   - Short queues. A disk gets a limited number of bytes at once, and fewer while its node is busy. Further uploads
+//     wait in the client (nodewindow.go).
 //   - Needs are hints. A client's view of a bucket's settings may be stale. The metaservers check the number of copies
 //     at the commit; after a refusal the client asks for the settings again.
 //   - Fail fast only on what is known. Store gives up before its retry deadline only if the cluster has fully started

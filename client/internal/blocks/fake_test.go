@@ -108,7 +108,8 @@ func newWorld(t *testing.T, count int) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.fleet = NewFleet(Config{Doer: transport, Meta: group, Codec: codec, Buffers: &Buffers{}, StragglerBytes: 1 << 20})
+	w.fleet = NewFleet(Config{Doer: transport, Meta: group, Codec: codec, Buffers: &Buffers{}, DiskBytes: 32 << 20})
+	w.fleet.SetStragglerBytes(1 << 20)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

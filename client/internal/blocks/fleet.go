@@ -37,15 +37,16 @@ type Doer interface {
 	Do(ctx context.Context, addr, path string, req *fasthttp.Request, resp *fasthttp.Response) error
 }
 
-// Config describes a Fleet. Doer, Meta, Codec and Buffers are required.
+// Config describes a Fleet. Doer, Meta, Codec, Buffers and DiskBytes are required.
 type Config struct {
 	Doer    Doer
 	Meta    *meta.Group
 	Codec   *Codec
 	Buffers *Buffers
-	// StragglerBytes limits the compressed bytes of uploads that continue in the
-	// background after a quorum has acknowledged their block.
-	StragglerBytes int64
+	// DiskBytes limits the compressed bytes of the uploads in flight to one disk.
+	DiskBytes int64
+	// CapacityChanged is called, from any goroutine, when the result of Fleet.Capacity may have changed.
+	CapacityChanged func()
 	// ExchangeTimeout bounds how long a request may make no progress; 0 means
 	// DefaultExchangeTimeout.
 	ExchangeTimeout time.Duration
@@ -70,6 +71,8 @@ type Fleet struct {
 	pace    pace
 	// up and down limit the bytes in flight to and from the nodes.
 	up, down *flow
+	windows  nodeWindows
+	disks    atomic.Int64
 	asks     queries[Prepared]
 	touches  queries[[]protocol.Claim]
 	needs    needs
@@ -94,13 +97,17 @@ func NewFleet(cfg Config) *Fleet {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.CapacityChanged == nil {
+		cfg.CapacityChanged = func() {}
+	}
 	f := &Fleet{cfg: cfg, meta: cfg.Meta, roster: newRoster(), local: localHosts()}
 	f.ctx, f.stop = context.WithCancel(context.Background())
-	f.up = &flow{exchange: cfg.ExchangeTimeout, limit: firstUp}
-	f.down = &flow{exchange: cfg.ExchangeTimeout, limit: firstDown}
+	f.up = newFlow(cfg.ExchangeTimeout, firstUp, smallUpload)
+	f.up.changed = cfg.CapacityChanged
+	f.down = newFlow(cfg.ExchangeTimeout, firstDown, smallBlock)
+	f.windows.of = map[protocol.NodeID]*nodeWindow{}
 	f.layouts.asking = make(chan struct{}, 1)
 	f.asks.maxWait = liveQueryWait
-	f.stragglers.limit = cfg.StragglerBytes
 	f.notifier = newNotifier(f.meta, cfg.Logger)
 	f.work.Go(func() { f.notifier.run(f.ctx) })
 	return f

@@ -2,9 +2,10 @@ package blocks
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
+
+	"github.com/ashlar/ashlar/client/internal/inflight"
 )
 
 const (
@@ -22,6 +23,10 @@ const (
 	// a transfer raises the limit on bytes in flight a little if it took at most 1/steadyShare of the request timeout.
 	largeTransfer = 4 << 20
 	steadyShare   = 3
+	// smallBlock is the size of the largest block that may pass waiting larger ones, and smallUpload that of its three
+	// copies.
+	smallBlock  = 512 << 10
+	smallUpload = 3 * smallBlock
 )
 
 // flow limits the bytes in flight in one direction to what the link can carry. All
@@ -30,67 +35,48 @@ const (
 type flow struct {
 	// exchange is the request timeout, without the time for the bytes themselves.
 	exchange time.Duration
+	gate     *inflight.Gate
+	// changed is called after the limit has changed.
+	changed func()
 
-	mu          sync.Mutex
-	limit, held int
+	mu sync.Mutex
 	// halved is when the limit was last halved. Slow transfers that began earlier ran
 	// under the old limit, so they do not halve it again.
-	halved  time.Time
-	waiting []*waiter
+	halved time.Time
 }
 
-// waiter is a transfer that waits until the bytes in flight drop below the limit.
-type waiter struct {
-	size     int
-	admitted chan struct{}
+func newFlow(exchange time.Duration, limit, small int64) *flow {
+	return &flow{exchange: exchange, gate: inflight.New(inflight.Config{Limit: limit, Small: small, Soft: true}), changed: func() {}}
 }
 
-// acquire waits, in order, until the bytes in flight are below the limit, and adds size.
+// acquire waits until the bytes in flight are below the limit, and adds size.
 // It returns false if ctx was done first; after true, the caller must call release.
-func (w *flow) acquire(ctx context.Context, size int) bool {
-	e := &waiter{size, make(chan struct{})}
-	w.mu.Lock()
-	w.waiting = append(w.waiting, e)
-	w.admit()
-	w.mu.Unlock()
-	select {
-	case <-e.admitted:
-		return true
-	case <-ctx.Done():
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if i := slices.Index(w.waiting, e); i >= 0 {
-		w.waiting = slices.Delete(w.waiting, i, i+1)
-		return false
-	}
-	return true
-}
-
-// admit starts the waiting transfers that fit. w.mu must be held.
-func (w *flow) admit() {
-	for len(w.waiting) > 0 && w.held < w.limit {
-		w.held += w.waiting[0].size
-		close(w.waiting[0].admitted)
-		w.waiting = slices.Delete(w.waiting, 0, 1)
-	}
-}
+func (w *flow) acquire(ctx context.Context, size int) bool { return w.gate.Acquire(ctx, int64(size)) }
 
 // release ends a transfer of size bytes that began at begun. moved reports whether the
 // bytes arrived.
 func (w *flow) release(size int, begun time.Time, moved bool) {
+	if w.adapt(int64(size), begun, moved) {
+		w.changed()
+	}
+}
+
+func (w *flow) adapt(size int64, begun time.Time, moved bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	took := time.Since(begun)
+	defer w.gate.Release(size)
+	took, limit, held := time.Since(begun), w.gate.Limit(), w.gate.Held()
 	switch {
 	case took > w.exchange/slowShare && begun.After(w.halved):
-		w.limit, w.halved = max(min(w.limit, w.held)/2, leastFlow), time.Now()
-	case moved && took <= w.exchange/quickShare && w.held >= w.limit/2:
+		limit, w.halved = max(min(limit, held)/2, leastFlow), time.Now()
+	case moved && took <= w.exchange/quickShare && held >= limit/2:
 		// Raise the limit only if it was nearly reached.
-		w.limit += 2 * size
-	case moved && size >= largeTransfer && took <= w.exchange/steadyShare && w.held >= w.limit:
-		w.limit += size / 2
+		limit += 2 * size
+	case moved && size >= largeTransfer && took <= w.exchange/steadyShare && held >= limit:
+		limit += size / 2
+	default:
+		return false
 	}
-	w.held -= size
-	w.admit()
+	w.gate.SetLimit(limit)
+	return true
 }

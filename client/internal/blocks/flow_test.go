@@ -71,27 +71,27 @@ func TestSlowLink(t *testing.T) {
 // TestFlow: transfers above the limit wait in order, quick transfers raise the limit, and
 // several slow ones at the same time halve it only once.
 func TestFlow(t *testing.T) {
-	w := &flow{exchange: time.Minute, limit: 3 << 20}
+	w := newFlow(time.Minute, 3<<20, 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	for range 3 {
 		w.acquire(ctx, 1<<20)
 	}
 	cancel()
-	if w.acquire(ctx, 1) || len(w.waiting) > 0 {
-		t.Fatal("one too many got in, or is still in line")
+	if w.acquire(ctx, 1) {
+		t.Fatal("one too many got in")
 	}
 	entered := make(chan bool)
 	go func() { entered <- w.acquire(t.Context(), 1<<20) }()
 	w.release(1<<20, time.Now(), true)
-	if !<-entered || w.limit != 5<<20 || w.held != 3<<20 {
-		t.Fatalf("after a quick one: limit %d, held %d", w.limit, w.held)
+	if !<-entered || w.gate.Limit() != 5<<20 || w.gate.Held() != 3<<20 {
+		t.Fatalf("after a quick one: limit %d, held %d", w.gate.Limit(), w.gate.Held())
 	}
 	long := time.Now().Add(-time.Hour)
 	for range 3 {
 		w.release(1<<20, long, false)
 	}
-	if w.limit != 3<<19 || w.held != 0 {
-		t.Fatalf("after three slow ones: limit %d, held %d", w.limit, w.held)
+	if w.gate.Limit() != 3<<19 || w.gate.Held() != 0 {
+		t.Fatalf("after three slow ones: limit %d, held %d", w.gate.Limit(), w.gate.Held())
 	}
 }
 
@@ -99,7 +99,7 @@ func TestFlow(t *testing.T) {
 func TestFlowOfLargeBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count, size, each = 40, protocol.NewClusterBlockSize, 2 * time.Second
-		w, start := &flow{exchange: DefaultExchangeTimeout, limit: firstDown}, time.Now()
+		w, start := newFlow(DefaultExchangeTimeout, firstDown, smallBlock), time.Now()
 		var all sync.WaitGroup
 		for range count {
 			all.Go(func() {

@@ -156,11 +156,15 @@ func (r *roster) isOvertaken(n protocol.NodeID) bool {
 }
 
 // hangs reports whether n has recently left a request unanswered.
-func (r *roster) hangs(n protocol.NodeID) bool {
+func (r *roster) hangs(n protocol.NodeID) bool { return time.Now().Before(r.hungUntil(n)) }
+
+func (r *roster) hungUntil(n protocol.NodeID) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h := r.nodes[n]
-	return h != nil && time.Now().Before(h.hungUntil)
+	if h := r.nodes[n]; h != nil {
+		return h.hungUntil
+	}
+	return time.Time{}
 }
 
 // expectedTime estimates how long n takes: its latency times the number of its open

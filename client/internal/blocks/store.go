@@ -380,9 +380,9 @@ type putRequest struct {
 	shard         parity.ShardKind
 }
 
-// putBlock sends one PUT and checks that the acknowledgement names this block and this
+// sendPut sends one PUT and checks that the acknowledgement names this block and this
 // node.
-func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *EncodedBlock, q putRequest) (protocol.Claim, error) {
+func (f *Fleet) sendPut(ctx context.Context, l *layout, n protocol.NodeID, p *EncodedBlock, q putRequest) (protocol.Claim, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	req.Header.SetMethod(fasthttp.MethodPut)
 	req.Header.Set(protocol.HeaderVersion, q.version.String())

@@ -20,6 +20,14 @@ type stragglers struct {
 	closed bool
 }
 
+// SetStragglerBytes limits the compressed bytes of uploads that continue in the background after a quorum has
+// acknowledged their block.
+func (f *Fleet) SetStragglerBytes(limit int64) {
+	f.stragglers.mu.Lock()
+	defer f.stragglers.mu.Unlock()
+	f.stragglers.limit = limit
+}
+
 // tryAdd registers a background upload of n bytes unless that would exceed the byte limit. Large uploads must leave an
 // eighth of the limit free, so that they cannot force small puts to wait for a slow node.
 func (s *stragglers) tryAdd(n int64) bool {

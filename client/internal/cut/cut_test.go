@@ -190,7 +190,7 @@ func TestFileCutShorter(t *testing.T) {
 
 func TestBudget(t *testing.T) {
 	b := NewBudget(1000, 4)
-	for _, tc := range []struct{ n, cost int64 }{{0, 250}, {1, 250}, {251, 251}, {1000, 1000}, {5000, 1000}} {
+	for _, tc := range []struct{ n, cost int64 }{{0, 250}, {1, 250}, {251, 251}, {1000, 1000}, {5000, 5000}} {
 		if got := b.CostOf(int(tc.n)); got != tc.cost {
 			t.Errorf("%d bytes cost %d, want %d", tc.n, got, tc.cost)
 		}

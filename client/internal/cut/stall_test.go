@@ -14,10 +14,9 @@ type watchedSource struct {
 }
 
 func (s watchedSource) Read(p []byte) (int, error) {
-	if !s.budget.sem.TryAcquire(s.budget.total) {
+	if s.budget.gate.Held() > 0 {
 		s.t.Fatalf("budget is held while the source is read, with %d bytes left", s.Len())
 	}
-	s.budget.Release(s.budget.total)
 	return s.Reader.Read(p)
 }
 

@@ -67,6 +67,8 @@ type App struct {
 	TLS trust.Files
 	// CacheSize is the size of the client's block cache, in bytes.
 	CacheSize int64
+	// MaxMemoryBudget is the client.Config.MaxMemoryBudget of the client.
+	MaxMemoryBudget int64
 	// ClientLogger receives the events of the client. It is nil for short-lived commands.
 	ClientLogger *slog.Logger
 
@@ -192,13 +194,19 @@ func LimitMemory(most int64) {
 	}
 }
 
+// LimitMemoryBeside is LimitMemory with space for the grown budgets of c, and for the garbage that they leave.
+func LimitMemoryBeside(c *client.Client, most int64) {
+	puts, readAhead := c.MemoryGrowth()
+	LimitMemory(most + 2*max(puts, readAhead))
+}
+
 // OpenClient connects to the cluster of --endpoints. It also limits the memory of this
 // process, because a client command must stay small.
 func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 	LimitMemory(memoryTarget)
 	cfg := client.Config{
 		Endpoints: a.Endpoints, Zone: a.zone, Waiting: a.noteWaiting, TLS: a.TLS,
-		CacheSize: a.CacheSize, Logger: a.ClientLogger, MetaserversChanged: a.updateLogin,
+		CacheSize: a.CacheSize, MaxMemoryBudget: a.MaxMemoryBudget, Logger: a.ClientLogger, MetaserversChanged: a.updateLogin,
 	}
 	if a.cluster != "" {
 		id, err := protocol.ParseID(a.cluster)
@@ -221,6 +229,7 @@ func (a *App) OpenClient(ctx context.Context) (*client.Client, error) {
 		return nil, WithHint(&protocol.Error{Kind: protocol.Unavailable, Detail: protocol.AsError(err).Detail, Err: err}, a.hintForSilence())
 	}
 	if err == nil {
+		LimitMemoryBeside(c, memoryTarget)
 		a.updateLogin(c.Metaservers())
 	}
 	return c, err

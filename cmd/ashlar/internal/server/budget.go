@@ -31,6 +31,9 @@ func DivideMemory(process gateway.Resources, cfg *machine.Config) gateway.Resour
 	cfg.NodeMemory = min(max(share/atOnce, blockserver.MinMaxMemory), usual)
 	blocks := min(max(share, atOnce*cfg.NodeMemory), disks*cfg.NodeMemory)
 	cfg.BlockMemory = blockserver.NewSharedMemory(blocks)
+	if blocks < disks*cfg.NodeMemory {
+		process.SharedBlocks = blocks
+	}
 
 	metaservers := min(cmp.Or(int64(len(cfg.MetadataDirs)), disks), usualMetaservers)
 	cfg.MetadataCache = cmp.Or(cfg.MetadataCache, min(max(share/metaservers, MinMetadataCache), usualMetadataCache))

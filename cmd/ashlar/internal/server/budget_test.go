@@ -28,3 +28,16 @@ func TestAllRolesFitIntoTheProcess(t *testing.T) {
 		}
 	}
 }
+
+func TestWriteWindowFitsTheRoles(t *testing.T) {
+	for _, c := range []struct {
+		limitMiB, disks, wantMiB int64
+	}{{512, 12, 16}, {2048, 12, 64}, {4096, 12, 128}, {8192, 12, 256}, {8192, 1, 256}} {
+		cfg, alone := machine.Config{Disks: make([]store.Dir, c.disks)}, gateway.Resources{Memory: c.limitMiB << 20, Files: 1 << 20}
+		process := DivideMemory(alone, &cfg)
+		limits, err := process.Fit(gateway.Limits{Cache: alone.FitCache(256 << 20)})
+		if got := process.MaxMemoryBudget(limits) >> 20; err != nil || got != c.wantMiB {
+			t.Errorf("%+v: the window may grow to %d MiB: %v", c, got, err)
+		}
+	}
+}

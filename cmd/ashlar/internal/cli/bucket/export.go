@@ -69,15 +69,17 @@ func ExportCommand(a *app.App) *cobra.Command {
 			if keys {
 				cfg.Identities = replicate.CollectIdentities
 			}
+			where.Parallel = cfg.Parallel
 			if cfg.Target, cfg.Keys, err = where.Open(a, args[0]); err != nil {
 				if errors.Is(err, target.ErrUnmounted) && !dryRun && !pruneOnly {
 					recordUnmounted(cmd, a, args[0], lastrun.Run{Chosen: slices.Compact(slices.Sorted(slices.Values(cfg.Buckets))), Failure: err})
 				}
 				return err
 			}
+			cmdutil.UseAllDisks(a)
 			err = cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				cfg.Client = c
-				app.LimitMemory(exporterMemory)
+				app.LimitMemoryBeside(c, exporterMemory)
 				if dryRun {
 					return previewExport(cmd.Context(), a, cfg, pruneOnly)
 				}
@@ -103,7 +105,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&cfg.PortableNames, "portable-names", false, "in a new export, use only file names that Windows and macOS can hold")
 	flags.BoolVar(&pruneOnly, "prune-only", false, "copy nothing; only delete the runs that have expired under --keep")
 	cfg.VerifyPercent = flags.Float64("verify", export.DefaultVerifyPercent, "read this `percent` of the stored files, and send damaged ones again")
-	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once")
+	flags.IntVar(&cfg.Parallel, "parallel", export.DefaultParallel, "transfer this many files at once, or parts of large ones")
 	flags.DurationVar(&cfg.Every, "expect-every", 0, "ashlar doctor warns if no complete export follows within twice this `time`")
 	cmd.AddCommand(exportRunsCommand(a), exportListCommand(a), exportVerifyCommand(a), exportForgetCommand(a))
 	return cmd

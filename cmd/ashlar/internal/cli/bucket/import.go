@@ -98,6 +98,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 			if m.Source, err = f.source.Read(a, args[0]); err != nil {
 				return err
 			}
+			cmdutil.UseAllDisks(a)
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				m.Client, m.BytesPerSecond = c, f.source.BytesPerSecond
 				return runImport(cmd.Context(), a, m, places)

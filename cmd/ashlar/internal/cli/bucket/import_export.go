@@ -68,6 +68,7 @@ func (f *importFlags) importExport(cmd *cobra.Command, a *app.App, arg string, m
 	if cfg.Run, err = restore.ChooseRun(r, f.at, time.Now()); err != nil {
 		return err
 	}
+	cmdutil.UseAllDisks(a)
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		cfg.Client = c
 		return runRestore(cmd.Context(), a, cfg)

@@ -54,6 +54,7 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 		return app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
 	}
 	folders.Folders, folders.RootUser = drives, cmp.Or(f.rootUser, folders.RootUser)
+	cmdutil.UseAllDisks(a)
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		m.Client, m.Source.MinIO, m.BytesPerSecond = c, &folders, f.source.BytesPerSecond
 		if len(places) > 0 {

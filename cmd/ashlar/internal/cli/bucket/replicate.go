@@ -110,10 +110,11 @@ func (f *replicateFlags) run(ctx context.Context, a *app.App) error {
 // connect opens the clients that are not open yet.
 func (f *replicateFlags) connect(ctx context.Context, a *app.App, from client.Config) (err error) {
 	if f.Target == nil {
+		cmdutil.UseAllDisks(a)
 		f.Target, err = a.OpenClient(ctx)
-		app.LimitMemory(replicatorMemory) // replaces the memory limit of short-lived commands
 	}
 	if err == nil {
+		app.LimitMemoryBeside(f.Target, replicatorMemory) // replaces the memory limit of short-lived commands
 		f.Source, err = a.OpenRemote(ctx, from)
 	}
 	return err

@@ -64,9 +64,11 @@ type TargetFlags struct {
 	IdentityFile string
 	// BytesPerSecond limits the throughput to and from the export. 0 sets no limit.
 	BytesPerSecond int64
-	recipients     []string
-	breakLock      bool
-	cmd            *cobra.Command
+	// Parallel is how many files are written at once.
+	Parallel   int
+	recipients []string
+	breakLock  bool
+	cmd        *cobra.Command
 }
 
 // Bind adds the flags that reading needs.
@@ -107,7 +109,7 @@ func (f *TargetFlags) Open(a *app.App, arg string) (t target.Target, keys *targe
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := target.S3Config{URL: arg, BreakLock: f.breakLock, Access: remote.Config{
+	cfg := target.S3Config{URL: arg, BreakLock: f.breakLock, Parallel: f.Parallel, Access: remote.Config{
 		KeyID: store.Key.ID, Secret: store.Key.Secret, Token: store.Token, Region: store.Region, TLS: store.TLS, Role: f.role,
 	}}
 	if a.ConfigFile != "" {

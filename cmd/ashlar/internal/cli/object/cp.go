@@ -216,6 +216,7 @@ func (f *treeFlags) upload(
 func (f *treeFlags) copyTree(
 	ctx context.Context, a *app.App, label, where string, move func(transfer.Config) (transfer.Summary, error),
 ) error {
+	cmdutil.UseAllDisks(a)
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return err

@@ -93,7 +93,7 @@ func (f *s3Flags) ownKey(a *app.App) (keys s3.Keys, shown s3.OneKey, err error) 
 }
 
 func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, ready func()) error {
-	a.ClientLogger, a.CacheSize = logger, f.limits.Cache
+	a.ClientLogger, a.CacheSize, a.MaxMemoryBudget = logger, f.limits.Cache, f.maxBudget
 	keys, shown, err := f.ownKey(a)
 	if err != nil {
 		return err

@@ -40,7 +40,9 @@ type gatewayFlags struct {
 	limits gateway.Limits
 	// heapTarget is the soft memory limit of the process, in bytes.
 	heapTarget int64
-	proxies    s3.Proxies
+	// maxBudget is the client.Config.MaxMemoryBudget of the gateway.
+	maxBudget int64
+	proxies   s3.Proxies
 	// certificate is nil without --https-cert.
 	certificate *gateway.Certificate
 }
@@ -86,6 +88,7 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger, process ga
 			"needs", text.Size(uint64(need)), "limit", text.Size(uint64(process.Memory)))
 	}
 	f.heapTarget = process.HeapTarget(f.limits)
+	f.maxBudget = process.MaxMemoryBudget(f.limits)
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {
 		return server.BlameFlag("trusted-proxies", err)
 	}

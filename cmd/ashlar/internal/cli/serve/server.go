@@ -180,7 +180,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	}
 	f.cfg.Logger, f.cfg.Place, f.cfg.Memory = logger, f.place(cmd, a, args), a.ServerMemory()
 	f.cfg.Command = "ashlar " + advice.Join(slices.Concat(repeatArguments(cmd, args), f.cfg.Place.KeyFlags)...)
-	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: logger}
+	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, MaxMemoryBudget: f.gateway.maxBudget, Logger: logger}
 	app.LimitMemory(f.gateway.heapTarget)
 	f.cfg.MinIOAccess = f.gateway.minioAccess
 	f.logMinIO(a, logger)

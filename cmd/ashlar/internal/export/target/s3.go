@@ -13,9 +13,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
@@ -38,6 +37,8 @@ type S3Config struct {
 	StateFolder string
 	// BreakLock is the operator's statement that no other machine is exporting to this target.
 	BreakLock bool
+	// Parallel is how many puts the caller runs at once. While fewer are running, they send more parts at once.
+	Parallel int
 }
 
 type store struct {
@@ -46,9 +47,10 @@ type store struct {
 	writer remote.Writer
 	// prefix is empty, or ends with a slash.
 	name, bucket, prefix string
-	readAhead            *semaphore.Weighted
-	copyPartSize         int64
-	localLock            *os.File
+	// buffered counts the bytes of the parts that multipart uploads hold.
+	buffered     atomic.Int64
+	copyPartSize int64
+	localLock    *os.File
 	// lockName is this run's lock object, or empty.
 	lockName string
 	// lockContext lets Close wait out an outage, like the run that has taken the lock.
@@ -73,7 +75,7 @@ func OpenS3(cfg S3Config) (Target, error) {
 	}
 	cfg.Access.Endpoint = u.Scheme + "://" + u.Host
 	cfg.Access.Region, cfg.Access.Role = cmp.Or(cfg.Access.Region, "us-east-1"), cmp.Or(cfg.Access.Role, "target")
-	s := &store{cfg: cfg, name: cfg.Access.Endpoint + "/" + place, readAhead: semaphore.NewWeighted(maxReadAhead), copyPartSize: copyPartSize}
+	s := &store{cfg: cfg, name: cfg.Access.Endpoint + "/" + place, copyPartSize: copyPartSize}
 	if s.client, err = remote.New(cfg.Access); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/remote"
 )
 
@@ -92,6 +93,32 @@ func TestFailuresOfAStore(t *testing.T) {
 	expect(t, put(t, s, "a", "x"), ErrFull)
 	if err := s.Move(t.Context(), "a", "b"); err == nil || !strings.Contains(err.Error(), "InternalError") {
 		t.Errorf("an error after the status 200: %v", err)
+	}
+}
+
+// TestLoneFileUsesIdleTransfers: the store responds to no part until all that may be in flight have arrived.
+func TestLoneFileUsesIdleTransfers(t *testing.T) {
+	const parallel, parts = 4, 4 + spareParts
+	var arrived atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		switch query := r.URL.Query(); {
+		case query.Has("uploads"):
+			_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		case query.Has("partNumber"):
+			arrived.Add(1)
+			if !wait.For(func() bool { return arrived.Load() == parts }) {
+				t.Errorf("%d of %d parts are in flight", arrived.Load(), parts)
+			}
+			w.WriteHeader(http.StatusInsufficientStorage)
+		}
+	}))
+	defer server.Close()
+	s := newStore(t, server.URL, "")
+	s.cfg.Parallel = parallel
+	expect(t, put(t, s, "a", strings.Repeat("x", parts*minPartSize)), ErrFull)
+	if left := s.buffered.Load(); left != 0 {
+		t.Errorf("%d bytes still count as buffered", left)
 	}
 }
 

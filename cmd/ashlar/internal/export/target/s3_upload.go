@@ -22,8 +22,8 @@ const (
 	minPartSize, maxParts = 5 << 20, 10_000
 	// The part size of a stream of unknown length doubles after this many parts.
 	partsPerSize = 1200
-	// maxReadAhead bounds the bytes that all puts together buffer beyond one part each.
-	maxReadAhead = 6 * minPartSize
+	// spareParts is how many parts of minPartSize all puts together may buffer beyond S3Config.Parallel.
+	spareParts = 6
 	// copyPartSize keeps each server-side copy within the idle timeout.
 	copyPartSize = 512 << 20
 )
@@ -83,8 +83,20 @@ func (s *store) Put(ctx context.Context, file File, r io.Reader) error {
 	return s.explain(file.Name, err)
 }
 
+// tryBuffer counts n more bytes as buffered, if they fit.
+func (s *store) tryBuffer(n int64) bool {
+	if s.buffered.Add(n) > int64(max(s.cfg.Parallel, 1)+spareParts)*minPartSize {
+		s.buffered.Add(-n)
+		return false
+	}
+	return true
+}
+
 // sendParts never waits for memory: one put may be fed by the progress of others, as that of a catalog is.
 func (s *store) sendParts(ctx context.Context, u *remote.Upload, next []byte, content *checkedReader) (err error) {
+	own := int64(cap(next))
+	s.buffered.Add(own)
+	defer s.buffered.Add(-own)
 	group, ctx := errgroup.WithContext(ctx)
 	for number := 1; len(next) > 0 && err == nil; number++ {
 		part := next
@@ -92,9 +104,9 @@ func (s *store) sendParts(ctx context.Context, u *remote.Upload, next []byte, co
 			defer releasePart(part)
 			return u.PutPart(ctx, number, part)
 		}
-		if s.readAhead.TryAcquire(int64(cap(part))) {
+		if s.tryBuffer(int64(cap(part))) {
 			group.Go(func() error {
-				defer s.readAhead.Release(int64(cap(part)))
+				defer s.buffered.Add(-int64(cap(part)))
 				return send()
 			})
 		} else {

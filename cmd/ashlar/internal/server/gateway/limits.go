@@ -19,6 +19,10 @@ const (
 	baseMemory = 192 << 20
 	// keptMemory is the memory for requests that other roles do not take from the gateway.
 	keptMemory = 128 << 20
+	// budgetShare is Limits.Memory divided by the most that blocks on their way to the blockservers may take.
+	budgetShare = 8
+	// blocksPerBudget is the memory that blockservers need for each byte of that budget: three copies, and space for reads.
+	blocksPerBudget = 4
 )
 
 // Limits bound a gateway's memory use and connections.
@@ -59,6 +63,14 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 	l.Conns = cmp.Or(l.Conns, int(min(conns, l.Memory/memoryPerConn)))
 	l.ConnsPerAddress = cmp.Or(l.ConnsPerAddress, l.Conns-l.Conns/8)
 	return l, nil
+}
+
+// MaxMemoryBudget returns how far the memory budget of the gateway's client may grow with the cluster, in bytes.
+func (r Resources) MaxMemoryBudget(l Limits) int64 {
+	if r.SharedBlocks == 0 {
+		return l.Memory / budgetShare
+	}
+	return min(l.Memory/budgetShare, r.SharedBlocks/blocksPerBudget)
 }
 
 // FullLoad returns the memory that all roles need at full load, in bytes. Uncollected heap garbage and socket buffers

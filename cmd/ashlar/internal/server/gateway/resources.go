@@ -21,6 +21,8 @@ type Resources struct {
 	Files  int64
 	// Reserved is the part of Memory that the other roles of the process have.
 	Reserved int64
+	// SharedBlocks is the memory for which the blockservers of the process compete. It is 0 if each has its own.
+	SharedBlocks int64
 }
 
 // FindResources returns the lowest limits that the machine, the cgroups, the rlimits and GOMEMLIMIT set for this process.
