@@ -23,7 +23,7 @@ func (s *Server) watchClientPort(ctx context.Context) {
 			why = "its client port accepts no connections, perhaps because it has run out of file descriptors (ulimit -n)"
 		}
 		s.replica.ReportRefusal(why)
-		if !sleep.For(ctx, refusingEvery) {
+		if !sleep.ToTick(ctx, refusingEvery) {
 			return
 		}
 	}

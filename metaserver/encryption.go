@@ -207,7 +207,7 @@ func (s *Server) keepRecoverySlot(ctx context.Context) {
 			}
 			warned = err != nil
 		}
-		if !sleep.For(ctx, slotEvery) {
+		if !sleep.ToTick(ctx, slotEvery) {
 			return
 		}
 	}

@@ -13,7 +13,7 @@ const revokedEvery = time.Second
 
 // watchRevoked makes this server refuse certificates that are revoked from now on, until ctx ends.
 func (s *Server) watchRevoked(ctx context.Context) {
-	for sleep.For(ctx, revokedEvery) {
+	for sleep.ToTick(ctx, revokedEvery) {
 		s.learnRevoked(ctx)
 	}
 }

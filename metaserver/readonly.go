@@ -19,7 +19,9 @@ import (
 // These times decide only when a server tries to read without a leader, and when it stops keeping writers waiting.
 // replica.ViewAlone decides for each read whether it is safe.
 const (
-	serviceEvery = 250 * time.Millisecond
+	serviceEvery = 200 * time.Millisecond
+	// soleServiceEvery applies to the only member of a group until a write stalls. It is shorter than the times below.
+	soleServiceEvery = time.Second
 	// readAloneAfter is longer than an election.
 	readAloneAfter = 2 * time.Second
 	// refuseWritesAfter applies if no disk is known to have failed. It is longer than a hard disk takes to spin up, and
@@ -62,7 +64,11 @@ func (s *Server) watchService(ctx context.Context) {
 	w := serviceWatch{s: s, led: time.Now()}
 	for {
 		s.service.Store(new(w.decide(ctx)))
-		if !sleep.For(ctx, serviceEvery) {
+		every := serviceEvery
+		if len(s.replica.Status().Members) == 1 && s.replica.Stalled() == 0 {
+			every = soleServiceEvery
+		}
+		if !sleep.ToTick(ctx, every) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/leaving"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/suffrage"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -37,8 +38,6 @@ func Wanted(members []*pb.MetaMember, machine string) int {
 // arrangeVoters promotes, demotes and retires Raft members as package suffrage decides, while this server is the
 // leader.
 func (s *Server) arrangeVoters(ctx context.Context) {
-	tick := time.NewTicker(votersEvery)
-	defer tick.Stop()
 	for ctx.Err() == nil {
 		step, err := s.takeNextStep(ctx)
 		switch {
@@ -48,11 +47,7 @@ func (s *Server) arrangeVoters(ctx context.Context) {
 		case err != nil && ctx.Err() == nil:
 			s.cfg.Logger.Info("the role of a metaserver changes later", "action", step.Action, "member", step.ID, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		case <-s.joined:
-		}
+		sleep.OrWake(ctx, sleep.UntilTick(votersEvery), s.joined)
 	}
 }
 

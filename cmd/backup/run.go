@@ -61,7 +61,7 @@ func (k *keeper) await(ctx context.Context, wait time.Duration) {
 			return
 		case <-k.server.Backups().Wake():
 			return
-		case <-time.After(setupTick):
+		case <-time.After(sleep.UntilTick(setupTick)):
 			if k.server.IsLeader() && k.isDueForSetup() {
 				return
 			}

@@ -64,7 +64,8 @@ func isSleep(f *File, n ast.Node) bool {
 		receive, ok := statement.X.(*ast.UnaryExpr)
 		return ok && isCallOf(f, receive.X, "time", "After")
 	}
-	return isCallOf(f, n, "time", "Sleep") || isCallOf(f, n, Module+"/internal/sleep", "For")
+	return isCallOf(f, n, "time", "Sleep") || isCallOf(f, n, Module+"/internal/sleep", "For") ||
+		isCallOf(f, n, Module+"/internal/sleep", "ToTick")
 }
 
 func isCallOf(f *File, n ast.Node, pkg, name string) bool {

@@ -40,3 +40,17 @@ func TestACanceledContextWins(t *testing.T) {
 		}
 	}
 }
+
+func TestTicksCoincide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now() // a whole second
+		time.Sleep(30 * time.Millisecond)
+		for _, c := range []struct{ period, want time.Duration }{
+			{100 * time.Millisecond, 100 * time.Millisecond}, {time.Second, time.Second}, {time.Second, 2 * time.Second}, {0, 2 * time.Second},
+		} {
+			if !ToTick(t.Context(), c.period) || time.Since(begun) != c.want {
+				t.Errorf("%+v: woke at %v", c, time.Since(begun))
+			}
+		}
+	})
+}

@@ -28,7 +28,7 @@ func (l *leading) compareDigests(ctx context.Context) {
 		var err error
 		compared, err = l.compareIfDue(ctx, compared)
 		l.logFailure(ctx, "digest", err)
-		if !sleep.For(ctx, l.cfg.Timing.DigestTick) {
+		if !sleep.ToTick(ctx, l.cfg.Timing.DigestTick) {
 			return
 		}
 	}

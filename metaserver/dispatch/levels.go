@@ -29,7 +29,7 @@ func (l *leading) raiseLevelWhenReady(ctx context.Context) {
 				"level", featurelevel.Automatic, "metaserver", behind)
 		}
 		waitsFor = behind
-		if !sleep.For(ctx, l.cfg.Timing.LevelTick) {
+		if !sleep.ToTick(ctx, l.cfg.Timing.LevelTick) {
 			return
 		}
 	}

@@ -133,7 +133,7 @@ func (l *leading) watchRisk(ctx context.Context) {
 	for {
 		begun := time.Now()
 		l.logFailure(ctx, "count blocks at risk", l.countRisk(ctx))
-		if !sleep.For(ctx, max(l.cfg.Timing.PingEvery, riskShare*time.Since(begun))) {
+		if !sleep.For(ctx, max(sleep.UntilTick(l.cfg.Timing.PingEvery), riskShare*time.Since(begun))) {
 			return
 		}
 	}

@@ -33,7 +33,7 @@ func isTickDue(wait, lacks time.Duration) bool {
 func (l *leading) recordTime(ctx context.Context) {
 	for {
 		l.logFailure(ctx, "count of time", l.proposeTick(ctx))
-		if !sleep.For(ctx, l.cfg.Timing.TrashTick) {
+		if !sleep.ToTick(ctx, l.cfg.Timing.TrashTick) {
 			return
 		}
 	}

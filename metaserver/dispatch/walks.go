@@ -37,7 +37,7 @@ func (l *leading) readInventories(ctx context.Context) {
 	}
 	for {
 		l.logFailure(ctx, "inventories", l.startWalks(ctx, start))
-		if !sleep.For(ctx, l.cfg.Timing.RoundTick) {
+		if !sleep.ToTick(ctx, l.cfg.Timing.RoundTick) {
 			return
 		}
 	}

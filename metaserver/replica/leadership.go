@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 // Leadership says whether this replica leads, and in which term. Leader is true only after
@@ -27,6 +29,8 @@ type leadership struct {
 	poll time.Duration
 	// watch is called once per poll interval.
 	watch func()
+	// interval, if set, replaces poll as the time until the next call of watch.
+	interval func() time.Duration
 	// confirmBy replaces awaitFirstEntry in tests.
 	confirmBy func(cancel <-chan struct{}, confirmed chan<- Leadership)
 
@@ -52,7 +56,7 @@ func (l *leadership) run() {
 	defer close(l.done)
 	confirmed := make(chan Leadership)
 	cancel := make(chan struct{})
-	tick := time.NewTicker(l.poll)
+	tick := time.NewTimer(sleep.UntilTick(l.poll))
 	defer tick.Stop()
 	confirm := l.awaitFirstEntry
 	if l.confirmBy != nil {
@@ -70,6 +74,7 @@ func (l *leadership) run() {
 			// Discard any pending leadership confirmation: it belongs to the previous term as leader.
 			cancel, confirmed = make(chan struct{}), make(chan Leadership)
 			l.set(Leadership{})
+			tick.Reset(sleep.UntilTick(l.poll))
 			if leads {
 				go confirm(cancel, confirmed)
 			}
@@ -77,6 +82,11 @@ func (l *leadership) run() {
 			l.set(c)
 		case <-tick.C:
 			l.watch()
+			next := l.poll
+			if l.interval != nil {
+				next = l.interval()
+			}
+			tick.Reset(sleep.UntilTick(next))
 		}
 	}
 }

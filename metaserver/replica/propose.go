@@ -52,6 +52,7 @@ func (r *Replica) Propose(ctx context.Context, cmd *record.Command) (*record.Res
 	if r.raftNode().State() != raft.Leader {
 		return nil, errNotLeader()
 	}
+	r.refreshRoom(ctx)
 	if err := r.checkRoom(cmd); err != nil {
 		return nil, err
 	}

@@ -277,10 +277,10 @@ func (r *Replica) startPortAndRaft() (err error) {
 	}
 	r.lead = &leadership{
 		raft: r.raftNode, notify: r.engine.notify, ended: r.ended, poll: r.cfg.Pace / 10,
-		watch: r.watch,
+		watch: r.watch, interval: r.checkInterval,
 	}
 	if r.cfg.ReadOnly {
-		r.lead.watch = func() {}
+		r.lead.watch, r.lead.interval = func() {}, nil
 	}
 	r.lead.start()
 	r.rounds = &rounds{

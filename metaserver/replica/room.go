@@ -125,8 +125,11 @@ type room struct {
 
 // rooms is an immutable summary of the free space on all members' disks.
 type rooms struct {
-	own  link.Room
-	free uint64
+	own      link.Room
+	free     uint64
+	measured time.Time
+	// replaced is closed when there is a newer summary.
+	replaced chan struct{}
 	// refused says why new objects are refused; it is empty if they are not.
 	refused string
 	// needed is set if the other voters that respond and can write are no quorum without this one.
@@ -196,7 +199,7 @@ func (r *Replica) watchRoom() {
 
 func (r *Replica) updateRoom(s space) {
 	w := &r.watcher.room
-	now := rooms{free: s.free}
+	now := rooms{free: s.free, measured: time.Now(), replaced: make(chan struct{})}
 	if now.own.Level = s.level(w.level); now.own.Level != link.Enough {
 		now.own.Text = s.describe(r.cfg.Dir)
 		now.refused = explainShortage(r.id, r.cfg.Advertise, now.own.Text)
@@ -229,7 +232,9 @@ func (r *Replica) updateRoom(s space) {
 	if leads {
 		now.others = w.others
 	}
-	w.now.Store(&now)
+	if old := w.now.Swap(&now); old != nil {
+		close(old.replaced)
+	}
 	switch {
 	case w.level != link.None && w.unmute != nil:
 		w.unmute()

@@ -33,6 +33,7 @@ type watcher struct {
 	room  room
 	reach reach
 	scrub scrub
+	rest  rest
 	// chosen counts the consecutive periodic checks in which the in-process elector picked this member to start an
 	// election. lonely counts those in which it was the only voter and heard from no leader.
 	chosen, lonely int

@@ -100,7 +100,7 @@ func (k *Keeper) Follow(ctx context.Context) {
 		if err != nil && !errors.Is(err, errNoKey) && ctx.Err() == nil {
 			k.cfg.Logger.Warn("this server does not use the new CA yet", "error", err)
 		}
-		if !sleep.For(ctx, authorityEvery) {
+		if !sleep.ToTick(ctx, authorityEvery) {
 			return
 		}
 	}

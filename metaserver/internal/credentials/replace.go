@@ -95,7 +95,7 @@ func (k *Keeper) WaitsFor() (names []string, known bool) {
 func (k *Keeper) Lead(ctx context.Context) {
 	defer k.waitsFor.Store(nil)
 	told := map[string]trust.Pin{}
-	for sleep.For(ctx, authorityEvery) {
+	for sleep.ToTick(ctx, authorityEvery) {
 		if err := k.continueReplacement(ctx, told); err != nil && ctx.Err() == nil {
 			k.cfg.Logger.Info("the replacement of the CA goes on later", "error", err)
 		}
