@@ -37,6 +37,10 @@ func (s *Server) wire() {
 		Members: func() []string { return s.group().Members }, SupportedLevel: s.askSupportedLevel, Nodes: &s.nodes,
 		Registry: s.registry, Logger: s.cfg.Logger, Timing: s.cfg.Timing, Now: s.cfg.now,
 		TellFirstLock: s.tellFirstLock, OpenToken: s.openToken, MakesBackups: s.cfg.BackupEvery > 0 && s.cfg.Beside != nil,
+		IsLogFull: func() bool {
+			refused, _ := s.replica.Shortage()
+			return refused != ""
+		},
 	})
 	s.client = rpc.NewServer(rpc.ServerConfig{
 		Name: "metaserver", Cluster: s.Cluster, Generation: s.generation, Logger: s.cfg.Logger,
@@ -68,7 +72,7 @@ func (s *Server) wire() {
 			return askStatus(ctx, s.pinger, addr)
 		},
 		Log: clientLog{s.replica, s}, WhyReadOnly: s.WhyReadOnly, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
-		Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
+		Ended: s.dispatcher.WakeLoops, AwaitUnreference: s.dispatcher.AwaitUnreference, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, MinIOAccess: s.cfg.MinIOAccess,
 		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,

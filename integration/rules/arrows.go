@@ -166,7 +166,7 @@ var rooms = []room{
 	},
 	{
 		"metaserver/api", []string{
-			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/dispatch/...", "metaserver/api/...",
+			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
 			"metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
 		},
 	},

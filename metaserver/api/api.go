@@ -94,6 +94,8 @@ type Config struct {
 	HasSent func(id []byte) bool
 	// Ended, if set, is called after commands that may have deleted or replaced an object or a staged upload.
 	Ended func()
+	// AwaitUnreference, if set, waits briefly until the blocks of deleted objects count as garbage.
+	AwaitUnreference func(ctx context.Context) error
 	// Users counts commits, lookups and listings, so that background work can yield to them. It may be nil.
 	Users *yield.Gate
 	// Work is the leader's background work.
@@ -184,6 +186,7 @@ type API struct {
 	gateways      gatewayList
 	refusedParity refusedParity
 	load          load.Collector
+	garbage       garbageWait
 	reservations  reservation.Ledger
 	// leadershipAge is nil if the log does not have that method.
 	leadershipAge func() (ms int64, term uint64)

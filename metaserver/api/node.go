@@ -64,7 +64,7 @@ func (a *API) layout(ctx context.Context, q *pb.LayoutRequest) (*pb.Layout, erro
 	if leader := a.cfg.Group().Leader; leader != "" && leader != a.cfg.Self {
 		return nil, protocol.Errorf(protocol.NotLeader, "only the leader returns the layout")
 	}
-	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetStripes(), readLayout)
+	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetStripes(), a.readLayout)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +92,12 @@ func (a *API) isSettled() bool {
 	return a.cfg.Group().Led >= SettleTime && (last == nil || a.cfg.Now().Sub(*last) >= SettleTime)
 }
 
-func readLayout(r state.Reader, withStripes bool) (*pb.Layout, error) {
+func (a *API) readLayout(r state.Reader, withStripes bool) (*pb.Layout, error) {
 	ans, err := state.Layout(r)
+	if err != nil {
+		return nil, err
+	}
+	ans.CollectsGarbage, err = a.isCollectingGarbage(r)
 	if err != nil || !withStripes {
 		return ans, err
 	}

@@ -57,7 +57,10 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 	span.End()
 	a.cfg.Metrics.proposal.Observe(time.Since(begun).Seconds())
 	if err != nil {
-		return nil, err
+		return nil, a.deferForGarbage(ctx, cmd, err)
+	}
+	if cmd.GetCommit() != nil {
+		a.garbage.since.Store(nil)
 	}
 	return res, resultError(res)
 }

@@ -110,6 +110,11 @@ func workSettings(s *record.Settings) *pb.WorkSettings {
 
 // workRetry makes postponed work due now.
 func (a *API) workRetry(ctx context.Context, q *pb.WorkRetryRequest) (*pb.WorkRetryAnswer, error) {
+	if q.GetClass() == state.ClassCondemn && a.cfg.AwaitUnreference != nil {
+		if err := a.cfg.AwaitUnreference(ctx); err != nil {
+			return nil, err
+		}
+	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_RetryNow{RetryNow: &record.RetryNow{
 		Class: q.GetClass(), Hash: q.GetHash(), Limit: min(cmp.Or(q.GetLimit(), MaxWorkRetry), MaxWorkRetry),
 	}}})

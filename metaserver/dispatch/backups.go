@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -14,12 +13,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// clearWait bounds how long Backups.Clear waits for references to be released, and clearPoll is how
-// often it looks.
-const (
-	clearWait = 10 * time.Second
-	clearPoll = 20 * time.Millisecond
-)
+// clearWait bounds how long Backups.Clear waits for references to be released.
+const clearWait = 10 * time.Second
 
 // Backups connects the leader with the code that backs the metadata up into the cluster's blocks.
 // That code needs the SDK, so it runs beside the metaserver. It learns here when a backup is needed,
@@ -133,18 +128,8 @@ func (b *Backups) Clear(ctx context.Context, name string, version *pb.Version) e
 	if err != nil {
 		return err
 	}
-	b.d.WakeLoops()
-	ctx, cancel := context.WithTimeout(ctx, clearWait)
-	defer cancel()
 	ended := state.VersionFromPB(res.GetVersion())
-	for waits := true; waits && err == nil && sleep.For(ctx, clearPoll); {
-		err = b.d.readState(context.WithoutCancel(ctx), func(r state.Reader) error {
-			jobs, err := state.ListUnreferenceJobsFrom(r, ended, 1)
-			waits = len(jobs) > 0 && jobs[0].Job == ended
-			return err
-		})
-	}
-	return err
+	return b.d.awaitJobs(ctx, ended, ended, clearWait)
 }
 
 // EndGrace skips the garbage collection grace period for the unreferenced blocks of a replaced backup. No client will

@@ -180,7 +180,9 @@ type Config struct {
 	// MakesBackups is set if a backup loop serves Dispatcher.Backups. Otherwise garbage collection does not wait for
 	// backups while this server leads.
 	MakesBackups bool
-	Timing       Timing
+	// IsLogFull reports whether the log refuses new objects for lack of space. It may be nil.
+	IsLogFull func() bool
+	Timing    Timing
 }
 
 // Dispatcher runs the loops of a leader, as long as Run runs.
@@ -192,6 +194,8 @@ type Dispatcher struct {
 	wake, bulk, copies, nudge chan struct{}
 	// relieved wakes the lifecycle loop when the backlog of block references to release has shrunk.
 	relieved chan struct{}
+	// awaitingUnreference counts the callers of awaitJobs.
+	awaitingUnreference atomic.Int32
 	// stopped means that this server has found the metadata to be rolled back, and has
 	// already logged a line about that.
 	stopped atomic.Bool
@@ -245,6 +249,9 @@ func New(cfg Config) *Dispatcher {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.IsLogFull == nil {
+		cfg.IsLogFull = func() bool { return false }
+	}
 	cfg.Timing = cfg.Timing.withDefaults()
 	d := &Dispatcher{
 		cfg: cfg, metrics: newMetrics(cfg.Registry), wake: make(chan struct{}, 1),
@@ -294,6 +301,7 @@ func newLeading(d *Dispatcher, term uint64) *leading {
 		s := l.sight.sightingOf(n)
 		return nodememory.Sight{
 			Reachable: s.Reachable, Full: s.Full, BadDisks: s.BadDisks, Acks: s.Acks, FoundBad: s.Scrub.GetBad(), LacksPieces: s.LacksPieces,
+			Room: s.intake.room, Filling: s.intake.isFilling(),
 		}
 	})
 	return l
@@ -408,7 +416,7 @@ func (l *leading) runSteps(ctx context.Context, what string, wake <-chan struct{
 			_ = l.throttle(ctx, time.Since(begun), pace)
 			continue
 		}
-		sleep.OrWake(ctx, tick, wake)
+		sleep.OrWake(ctx, sleep.UntilTick(tick), wake)
 	}
 }
 

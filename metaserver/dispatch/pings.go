@@ -98,6 +98,7 @@ type Sighting struct {
 
 	inventory inventoryAge
 	samples   diskSamples
+	intake    intake
 	// whySlow names a slow disk, and avoided means that clients are to use other nodes (slow.go).
 	whySlow string
 	avoided bool
@@ -217,6 +218,7 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 		at.failed = 0
 		at.update(st)
 		at.samples.add(at.Disks, now)
+		at.intake.add(at.Disks, now)
 	} else {
 		at.failed = min(at.failed+1, pingFailures)
 	}
@@ -239,6 +241,18 @@ func (s *sight) countUnreachable() (count int) {
 		}
 	}
 	return count
+}
+
+// isAnyFull reports whether a node that responds accepts no more blocks.
+func (s *sight) isAnyFull() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, at := range s.seen {
+		if at.Reachable && at.Full {
+			return true
+		}
+	}
+	return false
 }
 
 // pingNodes pings all nodes once in each round. A slow node is pinged again only after its

@@ -38,7 +38,8 @@ func (l *leading) runRounds(ctx context.Context) {
 		if err != nil {
 			wait = l.cfg.Timing.RoundTick
 		}
-		if !sleep.For(ctx, max(minRound, time.Until(l.nextPlan))) || !sleep.OrWake(ctx, wait, l.nudge) {
+		earliest := time.Now().Add(max(minRound, time.Until(l.nextPlan)))
+		if !sleep.OrWake(ctx, wait, l.nudge) || !sleep.For(ctx, time.Until(earliest)) {
 			return
 		}
 	}
@@ -131,7 +132,7 @@ func throttleDelay(took time.Duration, pace int) time.Duration {
 
 // waitForRound returns the time until the next planning round, unless an event triggers it earlier.
 func (l *leading) waitForRound(plan schedule.Plan) time.Duration {
-	tick := l.cfg.Timing.RoundTick
+	tick := sleep.UntilTick(l.cfg.Timing.RoundTick)
 	if plan.NextDueUnixMs == 0 {
 		return tick
 	}
@@ -147,7 +148,7 @@ func (l *leading) observe(r state.Reader) (schedule.Observation, error) {
 	led, _ := l.cfg.Log.LeadershipAge()
 	obs := schedule.Observation{
 		NowUnixMs: l.cfg.Now().UnixMilli(), Chance: rand.Uint64(), Term: l.term,
-		MakesBackups: l.cfg.MakesBackups, BackupFailure: l.backups.failureText(),
+		MakesBackups: l.cfg.MakesBackups, BackupFailure: l.backups.failureText(), MetadataFull: l.cfg.IsLogFull(),
 		// Until it has led for WriterWait, a new leader cannot tell which writes may still be in progress: it does not
 		// know the age of recent metadata versions, and uploads that have just begun have not been reported.
 		SessionsSettled: milliseconds(led) >= l.cfg.Timing.WriterWait,

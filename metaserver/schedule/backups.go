@@ -15,8 +15,8 @@ const (
 	// BackupSoon means that unreferenced blocks are past their grace period, but cannot be deleted until the next
 	// metadata backup.
 	BackupSoon
-	// BackupNow means that a metadata backup is urgent: the garbage whose deletion waits for it is large or on a full
-	// node, an operator has ended the grace period, or all deletes wait for a backup.
+	// BackupNow means that a metadata backup is urgent: the garbage whose deletion waits for it is large or on a node
+	// that is short of space, an operator has ended the grace period, or all deletes wait for a backup.
 	BackupNow
 )
 
@@ -50,7 +50,7 @@ func (p *planner) planBackupOfAll() error {
 func (p *planner) awaitBackup(w state.DueWork, b *record.Block) error {
 	n := p.cluster.GetCounters()
 	much := n.GetUnreferencedBlocks() >= muchBlocks || n.GetUnreferencedStoredBytes() >= max(muchBytes, n.GetLiveStoredBytes()/muchShare)
-	if retried := w.DueUnixMs == 0; retried || much || p.isOnFullNode(b) {
+	if retried := w.DueUnixMs == 0; retried || much || p.isOnNodeShortOfSpace(b) {
 		p.needBackup(BackupNow)
 	} else {
 		p.needBackup(BackupSoon)

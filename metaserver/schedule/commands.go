@@ -10,12 +10,13 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// planCondemn proposes to mark unreferenced blocks for deletion if their grace period is over or they use space on a
-// full node, unless the last metadata backup may still refer to them.
+// planCondemn proposes to mark unreferenced blocks for deletion if their grace period is over or they are on a node
+// that is short of space, unless the last metadata backup may still refer to them.
 func (p *planner) planCondemn() error {
 	if p.isPaused(state.ClassCondemn) {
 		return p.addWaitingLane(state.ClassCondemn, 0, "the class is paused")
 	}
+	p.shortOfSpace = p.listShortOfSpace()
 	var packed []byte
 	early := false
 	err := p.scanLane(state.ClassCondemn, 0, func(w state.DueWork) (verdict, error) {
@@ -27,7 +28,7 @@ func (p *planner) planCondemn() error {
 			switch {
 			case err != nil:
 				return acted, err
-			case p.mustWait(w) && !p.isOnFullNode(b):
+			case p.mustWait(w) && !p.isOnNodeShortOfSpace(b):
 				if early {
 					return blocked, nil
 				}
@@ -44,10 +45,6 @@ func (p *planner) planCondemn() error {
 		p.addCommand(&record.Command{Body: &record.Command_Condemn{Condemn: &record.Condemn{Hashes: hashes}}})
 	}
 	return err
-}
-
-func (p *planner) isOnFullNode(b *record.Block) bool {
-	return slices.ContainsFunc(b.GetCopies(), func(h *record.Held) bool { return p.isFull(h.Node) })
 }
 
 // splitHashes divides packed hashes into batches of at most Limits.Batch.

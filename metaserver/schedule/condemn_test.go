@@ -1,8 +1,11 @@
 package schedule_test
 
 import (
+	"slices"
 	"testing"
+	"time"
 
+	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
@@ -31,5 +34,44 @@ func TestFullNodesEndTheGrace(t *testing.T) {
 	obs.Nodes[0].Reachable = false
 	if p := b.plan(obs); len(p.Commands) != 0 {
 		t.Errorf("for a node that does not respond:\n%s", p)
+	}
+}
+
+// TestGarbageGoesBeforeANodeIsFull: nodes 1 to 3 each have 60 bytes of garbage, and node 4 has none.
+func TestGarbageGoesBeforeANodeIsFull(t *testing.T) {
+	const usual, longer = schedule.DefaultGrace, 48 * time.Hour
+	for _, c := range []struct {
+		name   string
+		grace  time.Duration
+		change func(*schedule.Observation)
+		goes   bool
+	}{
+		{"little room", usual, func(o *schedule.Observation) { o.Nodes[0].Filling, o.Nodes[0].Room = true, 100 }, true},
+		{"enough room", usual, func(o *schedule.Observation) { o.Nodes[0].Filling, o.Nodes[0].Room = true, 240 }, false},
+		{"nobody writes", usual, func(o *schedule.Observation) { o.Nodes[0].Room = 100 }, false},
+		{"another node", usual, func(o *schedule.Observation) { o.Nodes[3].Filling = true }, false},
+		{"no room for metadata", usual, func(o *schedule.Observation) { o.MetadataFull = true }, true},
+		{"a longer grace", longer, func(o *schedule.Observation) { o.Nodes[0].Filling, o.MetadataFull = true, true }, false},
+		{"a longer grace on a full node", longer, func(o *schedule.Observation) { o.Nodes[0].Full = true }, true},
+	} {
+		b := newBed(t, 4, func(s *record.Settings) { s.GraceMs = uint64(c.grace.Milliseconds()) })
+		b.commitBlock("a", 1, 2, 3)
+		b.commitBlock("kept", 1, 2, 3, 4)
+		b.deleteObject("a")
+		obs := b.observe()
+		c.change(&obs)
+		p := b.plan(obs)
+		if goes := slices.ContainsFunc(p.Commands, func(c *record.Command) bool { return c.GetCondemn() != nil }); goes != c.goes {
+			t.Errorf("%s:\n%s", c.name, p)
+		}
+	}
+}
+
+func TestCrowdingGarbageWaitsForBackup(t *testing.T) {
+	b := bedWithPinnedBlock(t)
+	obs := b.observeWithBackups()
+	obs.Nodes[0].Filling = true
+	if p := b.plan(obs); p.Backup != schedule.BackupNow || !p.IsEmpty() {
+		t.Errorf("need %d\n%s", p.Backup, p)
 	}
 }

@@ -22,7 +22,8 @@
 //   - delete: a node has not yet acknowledged deleting a copy. Deletes have their own share of a node's concurrency
 //     limit, so deletes and copies do not delay each other. If the block needs the dropped file again, the file is
 //     reinstated as a copy instead.
-//   - condemn: a block is unreferenced and its grace period is over. A command marks it for deletion.
+//   - condemn: a block is unreferenced and its grace period is over, or space is short (space.go). A command marks it
+//     for deletion.
 //     If the newest backup of the metadata may name it, the plan asks for another backup first.
 //   - reap: all nodes have deleted a garbage-collected block, and a command deletes its record. The command also raises
 //     the reap watermark W, the version below which orphaned files may be deleted. It may be proposed for that purpose

@@ -45,6 +45,8 @@ type planner struct {
 	batches []batch // in the order of obs.Nodes
 	// actions counts the copies and shards that this plan orders, and the moves that it completes.
 	actions int
+	// shortOfSpace lists the nodes whose garbage does not wait for its grace period (space.go).
+	shortOfSpace []uint32
 }
 
 // batch collects the work orders for one node. slots is how many the node accepts. Deletes and other orders each get at
@@ -279,10 +281,10 @@ pages:
 }
 
 // canSkipGrace reports whether an unreferenced block may be marked for deletion before its grace period has expired.
-// This is allowed while a node is full: free space then matters more than the chance that a later upload deduplicates
-// against the block.
+// This is allowed while a node is short of space: free space then matters more than the chance that a later upload
+// deduplicates against the block.
 func (p *planner) canSkipGrace(w state.DueWork) bool {
-	return w.Class == state.ClassCondemn && w.Attempts == 0 && slices.ContainsFunc(p.obs.Nodes, isFullAndReachable)
+	return w.Class == state.ClassCondemn && w.Attempts == 0 && len(p.shortOfSpace) > 0
 }
 
 func isFullAndReachable(n Node) bool { return n.Full && n.Reachable }

@@ -30,6 +30,8 @@ type Observation struct {
 	// attempt has failed, if it has.
 	MakesBackups  bool
 	BackupFailure string
+	// MetadataFull says that the metaservers refuse new objects for lack of space. They may share disks with the nodes.
+	MetadataFull bool
 	// Nodes are the known blockservers, sorted by ID.
 	Nodes []Node
 	// InFlight lists the (block, node) pairs with a work order whose result is still outstanding, sorted by SortRefs.
@@ -61,6 +63,10 @@ type Node struct {
 	Reachable bool
 	// Full says that the node reports that it accepts no more blocks.
 	Full bool
+	// Room is how many more bytes of clients' blocks the node accepts. Filling says that writes at their recent rate
+	// will use that up within DefaultGrace.
+	Room    uint64
+	Filling bool
 	// Missing says that the node reports that it runs without one of its disks.
 	Missing bool
 	// LacksPieces means that the node's release does not support erasure coding orders.

@@ -170,9 +170,11 @@ type Layout struct {
 	// With stripes: the metaservers verify parity by the checksums in claims.
 	VerifiesParity bool `protobuf:"varint,720,opt,name=verifies_parity,json=verifiesParity,proto3" json:"verifies_parity,omitempty"`
 	// With stripes: the highest parity format that all servers support; 0 means 1.
-	ParityFormat  uint32 `protobuf:"varint,721,opt,name=parity_format,json=parityFormat,proto3" json:"parity_format,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ParityFormat uint32 `protobuf:"varint,721,opt,name=parity_format,json=parityFormat,proto3" json:"parity_format,omitempty"`
+	// Garbage collection has work that frees space. So a client that finds the nodes full should wait.
+	CollectsGarbage bool `protobuf:"varint,760,opt,name=collects_garbage,json=collectsGarbage,proto3" json:"collects_garbage,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Layout) Reset() {
@@ -315,6 +317,13 @@ func (x *Layout) GetParityFormat() uint32 {
 		return x.ParityFormat
 	}
 	return 0
+}
+
+func (x *Layout) GetCollectsGarbage() bool {
+	if x != nil {
+		return x.CollectsGarbage
+	}
+	return false
 }
 
 // LayoutTable is the partition table for one number of copies.
@@ -1397,7 +1406,7 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\rLayoutRequest\x12&\n" +
 	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01\x12\x19\n" +
 	"\astripes\x18\xd4\x02 \x01(\bR\astripesB\x0f\n" +
-	"\r_revoked_mark\"\xa8\x04\n" +
+	"\r_revoked_mark\"\xd4\x04\n" +
 	"\x06Layout\x12%\n" +
 	"\x0elayout_version\x18\x01 \x01(\x04R\rlayoutVersion\x12\x1e\n" +
 	"\n" +
@@ -1417,7 +1426,8 @@ const file_wire_layout_proto_rawDesc = "" +
 	"\fquorum_zones\x18\r \x01(\rR\vquorumZones\x121\n" +
 	"\astripes\x18\xd4\x02 \x03(\v2\x16.ashlar.v1.LayoutTableR\astripes\x12(\n" +
 	"\x0fverifies_parity\x18\xd0\x05 \x01(\bR\x0everifiesParity\x12$\n" +
-	"\rparity_format\x18\xd1\x05 \x01(\rR\fparityFormat\"Y\n" +
+	"\rparity_format\x18\xd1\x05 \x01(\rR\fparityFormat\x12*\n" +
+	"\x10collects_garbage\x18\xf8\x05 \x01(\bR\x0fcollectsGarbage\"Y\n" +
 	"\vLayoutTable\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +

@@ -98,6 +98,18 @@ func (m *Layout) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CollectsGarbage {
+		i--
+		if m.CollectsGarbage {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2f
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.ParityFormat != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ParityFormat))
 		i--
@@ -1282,6 +1294,9 @@ func (m *Layout) SizeVT() (n int) {
 	if m.ParityFormat != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ParityFormat))
 	}
+	if m.CollectsGarbage {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2252,6 +2267,26 @@ func (m *Layout) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 760:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CollectsGarbage", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CollectsGarbage = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

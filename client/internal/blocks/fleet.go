@@ -27,6 +27,9 @@ const (
 	DefaultExchangeTimeout = 10 * time.Second
 	// maxRounds bounds how many times Store tries all candidate nodes. It pauses between rounds.
 	maxRounds = 8
+	// maxGarbageWait bounds how long Store goes on while garbage collection frees space on full nodes. S3 clients give up
+	// on a silent request after 30 s or more.
+	maxGarbageWait = 20 * time.Second
 	// maxResponse bounds the bytes of a response that carries no block.
 	maxResponse = 64 << 10
 )

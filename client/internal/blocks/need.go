@@ -28,6 +28,9 @@ type Need struct {
 	Awaited int
 	// Compression is the bucket's setting for new blocks.
 	Compression pb.Compression
+	// isBackup is set for a backup of the metadata. Garbage collection waits for it, so it must not wait for garbage
+	// collection.
+	isBackup bool
 }
 
 // withDefaults replaces zero fields with the cluster defaults in l, and raises the replication factor to at least the
@@ -124,6 +127,12 @@ func (k *needs) forget(bucket string) {
 // prepare response, or requests one if there is none. The result is only a hint. It is zero
 // if no server responds.
 func (f *Fleet) Need(ctx context.Context, bucket string) Need {
+	n := f.findNeed(ctx, bucket)
+	n.isBackup = bucket == protocol.BackupBucket
+	return n
+}
+
+func (f *Fleet) findNeed(ctx context.Context, bucket string) Need {
 	if n, ok := f.needs.get(bucket); ok || bucket == "" {
 		return n
 	}

@@ -17,6 +17,7 @@ type trouble int
 
 const (
 	isFull trouble = iota
+	collectsGarbage
 	hasBrokenDisk
 	isDown
 	isDrained
@@ -32,6 +33,7 @@ var troubleTexts = [troubles]struct {
 	lasting            bool
 }{
 	isFull:          {"is full", "are full", "add a disk, or delete objects and run `ashlar gc run`; `ashlar status` shows the free space", true},
+	collectsGarbage: {"is full until garbage is deleted", "are full until garbage is deleted", "try again; if this lasts, add a disk, and see `ashlar gc status`", false},
 	hasBrokenDisk:   {"has a failed disk", "have failed disks", "replace the disk; `ashlar disk list` shows which", true},
 	isDown:          {"is down", "are down", "start the nodes that are down, or replace their disks; `ashlar doctor` says what helps", true},
 	isDrained:       {"is drained and does not respond", "are drained and do not respond", "add a blockserver or a disk, or start the drained one again", true},
@@ -65,6 +67,9 @@ func (d *delivery) findShortage() shortage {
 		acked := slices.ContainsFunc(d.claims, func(c protocol.Claim) bool { return c.Node == n })
 		if err := d.failures[n]; !acked && (err != nil || node.GetState() == pb.NodeState_NODE_STATE_DOWN) {
 			t := troubleOf(node.GetState(), err)
+			if t == isFull && l.response.GetCollectsGarbage() && !d.need.isBackup {
+				t = collectsGarbage
+			}
 			s.troubled[t] = append(s.troubled[t], n)
 		}
 	}

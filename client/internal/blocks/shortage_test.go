@@ -120,3 +120,42 @@ func TestOutageIsAwaitedOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestFullNodesAreAwaitedWhileGarbageGoes: all nodes are full until hasRoom, and the leader collects garbage until
+// collects.
+func TestFullNodesAreAwaitedWhileGarbageGoes(t *testing.T) {
+	const never = time.Hour
+	for _, c := range []struct {
+		bucket                   string
+		hasRoom, collects, takes time.Duration
+		kind                     protocol.Kind
+	}{
+		{"docs", 12 * time.Second, never, 12 * time.Second, 0},
+		{"docs", never, never, maxGarbageWait, protocol.Unavailable},
+		{"docs", never, 8 * time.Second, 8 * time.Second, protocol.Full},
+		{protocol.BackupBucket, never, never, 0, protocol.Full},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, begun := newWorld(t, 1), time.Now()
+			w.layout.Settled, w.layout.CollectsGarbage, w.layout.Quorum, w.layout.Redundancy = true, true, 1, 1
+			w.nodes[0].setPut(func(ctx *fasthttp.RequestCtx) error {
+				w.layout.CollectsGarbage = time.Since(begun) < c.collects
+				if time.Since(begun) < c.hasRoom {
+					return refuseAsFull(ctx)
+				}
+				return w.nodes[0].storeAndAck(ctx)
+			})
+			p, _ := w.newEncodedBlock([]byte("block"))
+			defer p.Release()
+			need := w.fleet.Need(t.Context(), c.bucket)
+			need.Quorum, need.Redundancy = 1, 1
+			_, err := w.fleet.Store(t.Context(), p, testVersion, need, nil)
+			if took := time.Since(begun); protocol.KindOf(err) != c.kind || took < c.takes || took > c.takes+4*time.Second {
+				t.Errorf("%+v: %v after %v", c, err, took)
+			}
+			if o, found := errors.AsType[*protocol.Obstacle](err); found && o.Lasting != (c.kind == protocol.Full) {
+				t.Errorf("%+v: %#v", c, o)
+			}
+		})
+	}
+}

@@ -98,14 +98,14 @@ type delivery struct {
 // acknowledgements of the first quorum, or need.Awaited of them, and passes later ones to late, from another goroutine.
 // If a node fails, the next one in the layout is tried. The error is Canceled, or it is Full, Unavailable, Unauthorized
 // or LayoutUnready and contains a protocol.Obstacle with the causes. Store retries for about five seconds, unless that
-// cannot help. The caller must hold a reference to p.
+// cannot help, and for maxGarbageWait while garbage collection frees space. The caller must hold a reference to p.
 func (f *Fleet) Store(ctx context.Context, p *EncodedBlock, u protocol.Version, need Need, late func(protocol.Claim)) ([]protocol.Claim, error) {
 	d := &delivery{fleet: f, encoded: p, version: u, need: need}
 	d.ctx, d.cancel = context.WithCancel(trace.Carry(f.ctx, ctx))
 	defer trace.Begin(ctx, trace.Blockservers).End()
 	unlink := context.AfterFunc(ctx, d.cancel)
 	begun := time.Now()
-	for round := range maxRounds {
+	for round := 0; round < maxRounds || d.awaitsGarbage() && time.Since(begun) < maxGarbageWait; round++ {
 		if round > 0 {
 			roundBackoff.Wait(ctx, round)
 		}
@@ -138,6 +138,11 @@ func (f *Fleet) Store(ctx context.Context, p *EncodedBlock, u protocol.Version, 
 	err := d.storeError(ctx)
 	d.awaitRest(nil)
 	return nil, err
+}
+
+// awaitsGarbage reports whether a node has refused the block as full, and garbage collection may change that.
+func (d *delivery) awaitsGarbage() bool {
+	return d.layout != nil && len(d.findShortage().troubled[collectsGarbage]) > 0
 }
 
 // areRefusals reports whether nodes have refused the client's access token, and nothing else went wrong.
@@ -333,6 +338,9 @@ func (d *delivery) storeError(ctx context.Context) error {
 	cause := joinLastCauses(d.causes)
 	if d.layout != nil {
 		s := d.findShortage()
+		if kind == protocol.Full && len(s.troubled[collectsGarbage]) > 0 {
+			kind = protocol.Unavailable // so that S3 clients and commands retry
+		}
 		if len(s.registered) < s.quorum {
 			kind = protocol.LayoutUnready
 		}

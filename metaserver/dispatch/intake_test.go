@@ -1,0 +1,32 @@
+package dispatch
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestIntake(t *testing.T) {
+	var in intake
+	now, room := time.Unix(1_000_000, 0), uint64(100<<30)
+	write := func(perSecond uint64, long time.Duration) {
+		for range long / DefaultPingEvery {
+			now, room = now.Add(DefaultPingEvery), room-perSecond*uint64(DefaultPingEvery/time.Second)
+			in.add([]*pb.DiskStatus{{FreeBytes: room + 1<<30, Room: &pb.DiskRoom{Bytes: room}}}, now)
+		}
+	}
+	if in.isFilling() {
+		t.Error("a node fills up before it has responded")
+	}
+	for _, c := range []struct {
+		perSecond uint64
+		long      time.Duration
+		fills     bool
+	}{{0, time.Minute, false}, {50 << 20, 5 * time.Minute, false}, {300 << 20, time.Minute, true}, {0, 3 * time.Minute, false}} {
+		write(c.perSecond, c.long)
+		if in.isFilling() != c.fills || in.room != room {
+			t.Errorf("after %+v: %+v", c, in)
+		}
+	}
+}
