@@ -417,9 +417,9 @@ func (t *tmpFile) finish() error {
 			// listings.
 			t.file.ForgetCache(blockfile.HeaderSize)
 		}
-	} else {
-		// Start writeback now. Otherwise dirty data would pile up until the next sync of the whole file system, which
-		// would then delay other syncs.
+	} else if t.disk.latency.countRunning() > 1 {
+		// On a busy disk, dirty data would pile up until the next sync of the whole file system, which would then delay
+		// other syncs. A lone put starts no writeback, because the journal's flush would have to seek to the file too.
 		t.file.BeginWriting()
 	}
 	if err := t.file.Close(); err != nil {

@@ -52,6 +52,8 @@ func (l *latency) begin() time.Time {
 	return time.Now()
 }
 
+func (l *latency) countRunning() int64 { return l.begun.Load() - l.ended.Load() }
+
 func (l *latency) endRead(begun time.Time, size int) {
 	if l.end(begun, size) > slowRead {
 		l.lateRead.Store(true)
