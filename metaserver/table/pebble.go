@@ -68,6 +68,7 @@ type Pebble struct {
 	lookups lookups
 	dead    *deadRows
 	deletes *massDeletes
+	backlog *backlog
 }
 
 // OpenPebble opens the database in cfg.Dir. With Create, it makes a new one.
@@ -97,7 +98,9 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	cfg.FS = guard
 	err := checkNoGap(cfg.FS, cfg.Dir)
 	if err == nil {
-		p.db, err = pebble.Open(cfg.Dir, pebbleOptions(cfg, p.cache, p.health))
+		options := pebbleOptions(cfg, p.cache, p.health)
+		p.backlog = watchBacklog(options)
+		p.db, err = pebble.Open(cfg.Dir, options)
 	}
 	if err != nil {
 		return nil, errors.Join(openError(cfg.Dir, err), p.releaseResources())
@@ -199,6 +202,7 @@ func (p *Pebble) Write(sorted []state.Mutation) error {
 	if err := p.health.failure(); err != nil {
 		return err
 	}
+	p.backlog.await(p.db)
 	b := p.db.NewBatch()
 	defer b.Close()
 	for _, m := range sorted {
