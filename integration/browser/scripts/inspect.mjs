@@ -35,7 +35,9 @@ export async function findSerious(page, options) {
 
 function findOverflow() {
   const box = document.querySelector("dialog[open]") ?? document.documentElement;
-  return box.scrollWidth > box.clientWidth ? [`${box.localName} needs ${box.scrollWidth} pixels, and has ${box.clientWidth}`] : [];
+  if (box.scrollWidth <= box.clientWidth) return [];
+  const cause = [...box.querySelectorAll("*")].find((e) => e.getBoundingClientRect().right > box.getBoundingClientRect().right);
+  return [`${box.localName} needs ${box.scrollWidth} pixels, and has ${box.clientWidth}, at ${cause?.outerHTML.slice(0, 200)}`];
 }
 
 // inspect checks the page as it is now.
