@@ -239,6 +239,8 @@ type bucketImport struct {
 	// otherSource names the state record of an import from another source into this bucket, or is empty. If it is set,
 	// an imported object version may come from either source.
 	otherSource string
+	// isFreed means that `ashlar minio free` has deleted versions at the source, which must stay here.
+	isFreed bool
 	// previewed has the settings that a dry run would have stored so far.
 	previewed map[*carry.BucketProperty][]byte
 

@@ -223,7 +223,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 		case len(theirs) > 0:
 			delete(unlisted, theirs[0].Name)
 			b.names.Add(1)
-		case b.otherSource != "" || !slices.ContainsFunc(ours, func(o ownVersion) bool { return o.imported }):
+		case !b.isWholeSource() || !slices.ContainsFunc(ours, func(o ownVersion) bool { return o.imported }):
 		case len(unlisted) < maxNotedNames:
 			unlisted[ours[0].Name] = true
 		default:
@@ -293,7 +293,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	for _, v := range p.late {
 		b.lose(v, "the version is missing, and newer versions are here already; to import it, delete those by their ids and import again")
 	}
-	if err := b.bringMissing(ctx, p); err != nil {
+	if err := b.bringMissing(ctx, p); err != nil || b.isFreed {
 		return err
 	}
 	if len(p.surplus) > 0 && b.otherSource != "" {

@@ -72,7 +72,7 @@ func (b *bucketImport) verifyCurrent(ctx context.Context, name string, ours []ow
 	switch newest := newestImported(ours); {
 	case !known:
 		return err
-	case !found && !newest.Marker && b.otherSource == "":
+	case !found && !newest.Marker && b.isWholeSource():
 		return errors.New("the object is deleted at the source, and can be read here; import again")
 	case !found || b.isCurrent(newest, v) || len(ours) > 0 && b.isCurrent(ours[len(ours)-1], v):
 		return nil
@@ -108,7 +108,7 @@ func (b *bucketImport) bringUnlistedName(ctx context.Context, name string) error
 		return nil
 	case !known:
 		return err
-	case !found && !newest.Marker && b.otherSource == "" && (b.writes() || !b.Delete):
+	case !found && !newest.Marker && b.isWholeSource() && (b.writes() || !b.Delete):
 		return errors.New("the source does not list it and has deleted it, but it can be read here; delete it by hand")
 	case !found:
 		b.goneNames.Add(1)

@@ -38,6 +38,7 @@ func TestFreeThroughKills(t *testing.T) {
 	w.expect(exitPrecondition, "name them all", slices.Concat([]string{"minio", "free", "--yes"}, w.minio.Folders[1:])...)
 	w.expect(exitPrecondition, "no readable disk", "minio", "free", "--yes", t.TempDir())
 	w.expect(0, "verified 3 versions; 2 more", w.freeLine()...)
+	w.expect(0, "last copy: files/deleted", w.freeLine()...)
 	w.expectEqual(w.readFiles(), w.files)
 
 	note := filepath.Join(w.minio.Folders[0], "files", "a", "note.txt")
@@ -75,17 +76,59 @@ func TestFreeKeepsWhatMinIOWroteAfterAKill(t *testing.T) {
 func TestFreeKeepsAllIfACopyIsDamaged(t *testing.T) {
 	w := newSmallWorld(t, 1, "a", "b")
 	w.startOnVolume()
+	w.damageOneCopy()
+	w.expect(exitPrecondition, "nothing was deleted", w.freeLine("--yes")...)
+	w.expectEqual(w.readFiles(), w.files)
+}
+
+func TestResumedFreeVerifiesAgain(t *testing.T) {
+	w := newSmallWorld(t, 1, "a")
+	w.startOnVolume()
+	files := slices.Concat(w.find("files/a/xl.meta"), w.find("files/a/*/part.1"))
+	w.killFreeAt(filepath.Join(w.minio.Folders[0], "_ashlar", "minio-freed"))
+	w.damageOneCopy()
+	w.expect(exitPrecondition, "nothing was deleted", w.freeLine("--yes")...)
+	for _, path := range files {
+		_, err := os.Stat(path)
+		must(t, err)
+	}
+}
+
+func TestImportAfterFreeDeletesNothing(t *testing.T) {
+	w := newSmallWorld(t, 1, "freed", "deleted")
+	w.startOnVolume()
+	w.expectStatus(http.StatusNoContent, "DELETE /files/deleted")
+	w.expect(0, "copied 1 version", w.importLine("files/deleted")...)
+	w.inMinIO("PUT /files/later")
+	w.choose("keep", w.refused("MinIO has changed"))
+	w.startOnVolume()
+	w.expect(exitPartial, "stays: files/later", w.freeLine("--yes")...)
+	w.expect(exitPartial, "leave out --delete", w.importLine("--delete")...)
+	w.expect(0, "copied 1 version", w.importLine()...)
+	w.expect(0, "files", w.importLine("--verify")...)
+	w.expectStatus(http.StatusOK, "GET /files/freed", "GET /files/deleted", "GET /files/later")
+}
+
+func TestMoveInAndFreeWithDamagedDrives(t *testing.T) {
+	w := newSmallWorld(t, 4, "a", "b", "c")
+	must(t, os.RemoveAll(w.minio.Folders[0]))
+	w.flipBits(func(path string) bool { return strings.HasPrefix(path, filepath.Join(w.minio.Folders[1], "files")) })
+	w.startOnVolume()
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+	w.expect(0, "verified 3 versions", w.freeLine("--yes")...)
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+}
+
+func (w *world) damageOneCopy() {
 	w.Stop()
 	w.startOnVolume()
 	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
 		content, err := os.ReadFile(path)
-		must(t, err)
+		must(w.t, err)
 		if len(content) > 200_000 {
 			content[len(content)/2] ^= 1
-			must(t, os.WriteFile(path, content, 0o600))
+			must(w.t, os.WriteFile(path, content, 0o600))
 			break
 		}
 	}
-	w.expect(exitPrecondition, "nothing was deleted", w.freeLine("--yes")...)
-	w.expectEqual(w.readFiles(), w.files)
 }

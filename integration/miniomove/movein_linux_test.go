@@ -315,4 +315,15 @@ func TestMoveInOnAFullDisk(t *testing.T) {
 	if out, _ := w.Try("doctor"); strings.Contains(out, "left something out") || strings.Contains(out, "not finished") {
 		t.Errorf("a finding outlasts the move:\n%s", out)
 	}
+
+	w.expectStatus(http.StatusOK, "PUT /plain/of-ashlar")
+	w.inMinIO("PUT /plain/of-minio")
+	w.choose("again", w.refused("MinIO has changed"))
+	resize("500m")
+	w.refused("not enough free space", "rename it to _ashlar")
+	must(t, os.Rename(w.find("_ashlar-old-*")[0], filepath.Join(drive, "_ashlar")))
+	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=")
+	w.choose("keep", w.refused("MinIO has changed"))
+	w.startOnVolume()
+	w.expectStatus(http.StatusOK, "GET /plain/of-ashlar")
 }

@@ -69,9 +69,31 @@ func TestRootIsDisabledAfterTheMove(t *testing.T) {
 	w.minio.Restart()
 	w.minio.MC("admin", "config", "set", "m", "api", "root_access=off")
 	w.minio.Stop()
-	w.choose("accept", w.refused("root user was disabled"))
+	w.choose("accept", w.refused("root user was disabled", "stay active"))
 	w.startOnVolume()
 	w.expectStatus(http.StatusOK, "GET /files/a")
+}
+
+func TestRootIsDisabledByVariable(t *testing.T) {
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
+	w, _ := newGuardedWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0]})
+	w.minio.Stop()
+	w.Env = append(w.Env, "MINIO_API_ROOT_ACCESS=off")
+	w.choose("accept", w.refused("root user was disabled"))
+	w.startOnVolume()
+	w.expect(0, "freed", w.freeLine("--yes")...)
+	w.Kill()
+	w.startOnVolume()
+	w.expectAccess(w.endpoint, map[string]int{"alice": http.StatusOK, "of-root": http.StatusForbidden})
+}
+
+func TestVariableDisablesRootAfterTheMove(t *testing.T) {
+	w := newSmallWorld(t, 1, "a")
+	w.startOnVolume()
+	w.Kill()
+	w.Env = append(w.Env, "MINIO_API_ROOT_ACCESS=off")
+	w.refused("root user was disabled", "stay active")
 }
 
 func TestImportLeavesOutUsersThatAPluginOverruled(t *testing.T) {

@@ -57,6 +57,7 @@ func TestSpeedAndMemory(t *testing.T) {
 	}{{"large", 16, 16 << 20}, {"few", many / 5, 1000}, {"many", many, 1000}}
 	for _, b := range buckets {
 		w.minio.Do(http.MethodPut, b.name, nil)
+		began := time.Now()
 		var writers sync.WaitGroup
 		for first := range parallelPuts {
 			writers.Go(func() {
@@ -66,6 +67,7 @@ func TestSpeedAndMemory(t *testing.T) {
 			})
 		}
 		writers.Wait()
+		t.Logf("uploading to MinIO: %d objects of %d bytes: %.1f s", b.objects, b.size, time.Since(began).Seconds())
 	}
 	peaks := map[string]int64{}
 	measure := func(way, source string) {

@@ -123,14 +123,17 @@ func (m Move) applySafeguards(archive *Archive, found Safeguards) (warnings []Pr
 		if s.overrulesPolicies && hasKeys && !m.AcceptWiderAccess && !m.AcceptStoredPolicies {
 			return nil, fmt.Errorf("%s: %s; --accept-wider-access imports them anyway", s.Setting, s.Loss)
 		}
-		if s.Setting != rootAccess {
+		why := "root_access=off has disabled root's service accounts in MinIO"
+		if s.Setting == UnknownSettings {
+			why = "MinIO's unreadable settings may have disabled root's service accounts; `ashlar key set ID --inactive=false` activates it"
+		} else if s.Setting != RootAccess {
 			continue
 		}
 		for _, id := range sortedNames(archive.serviceAccounts) {
-			if account := archive.serviceAccounts[id]; account.Parent == m.Source.MinIO.RootUser {
+			if account := archive.serviceAccounts[id]; account.Parent == m.Source.MinIO.RootUser && account.Status != "off" {
 				account.Status = "off"
 				archive.serviceAccounts[id] = account
-				warnings = append(warnings, Problem{Kind: "key", Name: id, Warning: true, What: "is inactive, because root_access=off has disabled root's service accounts in MinIO"})
+				warnings = append(warnings, Problem{Kind: "key", Name: id, Warning: true, What: "is inactive, because " + why})
 			}
 		}
 	}

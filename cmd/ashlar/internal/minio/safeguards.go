@@ -21,17 +21,17 @@ type Safeguard struct {
 
 // Safeguards are those of one MinIO.
 type Safeguards struct {
-	// List has only an entry with the Setting UnknownSettings if they cannot be read.
+	// List has an entry with the Setting UnknownSettings if they cannot be read.
 	List []Safeguard
 	// CORSOrigins is set if MinIO allowed only these, and no variable says so.
 	CORSOrigins string
 }
 
-// UnknownSettings stands for all settings, if they cannot be read.
-const UnknownSettings = "config.json"
-
 const (
-	rootAccess = "api root_access"
+	// UnknownSettings stands for all settings, if they cannot be read.
+	UnknownSettings = "config.json"
+	// RootAccess disables the root user and its service accounts.
+	RootAccess = "api root_access"
 
 	lossOfPlugin = "a plugin decided what users may do; here their stored policies decide, which may allow more"
 	lossOfAudit  = "requests were sent to an audit target; here they are not, unless you collect the file in ASHLAR_SERVER_ACCESS_LOG"
@@ -54,11 +54,17 @@ var targetSafeguards = []struct {
 func FindSafeguards(ctx context.Context, store *miniofolder.Store, variables map[string]string) Safeguards {
 	config, err := store.ServerConfig(ctx)
 	if err != nil {
-		return Safeguards{List: []Safeguard{{
+		return Safeguards{List: append(FindDisabledRoot(variables).List, Safeguard{
 			UnknownSettings, "the server's settings cannot be read, and may have disabled root or named a policy plugin: " + err.Error(), true,
-		}}}
+		})}
 	}
 	return serverSettings{config, variables}.findSafeguards()
+}
+
+// FindDisabledRoot returns the safeguard that MINIO_API_ROOT_ACCESS asks for, if any.
+func FindDisabledRoot(variables map[string]string) Safeguards {
+	found := serverSettings{variables: variables}.findSafeguards()
+	return Safeguards{List: slices.DeleteFunc(found.List, func(s Safeguard) bool { return s.Setting != RootAccess })}
 }
 
 type serverSettings struct {
@@ -71,7 +77,7 @@ func (s serverSettings) findSafeguards() (found Safeguards) {
 		found.List = append(found.List, Safeguard{setting, loss, overrulesPolicies})
 	}
 	if IsOff(s.get("api", miniofolder.DefaultTarget, "root_access")) {
-		add(rootAccess, "the root user was disabled; here it has all rights, so give it a new MINIO_ROOT_PASSWORD that nobody else knows", false)
+		add(RootAccess, "the root user was disabled; here it has all rights, so give it a new MINIO_ROOT_PASSWORD that nobody else knows", false)
 	}
 	if secret := s.stored["credentials"][miniofolder.DefaultTarget]["secret_key"]; secret != "" && secret != "minioadmin" && !s.hasRootPassword() {
 		add("credentials", "root had a stored password; here it has the well-known default, so set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", false)

@@ -202,7 +202,7 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 	if s.RootKey, err = atrest.ParseRootKey([]byte(key)); err != nil {
 		return refuse("%s must have the form NAME:KEY, with a key of 32 bytes in Base64", source)
 	}
-	if len(s.unencrypted) > 0 && s.move.HasMinIOData && !movein.HasFreed(s.unencrypted[0]) {
+	if len(s.unencrypted) > 0 && s.move.HasMinIOData && !movein.HasFreed(s.Disks) {
 		return refuse("%s asks for encryption, but the store in %s was created without it; %s, or %s", source, s.unencrypted[0], undo, movein.AddKeyLater)
 	}
 	if len(s.unencrypted) > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -180,7 +181,9 @@ var unsupported = []struct {
 // reportUnused warns of, or refuses, the MINIO_* variables that were not translated. It omits their values, which may
 // be secret.
 func (s *Start) reportUnused(v *variables) error {
-	if !v.takeSwitch("MINIO_API_ROOT_ACCESS", true) {
+	// The move must see this variable, or it would activate root's service accounts. It asks for consent itself.
+	isMove := s.move.HasMinIOData || movein.HasFreed(s.Disks)
+	if !v.takeSwitch("MINIO_API_ROOT_ACCESS", true) && !isMove {
 		return refuse("MINIO_API_ROOT_ACCESS=off cannot be honored, because this mode always has a root user; unset it, or use `ashlar server`")
 	}
 	for _, u := range unsupported {

@@ -20,7 +20,7 @@ const ChoiceVariable = "ASHLAR_MINIO_MOVE"
 const (
 	// StoreFolder is the subfolder of a MinIO data folder in which Ashlar stores its data. No bucket can have this
 	// name. It is not hidden, because `ashlar server` would treat a folder with only hidden files as a new disk.
-	StoreFolder = "_ashlar"
+	StoreFolder = miniofolder.AshlarFolder
 	// OldStorePrefix begins the name of a store that was set aside.
 	OldStorePrefix = StoreFolder + "-old-"
 
@@ -78,7 +78,7 @@ func (m *Mover) SetAside() error {
 		if !slices.ContainsFunc(m.cfg.Source.Folders, miniofolder.IsDrive) {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but that is no longer in " + m.where() + "; unset the variable")
 		}
-		if slices.ContainsFunc(m.disks(), HasFreed) {
+		if HasFreed(m.disks()) {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but after `ashlar minio free` Ashlar's store has the only complete copy; unset the variable")
 		}
 		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")

@@ -22,18 +22,13 @@ import (
 // it has what no import reads: the server's settings and unfinished uploads.
 const SettingsPrefix = "_minio-settings-"
 
-// freedMarker is an empty file in each StoreFolder. It repeats record.IsFreed for decisions before the cluster runs.
-const freedMarker = "minio-freed"
+// HasFreed reports whether Free has begun to delete the originals of the store on these disks.
+func HasFreed(disks []string) bool { return slices.ContainsFunc(disks, miniofolder.HasFreedMarker) }
 
-// HasFreed reports whether Free has begun to delete the originals of the store on disk.
-func HasFreed(disk string) bool {
-	_, err := os.Lstat(filepath.Join(disk, freedMarker))
-	return err == nil
-}
-
+// markFreed repeats record.IsFreed for decisions that are made without this cluster.
 func markFreed(folders []string) error {
 	for _, folder := range folders {
-		if err := durablefile.Replace(filepath.Join(folder, StoreFolder, freedMarker), nil); err != nil {
+		if err := durablefile.Replace(filepath.Join(folder, StoreFolder, miniofolder.FreedMarker), nil); err != nil {
 			return err
 		}
 	}
@@ -41,16 +36,18 @@ func markFreed(folders []string) error {
 }
 
 // Free verifies the copy, and then deletes MinIO's files. It writes a plan that names each file, commits that in the
-// record, and executes it. After a crash, it executes the same plan again.
+// record, and executes it. After a crash, it verifies what remains, and executes the same plan again.
 type Free struct {
 	// Client needs the role admin.
 	Client *client.Client
 	Source s3.MinIOFolders
 	// DryRun only verifies.
 	DryRun bool
-	// Progress gets the totals so far, and Keep each object whose files stay. They are never called concurrently.
-	Progress func(Counts)
-	Keep     func(item, why string)
+	// Progress gets the totals so far, Keep each object whose files stay, and Supersede each one that goes although
+	// Ashlar no longer has all its versions. They are never called concurrently.
+	Progress  func(Counts)
+	Keep      func(item, why string)
+	Supersede func(item string)
 }
 
 // Counts is the result of the verification.
@@ -91,10 +88,14 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 		return f.describe(Counts{}), nil
 	case begun != nil && begun.Drives != len(f.Source.Folders):
 		return out, refuseFree("an interrupted run had %s; name the same ones", text.Count(begun.Drives, "folder"))
-	case begun != nil && (begun.IsExecuted && begun.Counts.Kept == 0 && f.hasRenamed(begun) || err == nil && begun.LastStart == now.LastStart):
-		// The plan is still valid.
+	case begun != nil && begun.IsExecuted && begun.Counts.Kept == 0 && f.hasRenamed(begun):
+		// Only the renaming is left.
 	case err != nil:
 		return out, err
+	case begun != nil && begun.LastStart == now.LastStart:
+		if err := f.verifyRemaining(ctx, store); err != nil {
+			return out, err
+		}
 	default:
 		if err := f.plan(ctx, store, now, rec); err != nil {
 			return out, err
@@ -179,6 +180,18 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 	}
 	rec.IsFreed = true
 	return rec.save(ctx, f.Client) // This is the commit point.
+}
+
+// verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. It stays in force,
+// because only it knows the files of a half-deleted object.
+func (f Free) verifyRemaining(ctx context.Context, store *miniofolder.Store) error {
+	f.Keep = func(string, string) {}
+	f.Supersede = func(string) {}
+	unused, err := createPlan(nil, true)
+	if err != nil {
+		return err
+	}
+	return (&verifier{Free: f, store: store, plan: unused, wasAllCopied: true}).verifyAll(ctx)
 }
 
 // finish executes the committed plan. store may be nil if only the renaming is left.

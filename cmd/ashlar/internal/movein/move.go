@@ -124,7 +124,7 @@ func (m *Mover) checkLosses(out outcome, skip string) error {
 	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
 		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
 		"If you can fix the cause, start again. The move resumes.",
-		offer("go on without these items, which stay in MinIO's files", skip), goBack)
+		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), goBack)
 }
 
 type outcome struct {

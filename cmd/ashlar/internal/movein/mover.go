@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/miniofolder"
@@ -125,13 +126,22 @@ func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) (er
 		return err
 	}
 	r := &run{Mover: m, client: c, log: log, record: rec}
-	if !m.cfg.HasMinIOData {
-		return r.checkFinished(ctx)
+	if m.cfg.HasMinIOData {
+		err = r.moveOrCompare(ctx)
+	} else {
+		err = r.checkFinished(ctx)
 	}
-	m.holdClients(reading)
-	isUsed := rec.Phase == serving
-	if rec.Phase == "" {
-		if isUsed, err = hasBuckets(ctx, c); err != nil {
+	if err != nil {
+		return err
+	}
+	return r.checkSafeguards(ctx, minio.FindDisabledRoot(m.cfg.Variables)) // The variable may be newer than MinIO's last start.
+}
+
+func (r *run) moveOrCompare(ctx context.Context) (err error) {
+	r.holdClients(reading)
+	isUsed := r.record.Phase == serving
+	if r.record.Phase == "" {
+		if isUsed, err = hasBuckets(ctx, r.client); err != nil {
 			return err
 		}
 	}

@@ -30,6 +30,9 @@ func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error
 	} else if settings != nil {
 		choices = append(choices, offer("serve without "+strings.Join(settings, ", "), accept))
 	}
+	if losses != nil && r.record.Phase == serving && slices.Contains(settings, minio.RootAccess) {
+		choices = append(choices, "Root's service accounts that have moved in stay active then; `ashlar key list` shows them, and `ashlar key set ID --inactive` stops one.")
+	}
 	if found.CORSOrigins != "" {
 		losses = append(losses, "api cors_allow_origin: only some origins could send requests from browsers; here all can")
 		choices = append(choices, "To keep the origins, start with the environment variable MINIO_API_CORS_ALLOW_ORIGIN="+text.SafeName(found.CORSOrigins))
@@ -37,5 +40,8 @@ func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error
 	if losses == nil {
 		return nil
 	}
-	return refuse("MinIO has settings that protect its data, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), append(choices, goBack)...)
+	if !r.record.IsFreed {
+		choices = append(choices, goBack)
+	}
+	return refuse("MinIO has settings that protect its data, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), choices...)
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -142,7 +143,8 @@ func (m *Mover) checkSpace(all size) error {
 		offer("try it, because your data compresses or deduplicates well", anyway),
 	}
 	if old := listWithPrefix(m.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 {
-		choices[0] += " A store that was set aside takes space in " + old[0] + "."
+		choices = append(choices, fmt.Sprintf("A store that was set aside is in %s, and only that has what clients wrote to Ashlar. "+
+			"To serve it again, rename it to %s in each data folder, and unset %s.", strings.Join(old, " or "), StoreFolder, ChoiceVariable))
 	}
 	return refuse(fmt.Sprintf("not enough free space to move in: %s of MinIO's %s can take %s, and %s has %s beyond the reserve that stays free; nothing was copied",
 		text.Count(copies, "copy"), all, text.Size(copies*oneCopy), m.where(), text.Size(usable)), choices...)

@@ -100,6 +100,8 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 		v.counts.Kept++
 		v.Keep(item, err.Error())
 		return nil
+	case superseded > 0:
+		v.Supersede(item)
 	}
 	for _, e := range files {
 		if err := v.plan.Encode(e); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 )
 
-// freedFiles is the last line of `ashlar minio free -o json`. Each object that stays has a line before it.
+// freedFiles is the last line of `ashlar minio free -o json`. Each object that stays or is superseded has a line before it.
 type freedFiles struct {
 	movein.Freed
 	DryRun bool `json:"dry_run,omitempty"`
@@ -46,8 +46,9 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 				count := a.Screen.ShowCount("versions")
 				freed, err := movein.Free{
 					Client: c, Source: source, DryRun: !yes,
-					Progress: func(n movein.Counts) { count.Set(uint64(n.Verified + n.Superseded)) },
-					Keep:     func(item, why string) { printKept(a, item, why) },
+					Progress:  func(n movein.Counts) { count.Set(uint64(n.Verified + n.Superseded)) },
+					Keep:      func(item, why string) { printKept(a, item, why) },
+					Supersede: func(item string) { printSuperseded(a, item) },
 				}.Run(cmd.Context())
 				count.Done()
 				if err != nil {
@@ -72,6 +73,14 @@ func printKept(a *app.App, item, why string) {
 		return
 	}
 	a.Screen.Printf("stays: %s: %s\n", text.SafeName(item), text.SafeName(why))
+}
+
+func printSuperseded(a *app.App, item string) {
+	if a.Screen.JSON {
+		_ = a.Screen.PrintJSONLine(map[string]any{"item": item, "last_copy": true}) // Screen.WriteError reports a failed write.
+		return
+	}
+	a.Screen.Printf("last copy: %s: it was deleted or replaced in Ashlar\n", text.SafeName(item))
 }
 
 func printFreed(a *app.App, f freedFiles, folders []string) {
