@@ -18,6 +18,8 @@ type intake struct {
 	at   time.Time
 	// recent is how many bytes of room were used up within about intakeWindow.
 	recent float64
+	// disks is how many working disks room is the sum of.
+	disks int
 }
 
 func (in *intake) add(disks []*pb.DiskStatus, now time.Time) {
@@ -31,8 +33,10 @@ func (in *intake) add(disks []*pb.DiskStatus, now time.Time) {
 	}
 	passed := min(max(now.Sub(in.at), 0), intakeWindow)
 	in.recent *= 1 - float64(passed)/float64(intakeWindow)
-	in.recent += float64(in.room - min(room, in.room))
-	in.room, in.at = room, now
+	if len(disks) == in.disks { // The free space of a failed disk is gone without any write.
+		in.recent += float64(in.room - min(room, in.room))
+	}
+	in.room, in.at, in.disks = room, now, len(disks)
 }
 
 // roomOf returns how many more bytes of clients' blocks a disk takes. Folders that share a file system each report all

@@ -30,3 +30,13 @@ func TestIntake(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedDiskIsNoIntake(t *testing.T) {
+	var in intake
+	now, disks := time.Unix(1_000_000, 0), []*pb.DiskStatus{{FreeBytes: 100 << 30}, {FreeBytes: 100 << 30}}
+	in.add(disks, now)
+	in.add(disks[:1], now.Add(DefaultPingEvery))
+	if in.isFilling() {
+		t.Errorf("a node fills up although nobody writes: %+v", in)
+	}
+}
