@@ -61,8 +61,24 @@ func (a *API) mayWaitForGarbage(r state.Reader, cmd *record.Command) (*bool, err
 	if err != nil || cluster.GetSettings().GetGraceMs() > uint64(schedule.DefaultGrace.Milliseconds()) {
 		return nil, err
 	}
+	shares, err := a.mayShareFullDisk(r)
+	if err != nil || !shares {
+		return nil, err
+	}
 	collects, err := a.isCollectingGarbage(r)
 	return &collects, err
+}
+
+// mayShareFullDisk reports whether a node may have its blocks on the disk that is too full for the metadata.
+func (a *API) mayShareFullDisk(r state.Reader) (bool, error) {
+	nodes, err := state.Nodes(r)
+	for i, node := range nodes {
+		seen := a.cfg.Observed(protocol.NodeID(i + 1))
+		if state.IsMember(node) && seen.Reachable && (!seen.Known || seen.HasNearlyFullDisk()) {
+			return true, nil
+		}
+	}
+	return false, err
 }
 
 // findPutBucket returns the bucket that cmd puts an object into, or "" for other commands.

@@ -244,11 +244,14 @@ func (s *sight) countUnreachable() (count int) {
 }
 
 // isAnyFull reports whether a node that responds accepts no more blocks.
-func (s *sight) isAnyFull() bool {
+func (s *sight) isAnyFull() bool { return s.hasReachable(func(n *Sighting) bool { return n.Full }) }
+
+// hasReachable reports whether a node that responds matches.
+func (s *sight) hasReachable(matches func(*Sighting) bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, at := range s.seen {
-		if at.Reachable && at.Full {
+		if at.Reachable && matches(&at.Sighting) {
 			return true
 		}
 	}

@@ -148,7 +148,8 @@ func (l *leading) observe(r state.Reader) (schedule.Observation, error) {
 	led, _ := l.cfg.Log.LeadershipAge()
 	obs := schedule.Observation{
 		NowUnixMs: l.cfg.Now().UnixMilli(), Chance: rand.Uint64(), Term: l.term,
-		MakesBackups: l.cfg.MakesBackups, BackupFailure: l.backups.failureText(), MetadataFull: l.cfg.IsLogFull(),
+		MakesBackups: l.cfg.MakesBackups, BackupFailure: l.backups.failureText(),
+		MetadataFull: l.cfg.IsLogFull() && l.sight.hasReachable((*Sighting).HasNearlyFullDisk),
 		// Until it has led for WriterWait, a new leader cannot tell which writes may still be in progress: it does not
 		// know the age of recent metadata versions, and uploads that have just begun have not been reported.
 		SessionsSettled: milliseconds(led) >= l.cfg.Timing.WriterWait,

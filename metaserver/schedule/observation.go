@@ -30,7 +30,7 @@ type Observation struct {
 	// attempt has failed, if it has.
 	MakesBackups  bool
 	BackupFailure string
-	// MetadataFull says that the metaservers refuse new objects for lack of space. They may share disks with the nodes.
+	// MetadataFull says that the metaservers refuse new objects for lack of space, on a disk that a node may share.
 	MetadataFull bool
 	// Nodes are the known blockservers, sorted by ID.
 	Nodes []Node
