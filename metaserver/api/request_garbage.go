@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/exportrecord"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -51,8 +53,11 @@ func (a *API) deferForGarbage(ctx context.Context, cmd *record.Command, refusal 
 }
 
 // mayWaitForGarbage returns nil unless cmd belongs to a user's put. A backup must fail at once, because garbage
-// collection waits for it.
+// collection waits for it. So must the record of an export, which goes on without it if the cluster is full.
 func (a *API) mayWaitForGarbage(r state.Reader, cmd *record.Command) (*bool, error) {
+	if c := cmd.GetCommit(); c.GetBucket() == protocol.GatewayBucket && strings.HasPrefix(c.GetName(), exportrecord.Prefix) {
+		return nil, nil
+	}
 	bucket, err := findPutBucket(r, cmd)
 	if err != nil || bucket == "" || bucket == protocol.BackupBucket {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/internal/exportrecord"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -30,6 +31,8 @@ func TestWhoWaitsForGarbage(t *testing.T) {
 		{"docs", "few bytes", shared, protocol.Busy},
 		{"docs", "few inodes", &pb.DiskStatus{FreeBytes: 1 << 40, Inodes: 1 << 20, FreeInodes: 900}, protocol.Busy},
 		{"docs", "another disk", &pb.DiskStatus{FreeBytes: 1 << 40}, protocol.Full},
+		{protocol.GatewayBucket, protocol.PartPrefix + "1", shared, protocol.Busy},
+		{protocol.GatewayBucket, exportrecord.Name("target"), shared, protocol.Full},
 		{protocol.BackupBucket, "backup", shared, protocol.Full},
 	} {
 		a := New(Config{
