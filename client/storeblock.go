@@ -76,6 +76,7 @@ func (p *put) sendBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, 
 		p.counters.addCoding(why, len(encodedBlock.Body))
 	}
 	c.compactBlock(encodedBlock, pc)
+	need.Waited = pc.Waited
 	b.err = p.storeCopies(ctx, pg, m, version, need)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,6 +29,9 @@ type Need struct {
 	Awaited int
 	// Compression is the bucket's setting for new blocks.
 	Compression pb.Compression
+	// Waited is how long the block has waited for memory. That counts towards maxGarbageWait, because the blocks before
+	// it keep their memory while they wait for garbage collection.
+	Waited time.Duration
 	// isBackup is set for a backup of the metadata. Garbage collection waits for it, so it must not wait for garbage
 	// collection.
 	isBackup bool

@@ -159,3 +159,28 @@ func TestFullNodesAreAwaitedWhileGarbageGoes(t *testing.T) {
 		})
 	}
 }
+
+// TestGarbageIsNotAwaitedInVain: a write needs both nodes, and the first stays full.
+func TestGarbageIsNotAwaitedInVain(t *testing.T) {
+	for _, c := range []struct {
+		second       protocol.Kind
+		waited, most time.Duration
+	}{
+		{protocol.Full, maxGarbageWait, time.Second},
+		{protocol.Full, maxGarbageWait / 2, maxGarbageWait/2 + 3*time.Second},
+		{protocol.Disk, 0, 8 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, begun := newWorld(t, 2), time.Now()
+			w.layout.Settled, w.layout.CollectsGarbage, w.layout.Quorum, w.layout.Redundancy = true, true, 2, 2
+			w.nodes[0].setPut(refuseAsFull)
+			w.nodes[1].setPut(func(*fasthttp.RequestCtx) error { return protocol.Errorf(c.second, "says the fake") })
+			p, _ := w.newEncodedBlock([]byte("block"))
+			defer p.Release()
+			_, err := w.fleet.Store(t.Context(), p, testVersion, Need{Waited: c.waited}, nil)
+			if took := time.Since(begun); protocol.KindOf(err) != protocol.Unavailable || took > c.most {
+				t.Errorf("%+v: %v after %v", c, err, took)
+			}
+		})
+	}
+}

@@ -105,7 +105,7 @@ func (f *Fleet) Store(ctx context.Context, p *EncodedBlock, u protocol.Version, 
 	defer trace.Begin(ctx, trace.Blockservers).End()
 	unlink := context.AfterFunc(ctx, d.cancel)
 	begun := time.Now()
-	for round := 0; round < maxRounds || d.awaitsGarbage() && time.Since(begun) < maxGarbageWait; round++ {
+	for round := 0; d.mayBeginRound(round, need.Waited+time.Since(begun)); round++ {
 		if round > 0 {
 			roundBackoff.Wait(ctx, round)
 		}
@@ -140,9 +140,21 @@ func (f *Fleet) Store(ctx context.Context, p *EncodedBlock, u protocol.Version, 
 	return nil, err
 }
 
-// awaitsGarbage reports whether a node has refused the block as full, and garbage collection may change that.
-func (d *delivery) awaitsGarbage() bool {
-	return d.layout != nil && len(d.findShortage().troubled[collectsGarbage]) > 0
+// mayBeginRound reports whether Store goes on with a block that has waited this long. It waits for garbage collection
+// only if that can give the block a quorum.
+func (d *delivery) mayBeginRound(round int, waited time.Duration) bool {
+	if d.layout == nil {
+		return round < maxRounds
+	}
+	s := d.findShortage()
+	full := s.troubled[collectsGarbage]
+	switch {
+	case len(full) == 0 || s.isLasting():
+		return round < maxRounds
+	case waited < maxGarbageWait:
+		return true
+	}
+	return round < maxRounds && !s.lacksQuorumWithout(full)
 }
 
 // areRefusals reports whether nodes have refused the client's access token, and nothing else went wrong.

@@ -2,6 +2,7 @@ package cut
 
 import (
 	"context"
+	"time"
 
 	"github.com/ashlar/ashlar/client/internal/inflight"
 	"github.com/ashlar/ashlar/internal/blockindex"
@@ -51,6 +52,8 @@ type Piece struct {
 	PageHashes blockindex.Hashes
 	// Cost is how much of the memory budget this chunk still holds.
 	Cost int64
+	// Waited is how long a Cutter has waited for that memory.
+	Waited time.Duration
 }
 
 // Shrink releases the part of p's memory reservation that a chunk of n bytes does not need.
@@ -59,4 +62,12 @@ func (b *Budget) Shrink(p *Piece, n int) {
 		b.gate.Shrink(p.Cost, less)
 		p.Cost = less
 	}
+}
+
+// acquireFor is Acquire for the chunk p.
+func (b *Budget) acquireFor(ctx context.Context, p *Piece, n int) (err error) {
+	begun := time.Now()
+	p.Cost, err = b.Acquire(ctx, n)
+	p.Waited = time.Since(begun)
+	return err
 }

@@ -187,7 +187,7 @@ func (k *Cutter) Next(ctx context.Context) (*Piece, error) {
 	}
 	p := &Piece{Offset: k.offset}
 	if !k.cfg.MayStall {
-		if p.Cost, err = k.cfg.Budget.Acquire(ctx, k.cfg.Size); err != nil {
+		if err = k.cfg.Budget.acquireFor(ctx, p, k.cfg.Size); err != nil {
 			return nil, err
 		}
 	}
@@ -197,7 +197,7 @@ func (k *Cutter) Next(ctx context.Context) (*Piece, error) {
 		_, err = k.HasMore()
 	}
 	if err == nil && k.cfg.MayStall {
-		p.Cost, err = k.cfg.Budget.Acquire(ctx, len(p.Plain))
+		err = k.cfg.Budget.acquireFor(ctx, p, len(p.Plain))
 	}
 	if err != nil {
 		k.cfg.Pool.Put(p.Plain)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // watchedSource fails the test if it is read while any of the budget is held.
@@ -40,5 +42,27 @@ func TestMayStall(t *testing.T) {
 		if err != io.EOF || k.Offset() != int64(length) {
 			t.Errorf("%d of %d bytes were cut: %v", k.Offset(), length, err)
 		}
+	}
+}
+
+func TestPieceKnowsItsWaitForMemory(t *testing.T) {
+	const size = 2 * firstRead
+	for _, mayStall := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			budget := NewBudget(size, 1)
+			cost, _ := budget.Acquire(t.Context(), size)
+			time.AfterFunc(time.Minute, func() { budget.Release(cost) })
+			k, err := New(Config{Source: bytes.NewReader(make([]byte, size)), Size: size, MayStall: mayStall, Budget: budget, Pool: &countingPool{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			p, err := k.Next(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p.Waited != time.Minute {
+				t.Errorf("the chunk has waited for %v", p.Waited)
+			}
+		})
 	}
 }
