@@ -47,7 +47,7 @@ type store struct {
 	writer remote.Writer
 	// prefix is empty, or ends with a slash.
 	name, bucket, prefix string
-	// buffered counts the bytes of the parts that multipart uploads hold.
+	// buffered counts the bytes of the parts that all puts hold.
 	buffered     atomic.Int64
 	copyPartSize int64
 	localLock    *os.File

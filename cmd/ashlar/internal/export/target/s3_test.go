@@ -122,6 +122,22 @@ func TestLoneFileUsesIdleTransfers(t *testing.T) {
 	}
 }
 
+func TestFileOfOnePartCountsAsBuffered(t *testing.T) {
+	var s atomic.Pointer[store]
+	var buffered atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		buffered.Store(s.Load().buffered.Load())
+		w.WriteHeader(http.StatusInsufficientStorage)
+	}))
+	defer server.Close()
+	s.Store(newStore(t, server.URL, ""))
+	expect(t, put(t, s.Load(), "a", strings.Repeat("x", minPartSize/2)), ErrFull)
+	if buffered.Load() != minPartSize {
+		t.Errorf("%d bytes have counted as buffered", buffered.Load())
+	}
+}
+
 func TestBadURLs(t *testing.T) {
 	for _, bad := range []string{"s3://b", "http://127.0.0.1:1", "http://127.0.0.1:1/b/../c", "http://id:hidden@127.0.0.1:1/b", "http://127.0.0.1:1/b?hidden"} {
 		if _, err := OpenS3(S3Config{URL: bad}); err == nil || strings.Contains(err.Error(), "hidden") {

@@ -69,6 +69,9 @@ func (s *store) Put(ctx context.Context, file File, r io.Reader) error {
 	}
 	content := &checkedReader{ctx: ctx, r: r, file: file}
 	part, err := readPart(content, 1)
+	own := int64(cap(part))
+	s.buffered.Add(own)
+	defer s.buffered.Add(-own)
 	switch {
 	case err != nil:
 	case content.err == io.EOF:
@@ -94,9 +97,6 @@ func (s *store) tryBuffer(n int64) bool {
 
 // sendParts never waits for memory: one put may be fed by the progress of others, as that of a catalog is.
 func (s *store) sendParts(ctx context.Context, u *remote.Upload, next []byte, content *checkedReader) (err error) {
-	own := int64(cap(next))
-	s.buffered.Add(own)
-	defer s.buffered.Add(-own)
 	group, ctx := errgroup.WithContext(ctx)
 	for number := 1; len(next) > 0 && err == nil; number++ {
 		part := next
