@@ -158,8 +158,8 @@ codes: ## erasure coding at full size: every loss of three nodes, space and traf
 	$(RELEASE) -timeout 3h -run 'TestAnyThreeNodes|TestCodeCosts|TestCutByContent|TestPowerCutWhileCoding' ./integration -powercut.cuts 20
 	$(RELEASE) -timeout 30m -run TestCodeCostsLink ./integration/faults
 
-powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, replacements and deletes (root, ext4, XFS)
-	$(FULL) -timeout 30m -run 'TestPowerCut$$|TestPowerCutWhileWritingStripes' ./integration -powercut.cuts $(CUTS)
+powercut: ## cut the power of a cluster and of `ashlar server` CUTS (4) times under puts, replacements and deletes (root, ext4, XFS)
+	$(FULL) -timeout 30m -run 'TestPowerCut$$|TestPowerCutWhileWritingStripes' ./integration ./integration/server -powercut.cuts $(CUTS)
 
 spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of tla2tools.jar)
 	docs/internals/spec/check
