@@ -243,6 +243,7 @@ func (f *Fleet) fetchLayout(ctx context.Context) (*layout, error) {
 	}
 	l := newLayout(&a, time.Now())
 	l.hasStripes = q.GetStripes()
+	f.rememberSlow(f.layouts.current.Load(), l)
 	f.layouts.current.Store(l)
 	f.NoteNodes(a.GetNodes())
 	// If a lagging replica responded, this layout may be old. It is used until another

@@ -83,6 +83,20 @@ func (d *delivery) awaitLast(toQuorum time.Duration) {
 	}
 }
 
+// rememberSlow avoids the nodes that only the old layout calls slow a little longer, and asks again soon. A slow disk
+// often costs its metaserver the leadership, and the next leader knows no slow node before it has pinged them.
+func (f *Fleet) rememberSlow(old, next *layout) {
+	if old == nil {
+		return
+	}
+	for n, node := range old.nodes {
+		if node.GetSlow() && !next.nodes[n].GetSlow() {
+			f.roster.noteLagging(n)
+			next.sawDelay.Store(true)
+		}
+	}
+}
+
 func (r *roster) noteLagging(n protocol.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

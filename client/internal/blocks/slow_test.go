@@ -120,3 +120,26 @@ func TestNewClientAvoidsASlowDisk(t *testing.T) {
 		}
 	})
 }
+
+// TestSlowMarkOutlastsAnElection: the first layout of a new leader names no slow node.
+func TestSlowMarkOutlastsAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4)
+		w.layout.Nodes[0].Slow = true
+		w.storeBlock(0)
+		synctest.Wait()
+		w.layout.Nodes[0].Slow = false
+		time.Sleep(2 * layoutAge)
+		if l, err := w.fleet.currentLayout(t.Context(), true); err != nil || l.avoid != "" || l.maxAge() != troubledAge {
+			t.Fatalf("want the new layout, and another one soon: %v", err)
+		}
+		for want := range 2 {
+			w.storeBlock(0)
+			synctest.Wait()
+			if got := w.nodes[0].countRequests(); got != want {
+				t.Errorf("the node has got %d requests, want %d", got, want)
+			}
+			time.Sleep(avoidLagging)
+		}
+	})
+}
