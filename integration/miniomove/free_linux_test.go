@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 const exitPrecondition = 4
@@ -110,12 +113,13 @@ func TestImportAfterFreeDeletesNothing(t *testing.T) {
 }
 
 func TestMoveInAndFreeWithDamagedDrives(t *testing.T) {
-	w := newSmallWorld(t, 4, "a", "b", "c")
-	must(t, os.RemoveAll(w.minio.Folders[0]))
-	w.flipBits(func(path string) bool { return strings.HasPrefix(path, filepath.Join(w.minio.Folders[1], "files")) })
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
+	w := newWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0], Drives: 4})
+	w.damageTwoDrives()
 	w.startOnVolume()
 	w.expectEqual(w.observe(w.endpoint), w.shown)
-	w.expect(0, "verified 3 versions", w.freeLine("--yes")...)
+	w.expect(0, "; 0 more", w.freeLine("--yes")...)
 	w.expectEqual(w.observe(w.endpoint), w.shown)
 }
 
