@@ -59,7 +59,11 @@ func (q *request) forwardQuery(service string) (*pb.QueryAnswer, error) {
 	if err := q.limitQuery(forward); err != nil {
 		return nil, err
 	}
-	return q.sendQuery(forward)
+	ans, err := q.sendQuery(forward)
+	if err == nil && ans.GetCode() == "" && service != awsquery.STS {
+		q.gateway.tickets.forgetRefusals() // The call may have created or enabled a key, which a script uses next.
+	}
+	return ans, err
 }
 
 // sendQuery calls a metaserver, and notes the action and the signer for the access log.

@@ -38,6 +38,12 @@ func newTickets(cfg Config) *tickets {
 	return &tickets{admin: admin.New(cfg.Client), known: map[signerUse][]*ticketOfKey{}, refused: map[signer]refusedSigner{}}
 }
 
+func (k *tickets) forgetRefusals() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	clear(k.refused)
+}
+
 // signer identifies an access key, or an STS session together with the hash of its token. Including the hash keeps a
 // wrong token from hitting the valid token's cache entry, or from getting the valid token cached as refused.
 type signer struct {

@@ -60,6 +60,7 @@ fails 'only enables or disables' mc admin user svcacct edit root job --secret-ke
 fails . mc cat job/docs/a/1
 mc admin user svcacct info root job | grep 'Status: off'
 mc admin accesskey enable root job
+mc cat job/docs/a/1
 fails 'does not exist' mc admin user svcacct disable root app
 
 fails 'does not exist' mc admin group add root team app nobody
