@@ -178,7 +178,9 @@ func TestOneOfTwoVotersIsKeptWhileItMayHaveTheLastCopy(t *testing.T) {
 	b, other := newStoreBed(t, "a b --zone=one"), NewMachine(t, ashlar, nil)
 	b.Run("cluster", "set", "--copies", "2")
 	other.Start(append(b.JoinWords(), "a", "--zone=two")...)
-	awaitStatus(b.Machine, "the other machine takes copies", func(s status) bool { return len(s.Blockservers) == 3 && s.voters() == 2 })
+	awaitStatus(b.Machine, "the other machine takes copies", func(s status) bool {
+		return len(s.Blockservers) == 3 && s.Blockservers[2].State == "up" && s.voters() == 2
+	})
 	b.Run("bucket", "create", "spread", "--block-size", "128KiB")
 	b.shell("head -c 8000000 /dev/urandom >large")
 	b.Run("put", "large", "spread/large")
