@@ -83,7 +83,7 @@ func (m *Machine) servesOnlyReads() bool {
 }
 
 // otherMachines says what the rest of the cluster can serve without this machine.
-type otherMachines struct{ haveQuorum, haveBlocks bool }
+type otherMachines struct{ haveVoters, haveQuorum, haveBlocks bool }
 
 func (o otherMachines) serve(role string) bool {
 	return o.haveQuorum && (role == roleMeta || o.haveBlocks)
@@ -102,6 +102,7 @@ func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
 			elsewhere++
 		}
 	}
+	m.others.haveVoters = elsewhere > 0
 	m.others.haveQuorum = elsewhere > here
 	// Only a leader counts unreadable blocks. Its count includes those that only a read-only disk has.
 	switch {
@@ -111,6 +112,22 @@ func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
 		m.others.haveBlocks = true
 	case !status.GetAtRiskAtMost():
 		m.others.haveBlocks = false
+	}
+}
+
+// recountOtherVoters asks again if the last status showed a minority of the voters elsewhere. Votes move in steps, so
+// the others may have a quorum by now, and then this machine need not stop.
+func (m *Machine) recountOtherVoters(ctx context.Context) {
+	m.mu.Lock()
+	others := m.others
+	m.mu.Unlock()
+	if !others.haveVoters || others.haveQuorum {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+	if status, err := m.readLeaderStatus(ctx); err == nil {
+		m.noteOtherMachines(status)
 	}
 }
 

@@ -66,6 +66,7 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		if role == roleBlock && protocol.KindOf(err) == protocol.Removed {
 			err = protocol.Errorf(protocol.Removed, "%s. %s", protocol.AsError(err).Detail, healAdvice(d.path))
 		}
+		m.recountOtherVoters(ctx)
 		m.noteTrouble(part{d.id, role}, err)
 		if time.Since(began) > lastRestart {
 			pause = firstRestart
