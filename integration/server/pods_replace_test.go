@@ -118,3 +118,21 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 	verify(p.s3(second))
 	load.Verify(p.s3(second))
 }
+
+// The successor is the third node, so it raises the replication factor, which object lock forbids lowering.
+func TestOneOfTwoPodsIsReplacedUnderObjectLock(t *testing.T) {
+	p := newPods(t, 2, "a")
+	first, second := p.all[0], p.all[1]
+	p.start(p.all...)
+	first.Run("bucket", "create", "locked", "--lock", "--retention", "compliance:30d")
+	verify := putObjects(t, p.s3(first), "locked", 20, 20_000)
+	p.wipe(second, "a")
+	p.start(second)
+	awaitRefusal(first, "object lock", "node", "remove", "2")
+	second.Stop()
+	p.start(second)
+	first.Run("cluster", "last-resort", "--dir", filepath.Join(first.Dir, "a", "meta"), "--yes")
+	first.AwaitSuccess("node", "remove", "2")
+	awaitStatus(first, "only the successor is left", func(s status) bool { return s.hasCopies(2) && len(s.Blockservers) == 2 })
+	verify(p.s3(second))
+}

@@ -28,7 +28,7 @@ type filling struct {
 }
 
 // CheckRedundancy fails while a disk of this machine is missing or has failed, or is new and lacks its copies or its
-// vote. It does no I/O.
+// vote. It also fails if the peers could bootstrap a second cluster after one loss. It does no I/O.
 func (m *Machine) CheckRedundancy(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,6 +41,8 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 	switch {
 	case m.filling.isAlone:
 		return nil
+	case m.cfg.isUnknownToOnlyPeer():
+		return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{Why: onlyPeerRisk, Next: onlyPeerAdvice})
 	case slices.ContainsFunc(m.record.Disks, isMissing):
 		why = "a disk of this machine is missing"
 	case slices.ContainsFunc(m.record.Disks, isRemoved):
@@ -60,8 +62,11 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 // followFilling records when the machine is filled. hasRoles means that it runs the metaservers that the cluster wants
 // here. The caller holds m.changing, so that no disk is added meanwhile.
 func (m *Machine) followFilling(ctx context.Context, status *pb.ClusterStatus, hasRoles bool) error {
+	if err := m.resumeSuccession(status); err != nil {
+		return err
+	}
 	r := m.snapshot()
-	now := filling{isAlone: !slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return !m.isHere(n) })}
+	now := filling{isAlone: m.isAlone(status)}
 	if r.IsFilling && !now.isAlone {
 		var err error
 		if now.waitsFor, err = m.findFillingWait(ctx, status, hasRoles); err != nil {
@@ -88,6 +93,11 @@ func (m *Machine) followFilling(ctx context.Context, status *pb.ClusterStatus, h
 		m.log.Info("this machine has its copies and its vote")
 	}
 	return m.update(func(r *record) { r.IsFilling = false })
+}
+
+// isAlone reports whether no other machine has nodes.
+func (m *Machine) isAlone(status *pb.ClusterStatus) bool {
+	return !slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return !m.isHere(n) })
 }
 
 // isHere reports whether n is a node of this machine or of its predecessor.
@@ -134,7 +144,7 @@ func (m *Machine) findFillingWait(ctx context.Context, status *pb.ClusterStatus,
 	}
 	// Only the removal of the former nodes gives this machine all its places in the layout.
 	for _, n := range status.GetNodes() {
-		if m.isHere(n) && !slices.ContainsFunc(used, func(e entry) bool { return e.Node == n.GetNode() }) {
+		if m.isHere(n) && n.GetNode() != m.keptByLock && !slices.ContainsFunc(used, func(e entry) bool { return e.Node == n.GetNode() }) {
 			return fmt.Sprintf("node %d of a former disk has not left the cluster", n.GetNode()), nil
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -47,5 +49,79 @@ func TestADiskThatReturnsChangesRolesWithItsSuccessor(t *testing.T) {
 		if r.Disks[0].HasSuccessor || r.Disks[1].HasSuccessor || r.Disks[2].HasSuccessor != swaps || r.IsFilling != swaps {
 			t.Errorf("at %s: %+v", path, r)
 		}
+	}
+}
+
+// openPeer returns the filled machine "a", whose disks are the nodes 4 and 5, and the status of its cluster. Nothing runs.
+func openPeer(t *testing.T) (*Machine, *pb.ClusterStatus) {
+	t.Helper()
+	m, err := Open(Config{
+		Disks: []store.Dir{{Path: t.TempDir()}, {Path: t.TempDir()}}, BasePort: DefaultBasePort, Format: true, Zone: "a",
+		Listen: "127.0.0.1", Peers: []string{"127.0.0.1", "127.0.0.2"}, ClusterSecret: "0123456789abcdefghijklmnopqrstuvwxyz",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(m.Close)
+	m.record.Disks[0].Node, m.record.Disks[1].Node, m.record.IsFilling = 4, 5, false
+	return m, &pb.ClusterStatus{Nodes: []*pb.BlockNode{
+		{Node: 1, Zone: "b"}, {Node: 4, Zone: "a", Address: m.cfg.address(blockPort(0))}, {Node: 5, Zone: "a", Address: m.cfg.address(blockPort(1))},
+	}}
+}
+
+// expectHeldBack checks the reason that CheckRedundancy gives; "" means that it succeeds.
+func expectHeldBack(t *testing.T, m *Machine, why string) {
+	t.Helper()
+	if err := m.CheckRedundancy(t.Context()); (err == nil) != (why == "") || err != nil && !strings.Contains(err.Error(), why) {
+		t.Errorf("want %q, got %v", why, err)
+	}
+}
+
+func TestAFailedOrForgottenDiskHoldsBackEvictions(t *testing.T) {
+	m, _ := openPeer(t)
+	expectHeldBack(t, m, "")
+	id := m.record.Disks[1].ID
+	m.noteTrouble(part{id, roleBlock}, protocol.Errorf(protocol.Disk, "it is unplugged"))
+	expectHeldBack(t, m, "has failed")
+	if err := m.releaseDisks([]string{id}); err != nil {
+		t.Fatal(err)
+	}
+	expectHeldBack(t, m, "waits for its copies")
+}
+
+func TestAMachineThatItsOnlyPeerDoesNotKnowHoldsBackEvictions(t *testing.T) {
+	m, _ := openPeer(t)
+	for peers, why := range map[string]string{"": "", "127.0.0.1": "", "127.0.0.2": "second cluster", "127.0.0.2 127.0.0.3": ""} {
+		m.cfg.Peers = strings.Fields(peers)
+		expectHeldBack(t, m, why)
+	}
+}
+
+func TestFillingResumesAfterARollback(t *testing.T) {
+	for name, c := range map[string]struct {
+		isListed bool
+		slot     int
+		why      string
+	}{
+		"all disks are new":          {why: "waits for its copies"},
+		"one disk is new":            {isListed: true, why: "waits for its copies"},
+		"a disk was added beside it": {isListed: true, slot: 2, why: "is missing"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, status := openPeer(t)
+			resume := func(why string) {
+				t.Helper()
+				if err := m.resumeSuccession(status); err != nil {
+					t.Fatal(err)
+				}
+				expectHeldBack(t, m, why)
+			}
+			resume("")
+			status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "a", Address: m.cfg.address(blockPort(c.slot))})
+			if c.isListed {
+				m.record.Disks = append(m.record.Disks, entry{ID: "old", Path: m.record.Disks[0].Path, Slot: 2, Node: 2})
+			}
+			resume(c.why)
+		})
 	}
 }

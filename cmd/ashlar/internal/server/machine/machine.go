@@ -64,6 +64,8 @@ type Machine struct {
 	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
 	// lost servers are removed from the cluster. They are locked in this order, and before saving.
 	givingUp, changing, removing sync.Mutex
+	// keptByLock is a node of the predecessor that only object lock keeps in the cluster, or 0. changing guards it.
+	keptByLock uint32
 	// givesUpMachines is set while GiveUp removes machines.
 	givesUpMachines atomic.Bool
 	// supervising is closed when the start has handed all roles to their supervisors.

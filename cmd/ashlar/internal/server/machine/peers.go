@@ -32,6 +32,21 @@ func (c *Config) peerConfig() (cfg peers.Config, err error) {
 	return cfg, cfg.Check()
 }
 
+const (
+	onlyPeerRisk   = "--peers names only one other machine, which could create a second cluster if it lost its disks"
+	onlyPeerAdvice = "add this machine to --peers on all machines (with Helm, set replicas), and restart it"
+)
+
+// isUnknownToOnlyPeer reports whether Peers is one other machine, as after `kubectl scale` from one pod. With empty
+// disks, that machine would ask no other before it bootstraps a cluster.
+func (c *Config) isUnknownToOnlyPeer() bool {
+	if len(c.Peers) != 1 {
+		return false
+	}
+	cfg, _ := c.peerConfig() // Open has checked it
+	return !slices.Contains(cfg.Peers, cfg.Self)
+}
+
 // meetPeers opens the peer port. On a new machine it waits until the peers have decided, and sets Config.Join and
 // Config.Token unless this machine is to bootstrap the cluster. The caller closes the port if there is no error. A
 // majority of empty peers is not enough to bootstrap: an unreachable peer may have the data.
@@ -48,6 +63,9 @@ func (m *Machine) meetPeers(ctx context.Context) (*peers.Port, error) {
 	if err != nil {
 		_ = listener.Close()
 		return nil, err
+	}
+	if m.cfg.isUnknownToOnlyPeer() {
+		m.log.Warn(onlyPeerRisk + "; " + onlyPeerAdvice)
 	}
 	if !m.IsNew() || len(m.cfg.Join) > 0 {
 		return port, nil

@@ -32,6 +32,31 @@ func (r *record) noteFound(f folder) {
 	found.Path, found.Mount, found.HasSuccessor = f.path, f.mount, false
 }
 
+// resumeSuccession restores HasSuccessor and IsFilling, which release 0.5 drops when it writes the record. The caller
+// holds m.changing.
+func (m *Machine) resumeSuccession(status *pb.ClusterStatus) error {
+	r := m.snapshot()
+	for _, e := range r.Disks {
+		// Only a successor has both the folder and the address of a missing disk.
+		isSuccessor := func(other entry) bool {
+			return other.Path == e.Path && m.findDisk(other.ID) != nil && slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
+				return n.GetNode() == e.Node && n.GetAddress() == m.cfg.address(blockPort(other.Slot))
+			})
+		}
+		if len(m.cfg.Peers) > 0 && !e.HasSuccessor && !e.Replaced && m.findDisk(e.ID) == nil && slices.ContainsFunc(r.Disks, isSuccessor) {
+			return m.update(func(r *record) { r.disk(e.ID).HasSuccessor, r.IsFilling = true, true })
+		}
+	}
+	isFormer := func(n *pb.BlockNode) bool {
+		isOlder := !slices.ContainsFunc(r.Disks, func(e entry) bool { return !e.MetadataOnly && e.Node <= n.GetNode() })
+		return isOlder && m.isHere(n) && n.GetNode() != m.keptByLock
+	}
+	if r.IsFilling || m.isAlone(status) || !slices.ContainsFunc(status.GetNodes(), isFormer) {
+		return nil
+	}
+	return m.update(func(r *record) { r.IsFilling = true })
+}
+
 // retirePredecessor takes the next step in removing the predecessor. The machine's own roles must have started, and the
 // caller holds m.changing.
 func (m *Machine) retirePredecessor(ctx context.Context, status *pb.ClusterStatus) (err error) {
@@ -62,6 +87,15 @@ func (m *Machine) removeIfRebuilt(ctx context.Context, status *pb.ClusterStatus,
 		}
 	}
 	err := admin.New(m.client).Remove(ctx, nodes[0], false)
+	// A successor that is the third node has raised the automatic replication factor. Only an operator may lower it.
+	if protocol.KindOf(err) == protocol.Locked {
+		if m.keptByLock != nodes[0] {
+			m.log.Warn("the blocks of a former disk are rebuilt, but its node stays until you run `ashlar node remove` in break-glass mode",
+				"node", nodes[0], "reason", err)
+		}
+		m.keptByLock = nodes[0]
+		return nil
+	}
 	if err == nil {
 		m.log.Info("a node of this machine's former disks has left the cluster, because all its blocks are rebuilt", "node", nodes[0])
 	}
