@@ -48,7 +48,7 @@ func TestEachBlockOfThePageIsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, call := range regexp.MustCompile(`\.follow\("([^"]+)"`).FindAllSubmatch(source, -1) {
+		for _, call := range regexp.MustCompile(`(?:\.follow\(|findBlock\(t, )"([^"]+)"`).FindAllSubmatch(source, -1) {
 			isRun[findBlock(t, string(call[1]))] = true
 		}
 	}

@@ -2,6 +2,7 @@ package kubernetes_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,49 @@ func TestLoseTheQuorum(t *testing.T) {
 	s.client.start()
 	s.client.verify()
 	s.follow("gc resume")
+	s.awaitWell()
+	s.expectNodes(3)
+	s.expectNoCrash()
+	s.keepDown(0, s.client.verify)
+}
+
+func TestRestoreABackup(t *testing.T) {
+	s := install(t, tier.Release, "")
+	s.follow("> recovery.key")
+	s.client.awaitWrite()
+	s.client.stop()
+	s.follow("cluster backup -")
+	s.run("echo text | kubectl exec -i store-ashlar-0 -- ashlar put - ledger/later")
+	for _, volume := range s.findVolumes()[:2] {
+		_, err := output(s.node.onNode(s.ctx, "mv /mnt/"+volume+"/meta /mnt/"+volume+"/lost+found"))
+		check(t, err)
+	}
+	s.run("kubectl delete pod store-ashlar-0 store-ashlar-1")
+
+	var printed string
+	s.await("the blockservers", func() (err error) {
+		printed, err = s.try(strings.ReplaceAll(findBlock(t, "ashlar rebuild"), "NAMESPACE", s.namespace))
+		return err
+	})
+	generation := regexp.MustCompile(`--restore-generation (\d+)`).FindStringSubmatch(printed)
+	if generation == nil {
+		t.Fatal("rebuild prints no generation: ", printed)
+	}
+	s.follow("rescueImage=busybox", "busybox:musl", "localhost/pause")
+	s.follow("< ashlar-monday")
+
+	t.Log("a start that fails can be repeated")
+	s.run("kubectl exec store-ashlar-0 -- start-server --restore-from /disk0/backup")
+	s.awaitOutput("kubectl logs --previous store-ashlar-0", "needs --restore-generation")
+	s.awaitOutput("kubectl exec store-ashlar-0 -- test ! -e /rescue/flags", "")
+
+	s.follow("--restore-from", "NUMBER", generation[1])
+	s.client.verify()
+	s.refuse(s.ashlar("stat ledger/later"), "not-found")
+	s.follow("gc resume")
+	s.awaitWell()
+	s.client.start()
+	s.follow("rm -rf")
 	s.awaitWell()
 	s.expectNodes(3)
 	s.expectNoCrash()

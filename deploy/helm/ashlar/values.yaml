@@ -102,6 +102,10 @@ drill:
   secret: ""
   args: []
 
+# Only for restoring or repairing metadata: an image with a statically linked /bin/busybox, such as busybox:musl.
+# A pod that starts with this value has a shell, and runs no server until `kubectl exec POD -- start-server [FLAGS]`.
+rescueImage: ""
+
 # The resources of the pods of all Jobs.
 jobResources: {}
 

@@ -32,6 +32,9 @@ spec:
       annotations:
         checksum/setup: {{ list .Values.setup .Values.secrets.accessKey | toYaml | sha256sum | quote }}
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: scratch
+        {{- if .Values.rescueImage }}
+        kubectl.kubernetes.io/default-container: ashlar
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -48,10 +51,37 @@ spec:
           preferredDuringSchedulingIgnoredDuringExecution:
             {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 12 }}
           {{- end }}
+      {{- with .Values.rescueImage }}
+      initContainers:
+        - name: rescue
+          image: {{ quote . }}
+          imagePullPolicy: IfNotPresent
+          command: [/bin/busybox, sh, -c, /bin/busybox cp -f /bin/busybox /rescue && /rescue/busybox --install -s /rescue]
+          securityContext: {{ toJson $.Values.securityContext }}
+          resources: {{ toJson $.Values.resources }}
+          volumeMounts:
+            - {name: rescue, mountPath: /rescue}
+      {{- end }}
       containers:
         - name: ashlar
           image: {{ include "ashlar.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- if .Values.rescueImage }}
+          # Each `start-server` is good for one start, so a crash never repeats its flags.
+          command:
+            - /rescue/sh
+            - -efc
+            - |
+              trap 'exit 0' TERM
+              rm -f /rescue/flags
+              printf '%s\n' '#!/rescue/sh -C' 'echo "$@" >/rescue/flags' >/rescue/start-server
+              chmod +x /rescue/start-server
+              echo 'rescueImage is set, so the server waits for the command start-server'
+              until [ -s /rescue/flags ]; do sleep 1; done
+              read -r flags </rescue/flags
+              exec ashlar "$@" $flags
+            - rescue
+          {{- end }}
           args:
             - server
             {{- range $disks }}
@@ -112,6 +142,9 @@ spec:
             - {{ quote . }}
             {{- end }}
           env:
+            {{- if .Values.rescueImage }}
+            - {name: PATH, value: "/usr/bin:/rescue"}
+            {{- end }}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: PEERS
@@ -134,6 +167,7 @@ spec:
             - {name: websites, containerPort: 8080}
             {{- end }}
             - {name: peers, containerPort: 7470}
+          {{- if not .Values.rescueImage }}
           # A pod is live while it waits for its peers: a restart would not bring them back.
           startupProbe:
             httpGet: {path: /minio/health/live, port: s3}
@@ -145,6 +179,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+          {{- end }}
           # With this header, a pod with a new volume is not ready until it has its copies and its vote. Until then, the
           # disruption budget allows no other eviction. Release 0.5 ignores the header.
           readinessProbe:
@@ -163,6 +198,9 @@ spec:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: scratch, mountPath: /tmp}
+            {{- if .Values.rescueImage }}
+            - {name: rescue, mountPath: /rescue}
+            {{- end }}
             {{- range $disks }}
             - {name: disk{{ . }}, mountPath: /disk{{ . }}}
             {{- end }}
@@ -177,6 +215,9 @@ spec:
             {{- end }}
       volumes:
         - {{ include "ashlar.scratchVolume" . }}
+        {{- if .Values.rescueImage }}
+        - {name: rescue, emptyDir: {}}
+        {{- end }}
         {{- with (.Values.encryption).rootKeySecret }}
         - {name: encryption, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
