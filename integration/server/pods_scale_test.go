@@ -3,7 +3,10 @@ package server
 import (
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // From one machine to 3, 4, 3, 4, 1 and 3. The machines that leave keep their disks.
@@ -52,4 +55,15 @@ func TestPodsScale(t *testing.T) {
 	awaitStatus(first, "three machines again", hasThreeMachines(2))
 	first.Stop()
 	load.Verify(p.s3(p.all[1]))
+}
+
+func TestPodsCreateCodedBucketsWhenAllHaveJoined(t *testing.T) {
+	p := newPods(t, 3, "a", "b")
+	p.flags = []string{"--code", "4+2", "--buckets", "coded"}
+	first := p.all[0]
+	p.peers = p.all[:2]
+	p.launch(p.peers...)
+	wait.Until(t, "the set-up waits", func() bool { return strings.Contains(first.Log(), "waits for the disks of the other machines") })
+	p.start(p.all[2])
+	expect(t, first.Run("bucket", "show", "coded"), "4+2")
 }

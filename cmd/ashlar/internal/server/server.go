@@ -119,6 +119,8 @@ type runningServer struct {
 	gateway     *Gateway
 	control     control.Server
 	createdKeys []apply.Secret
+	// wasNew means that the machine belonged to no cluster at this start.
+	wasNew bool
 	// setupChanges are the changes made by applying Config.Setup through client.
 	setupChanges []apply.Change
 	client       *client.Client
@@ -159,6 +161,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	defer s.machine.Close()
 	defer stopNotifier() // It uses the machine.
+	s.wasNew = s.machine.IsNew()
 	s.opened.Store(s.machine)
 	s.handleCheckups()
 	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
@@ -230,6 +233,7 @@ func (s *runningServer) connect(ctx context.Context) (c *client.Client, keys s3.
 	if err := s.startConsole(ctx, c); err != nil {
 		return nil, nil, err
 	}
+	s.awaitFirstNodes(ctx, c)
 	err = AwaitCluster(ctx, s.logger, WaitingForCluster, func(ctx context.Context) (err error) {
 		if err = s.setUp(ctx, c); err == nil {
 			keys, err = OpenClusterKeys(ctx, c)
