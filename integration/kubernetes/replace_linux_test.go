@@ -69,6 +69,12 @@ func (s *store) expectFilling(ordinal int) {
 	if ready := s.get("pod/"+s.pod(ordinal), ".status.containerStatuses[0].ready"); ready != "false" {
 		s.t.Fatalf("the new pod is ready:\n%s", s.run(s.ashlar("status")))
 	}
+	s.refuseEviction()
+}
+
+// refuseEviction checks that the disruption budget protects the first pod.
+func (s *store) refuseEviction() {
+	s.t.Helper()
 	s.refuse(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "store-ashlar-0"}}' |
 		kubectl create --raw /api/v1/namespaces/`+s.namespace+`/pods/store-ashlar-0/eviction --filename -`, "disruption budget")
 }

@@ -38,6 +38,37 @@ func TestScale(t *testing.T) {
 	s.keepDown(0, s.client.verify)
 }
 
+// TestScaleWithoutHooks changes the number of pods without the chart's Jobs, and undoes that.
+func TestScaleWithoutHooks(t *testing.T) {
+	s := install(t, tier.Release, "replicas: 1")
+	const scale = "kubectl scale statefulset/store-ashlar --replicas "
+	s.run(scale + "3")
+	s.awaitOutput(s.ashlar("node list"), `(?s)( up .*){3}`)
+	for _, pod := range []string{s.pod(1), s.pod(2)} {
+		s.awaitOutput("kubectl logs "+pod, "(?s)second cluster.*has its copies and its vote")
+	}
+	s.refuseEviction()
+	s.follow("replicas=COUNT", "COUNT", "3")
+	for _, pod := range []string{s.pod(1), s.pod(2)} {
+		s.run("kubectl delete pod " + pod)
+		s.awaitOutput("kubectl get pod "+pod+" --output 'jsonpath={.status.containerStatuses[0].ready}'", "true")
+	}
+	s.awaitWell()
+
+	// Argo CD also changes the list of peers, as Helm does without hooks.
+	for _, change := range []string{scale, "helm upgrade store " + chart + " --reuse-values --no-hooks --force-conflicts --set replicas="} {
+		s.run(change + "1; kubectl wait --for delete pod/store-ashlar-1 pod/store-ashlar-2 --timeout 1h")
+		s.run("kubectl delete pod store-ashlar-0")
+		s.awaitOutput(s.ashlar("doctor || true"), "quorum")
+		s.run(change + "3")
+		s.awaitWell()
+		s.expectNodes(3)
+		s.expectNoCrash()
+		s.client.awaitWrite()
+		s.client.verify()
+	}
+}
+
 func TestScalingDownIsRefused(t *testing.T) {
 	const shrink = "helm upgrade store " + chart + " --reuse-values --set replicas=1"
 	t.Run("an erasure code needs the pods", func(t *testing.T) {
@@ -69,9 +100,12 @@ func TestGrowVolumes(t *testing.T) {
 	}
 	s.follow("--cascade=orphan")
 	s.awaitWell()
-	s.awaitOutput(s.ashlar("node list"), `(?s)(16 GiB +16 GiB.*){3}`)
-	s.client.verify()
+	s.awaitOutput(s.ashlar("node list"), `(?s)(MiB +16 GiB.*){3}`)
 	if s.get("pods", ".items[*].metadata.uid") != pods {
 		t.Error("a pod has restarted")
 	}
+	s.follow("rollout restart")
+	s.awaitWell()
+	s.awaitOutput(s.ashlar("node list"), `(?s)(16 GiB +16 GiB.*){3}`)
+	s.client.verify()
 }

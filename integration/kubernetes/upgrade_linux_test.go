@@ -10,7 +10,7 @@ import (
 )
 
 func TestUpgradeAndRollBack(t *testing.T) {
-	s := prepare(t, tier.Release, "")
+	s := prepare(t, tier.Release, "disks: {count: 2}")
 	if _, err := output(exec.Command("git", "rev-parse", "--verify", cluster.LastRelease+"^{commit}")); err != nil {
 		t.Skip("the last release is not in the history of this folder: ", err)
 	}
@@ -38,4 +38,23 @@ func TestUpgradeAndRollBack(t *testing.T) {
 	expect("latest")
 	s.follow("helm rollback")
 	expect("released")
+
+	t.Log("a rollback while a new volume is being filled")
+	s.follow("image.tag=TAG", "TAG", "latest")
+	expect("latest")
+	s.run(s.ashlar("resync pause move redundancy"))
+	old := s.findVolumes()
+	s.loseVolume(2)
+	s.awaitNewVolume(2, old[2])
+	s.awaitOutput(s.ashlar("node list"), `(?m)^7 .* up `)
+	s.expectFilling(2)
+	s.follow("helm rollback")
+	s.run("kubectl rollout status statefulset/store-ashlar")
+	s.client.verify()
+	s.follow("image.tag=TAG", "TAG", "latest")
+	s.awaitOutput("kubectl logs store-ashlar-2", "waits for its copies")
+	s.expectFilling(2)
+	s.run(s.ashlar("resync resume move redundancy"))
+	expect("latest")
+	s.expectNodes(6)
 }
