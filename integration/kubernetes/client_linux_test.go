@@ -82,11 +82,13 @@ func (c *client) fill() {
 }
 
 // start writes and reads until stop is called.
-func (c *client) start() {
+func (c *client) start() { c.startEvery(roundPause) }
+
+func (c *client) startEvery(pause time.Duration) {
 	ctx, cancel := context.WithCancel(c.s.ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		tick := time.NewTicker(roundPause)
+		tick := time.NewTicker(pause)
 		defer tick.Stop()
 		for ; ctx.Err() == nil; <-tick.C {
 			for _, err := range []error{c.put(ctx), c.ledger.Get(ctx, c.s3, c.ledger.Name(c.random.IntN(c.ledger.Count())))} {

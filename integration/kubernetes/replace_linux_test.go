@@ -20,7 +20,10 @@ func TestReplaceAllNodes(t *testing.T) {
 	})
 	t.Run("slow repair", func(t *testing.T) {
 		s := install(t, tier.Full, "")
-		s.run(s.ashlar("gc set --orders-per-node 1 --tranquility 500"))
+		// A client that writes faster than the repair copies would multiply the work for each further pod.
+		s.client.stop()
+		s.client.startEvery(6 * roundPause)
+		s.run(s.ashlar("gc set --orders-per-node 1 --tranquility 50"))
 		setRepair := func(verb string) { s.run(s.ashlar("resync " + verb + " move redundancy")) }
 		setRepair("pause")
 		s.replaceAll(1, func() {
