@@ -20,7 +20,10 @@ func TestReplaceAllNodes(t *testing.T) {
 	})
 	t.Run("slow repair", func(t *testing.T) {
 		s := install(t, tier.Full, "")
-		s.run(s.ashlar("gc set --orders-per-node 1 --tranquility 500"))
+		// A client that writes faster than the repair copies would multiply the work for each further pod.
+		s.client.stop()
+		s.client.startEvery(6 * roundPause)
+		s.run(s.ashlar("gc set --orders-per-node 1 --tranquility 50"))
 		setRepair := func(verb string) { s.run(s.ashlar("resync " + verb + " move redundancy")) }
 		setRepair("pause")
 		s.replaceAll(1, func() {
@@ -69,6 +72,12 @@ func (s *store) expectFilling(ordinal int) {
 	if ready := s.get("pod/"+s.pod(ordinal), ".status.containerStatuses[0].ready"); ready != "false" {
 		s.t.Fatalf("the new pod is ready:\n%s", s.run(s.ashlar("status")))
 	}
+	s.refuseEviction()
+}
+
+// refuseEviction checks that the disruption budget protects the first pod.
+func (s *store) refuseEviction() {
+	s.t.Helper()
 	s.refuse(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "store-ashlar-0"}}' |
 		kubectl create --raw /api/v1/namespaces/`+s.namespace+`/pods/store-ashlar-0/eviction --filename -`, "disruption budget")
 }
