@@ -30,16 +30,19 @@ func runForPeak(t *testing.T, cmd *exec.Cmd) int64 {
 		return now == 0
 	})
 	must(t, cmd.Wait())
+	if peak == 0 {
+		t.Fatal("the memory was not measured")
+	}
 	return peak
 }
 
-// readPeak returns 0 for a process that has ended.
+// readPeak rounds up, so that it returns 0 only for a process that has ended.
 func readPeak(pid int) (mib int64) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int64
 	_, _ = fmt.Sscan(rest, &kib)
-	return kib >> 10
+	return (kib + 1023) >> 10
 }
 
 // TestSpeedAndMemory measures the import of the same buckets from a running MinIO, from its folder, and by a first start on
