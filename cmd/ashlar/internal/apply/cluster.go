@@ -230,3 +230,8 @@ func (c *cluster) setWork(ctx context.Context, q *pb.WorkSetRequest) error {
 	_, err := admin.New(c.client).SetWork(ctx, q)
 	return err
 }
+
+// CodeFits reports whether new buckets would get this erasure code now, and not copies.
+func CodeFits(code *pb.NewBuckets, status *pb.ClusterStatus) bool {
+	return report.DescribeUnfitCode(code, status) == ""
+}

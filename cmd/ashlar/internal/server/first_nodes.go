@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -50,6 +49,6 @@ func (s *runningServer) lacksNodesForCode(ctx context.Context, c *client.Client)
 	}
 	return slices.ContainsFunc(plan.Changes(), func(change apply.Change) bool {
 		code, err := apply.ParseNewBuckets(change.New)
-		return change.Setting == "code" && err == nil && (lacking > 0 || report.DescribeUnfitCode(code, status) != "")
+		return change.Setting == "code" && err == nil && (lacking > 0 || !apply.CodeFits(code, status))
 	})
 }
