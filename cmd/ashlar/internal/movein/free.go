@@ -93,7 +93,7 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	case err != nil:
 		return out, err
 	case begun != nil && begun.LastStart == now.LastStart:
-		if err := f.verifyRemaining(ctx, store); err != nil {
+		if err := f.verifyRemaining(ctx, store, begun.Plan); err != nil {
 			return out, err
 		}
 	default:
@@ -180,18 +180,6 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 	}
 	rec.IsFreed = true
 	return rec.save(ctx, f.Client) // This is the commit point.
-}
-
-// verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. It stays in force,
-// because only it knows the files of a half-deleted object.
-func (f Free) verifyRemaining(ctx context.Context, store *miniofolder.Store) error {
-	f.Keep = func(string, string) {}
-	f.Supersede = func(string) {}
-	unused, err := createPlan(nil, true)
-	if err != nil {
-		return err
-	}
-	return (&verifier{Free: f, store: store, plan: unused, wasAllCopied: true}).verifyAll(ctx)
 }
 
 // finish executes the committed plan. store may be nil if only the renaming is left.

@@ -115,6 +115,20 @@ func listWithPrefix(folder, prefix string) (paths []string) {
 
 // executePlan is idempotent. It stops with errPlanOutdated if the plan is damaged, or a file has changed.
 func executePlan(ctx context.Context, drives []string, id string, checkStopped func() error) error {
+	removed := 0
+	return readPlan(ctx, drives, id, func(e planEntry) error {
+		if removed%checkEvery == 0 {
+			if err := checkStopped(); err != nil {
+				return err
+			}
+		}
+		removed++
+		return e.remove(drives)
+	})
+}
+
+// readPlan visits the entries in order. It stops with errPlanOutdated where the plan is damaged.
+func readPlan(ctx context.Context, drives []string, id string, visit func(planEntry) error) error {
 	unreadable := func(err error) error {
 		return fmt.Errorf("cannot read the list of verified files: %v; %w", err, errPlanOutdated)
 	}
@@ -128,7 +142,7 @@ func executePlan(ctx context.Context, drives []string, id string, checkStopped f
 		return unreadable(err)
 	}
 	decoder := gob.NewDecoder(unpacker)
-	for n := 0; ctx.Err() == nil; n++ {
+	for ctx.Err() == nil {
 		var e planEntry
 		switch err := decoder.Decode(&e); {
 		case errors.Is(err, io.EOF):
@@ -136,12 +150,7 @@ func executePlan(ctx context.Context, drives []string, id string, checkStopped f
 		case err != nil || e.Drive < 0 || e.Drive >= len(drives) || !filepath.IsLocal(e.Path):
 			return unreadable(cmp.Or(err, fs.ErrInvalid))
 		}
-		if n%checkEvery == 0 {
-			if err := checkStopped(); err != nil {
-				return err
-			}
-		}
-		if err := e.remove(drives); err != nil {
+		if err := visit(e); err != nil {
 			return err
 		}
 	}

@@ -31,8 +31,9 @@ const (
 )
 
 var (
-	errNoCopy  = errors.New("it is not in Ashlar, and may never have been copied")
-	errBadCopy = errors.New("its copy in Ashlar fails the verification")
+	errNoCopy       = errors.New("it is not in Ashlar, and may never have been copied")
+	errBadCopy      = errors.New("its copy in Ashlar fails the verification")
+	errOtherVersion = errors.New("another version of it is imported")
 )
 
 // verifier compares MinIO's objects with their copies, and adds the files of those that pass to a plan.
@@ -45,6 +46,8 @@ type verifier struct {
 	mu     sync.Mutex
 	plan   *planWriter
 	counts Counts
+	// resumed is set if an earlier run's plan decides what is deleted.
+	resumed *resumedPlan
 }
 
 func (v *verifier) verifyAll(ctx context.Context) error {
@@ -96,6 +99,8 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 		return ctx.Err()
 	case errors.Is(err, errBadCopy):
 		return refuseFree("%s: %v; run `ashlar doctor`, and keep MinIO's files, which have the original", text.SafeName(item), err)
+	case v.resumed != nil && (superseded > 0 || errors.Is(err, errOtherVersion)):
+		return v.resumed.addLastCopy(ctx, item, o.Files())
 	case err != nil:
 		v.counts.Kept++
 		v.Keep(item, err.Error())
@@ -170,7 +175,7 @@ func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Versi
 	case err != nil:
 		return fmt.Errorf("%w: %v", errBadCopy, err)
 	case !bytes.Equal(got, want) && !hasSameDate:
-		return errors.New("another version of it is imported")
+		return errOtherVersion
 	case !bytes.Equal(got, want):
 		return fmt.Errorf("%w: the content differs", errBadCopy)
 	case !v.wasAllCopied && !hasAttributes(ours.Object(), original):
