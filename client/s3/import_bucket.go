@@ -38,12 +38,19 @@ func (b *bucketImport) cursorName(kind string) string {
 // isWholeSource reports whether an imported version that the source lacks was deleted there by a client.
 func (b *bucketImport) isWholeSource() bool { return b.otherSource == "" && !b.isFreed }
 
+var errFreedSource = protocol.Errorf(protocol.Conflict,
+	"`ashlar minio free` has deleted objects in these folders, whose only copies would be deleted; leave out --delete")
+
+func (b *bucketImport) hasFreedMarker() bool {
+	folders, isFolders := b.store.(remote.Folders)
+	return isFolders && folders.Store.IsFreed()
+}
+
 // begin prepares the bucket, and records that this run is unfinished.
 func (b *bucketImport) begin(ctx context.Context) error {
-	folders, isFolders := b.store.(remote.Folders)
-	b.isFreed = isFolders && folders.Store.IsFreed()
+	b.isFreed = b.hasFreedMarker()
 	if b.isFreed && b.Delete {
-		return protocol.Errorf(protocol.Conflict, "`ashlar minio free` has deleted objects in these folders, whose only copies would be deleted; leave out --delete")
+		return errFreedSource
 	}
 	row, err := b.Client.Bucket(ctx, b.place.Into)
 	if err != nil {

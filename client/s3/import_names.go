@@ -365,6 +365,11 @@ func (b *bucketImport) dropVersion(ctx context.Context, v remote.Version) error 
 		return fmt.Errorf("the source does not list it, and does not say whether it is gone: %w", err)
 	case exists:
 		return nil
+	case b.hasFreedMarker(): // It is written before any original is deleted, so it must be read after Has.
+		if b.Delete {
+			return errFreedSource
+		}
+		return nil
 	case !b.Delete || b.Verify:
 		return errors.New("it is gone at the source, and still here; --delete removes it")
 	case b.DryRun:

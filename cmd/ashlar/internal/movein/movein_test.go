@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/protocol"
@@ -61,6 +62,32 @@ func TestFreedStoreIsNotSetAside(t *testing.T) {
 	must(t, err)
 	if err := m.SetAside(); err == nil || !strings.Contains(err.Error(), "only complete copy") || len(listWithPrefix(drives[0], OldStorePrefix)) > 0 {
 		t.Errorf("got %v, want a refusal before any disk is renamed", err)
+	}
+}
+
+func TestImportNoticesAFreeThatBeginsAfterIt(t *testing.T) {
+	drive := t.TempDir()
+	write(t, filepath.Join(drive, ".minio.sys", "format.json"), `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
+	must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
+	write(t, filepath.Join(drive, "files", "a"), "stays")
+	original := write(t, filepath.Join(drive, "files", "z"), "is freed")
+	c := ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()
+	m := s3.Import{Client: c, Source: s3.ImportSource{MinIO: &s3.MinIOFolders{Folders: []string{drive}}}, Parallel: 1, Delete: true}
+	problems := ""
+	m.Problem = func(p s3.ImportProblem) { problems += p.Name + ": " + p.What + "\n" }
+	must(t, m.Run(t.Context()))
+
+	must(t, os.Remove(original))
+	m.Progress = func(p s3.ImportProgress) {
+		if p.Present > 0 {
+			if err := markFreed([]string{drive}); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	must(t, m.Run(t.Context()))
+	if _, err := c.Stat(t.Context(), "files", "z"); err != nil || !strings.Contains(problems, "leave out --delete") {
+		t.Errorf("the only copy must stay: %v\n%s", err, problems)
 	}
 }
 
