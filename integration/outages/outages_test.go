@@ -14,8 +14,13 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// rowsAtOnce is high, because a row mostly waits.
-const rowsAtOnce = 24
+// rowsAtOnce is high, because a row mostly waits. The race detector makes the same clusters need several times the CPU.
+func rowsAtOnce() int {
+	if tier.Raced {
+		return 6
+	}
+	return 24
+}
 
 // row is one outage of one command.
 type row struct {
@@ -128,7 +133,7 @@ func TestOutageAtEveryRequest(t *testing.T) {
 
 func runRows(t *testing.T, rows []row) {
 	var group errgroup.Group
-	group.SetLimit(rowsAtOnce)
+	group.SetLimit(rowsAtOnce())
 	// The slow rows begin first: replicate keeps the SDK's full timeouts.
 	for _, slow := range []bool{true, false} {
 		for _, r := range rows {

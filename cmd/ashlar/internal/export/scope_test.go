@@ -168,6 +168,9 @@ func TestFullComparisonComesRound(t *testing.T) {
 // The sizes exceed a page of each kind of fingerprint request.
 func TestCostFollowsChanges(t *testing.T) {
 	tier.Need(t, tier.Full)
+	if tier.Raced {
+		t.Skip("it counts requests at a size that takes the race detector many minutes")
+	}
 	const count = 12_000
 	w := newWorld(t)
 	w.cfg.VerifyPercent, w.cfg.Keep = new(0.0), 0
