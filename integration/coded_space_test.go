@@ -41,7 +41,6 @@ func TestCodeCostsSpace(t *testing.T) {
 				files = readTree(t, "pkg/tool")
 			case "backups":
 				files, compressions = b.nightlyBackups(), []string{"off", "on"}
-				opts = []client.Option{client.WithBlockSize(1 << 20)} // as in performance.md
 			case "backups-cut-by-content":
 				files, opts = b.nightlyBackups(), []client.Option{client.CutByContent()}
 			}

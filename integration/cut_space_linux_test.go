@@ -101,13 +101,13 @@ func TestCutByContentKeepsThroughput(t *testing.T) {
 }
 
 // newCutBed starts a cluster with a gateway. Its bucket codedBucket cuts in this way.
-func newCutBed(t *testing.T, nodes int, way string) *writesBed {
+func newCutBed(t *testing.T, nodes int, way string, flags ...string) *writesBed {
 	t.Helper()
 	c, ctx := startCluster(t, cluster.Config{Metaservers: 1, Blockservers: nodes})
 	b := &writesBed{codedBed: &codedBed{random: chance.New(t)}}
 	b.connect(t, ctx, c)
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})
-	b.runCommand("bucket", "create", codedBucket, "--cut", way, "--block-size", "1MiB")
+	b.runCommand(append([]string{"bucket", "create", codedBucket, "--cut", way}, flags...)...)
 	b.startGateway()
 	return b
 }

@@ -38,10 +38,11 @@ type estimatedSpace struct {
 func (s estimatedSpace) inBlockFiles() int64 { return s.Bytes - s.Metadata }
 
 // estimate counts with three copies, and so with three metaservers.
-func (o *operator) estimate(dir, cut string, code protocol.Code) estimated {
+func (o *operator) estimate(dir, cut string, code protocol.Code, flags ...string) estimated {
 	o.t.Helper()
 	var all struct{ Ways []estimated }
-	err := json.Unmarshal([]byte(o.runCommand("estimate", dir, "--code", code.String(), "--block-size", "1MiB", "--json")), &all)
+	line := append([]string{"estimate", dir, "--code", code.String(), "--json"}, flags...)
+	err := json.Unmarshal([]byte(o.runCommand(line...)), &all)
 	at := slices.IndexFunc(all.Ways, func(e estimated) bool { return e.Cut == cut })
 	if err != nil || at < 0 {
 		o.t.Fatalf("%v: %+v", err, all)
@@ -64,9 +65,9 @@ func TestEstimateMeetsTheCluster(t *testing.T) {
 		inParts   bool
 	}{{"fixed", "fixed", true}, {"by-content-in-parts", "by-content", true}, {"by-content", "by-content", false}} {
 		t.Run(way.name, func(t *testing.T) {
-			b := newCutBed(t, fourTwo.Pieces(), way.cut)
+			b := newCutBed(t, fourTwo.Pieces(), way.cut, "--block-size", "1MiB")
 			setCode(t, b.ctx, b.sdk, codedBucket, fourTwo)
-			want := b.estimate(dir, way.name, fourTwo)
+			want := b.estimate(dir, way.name, fourTwo, "--block-size", "1MiB")
 			var sending errgroup.Group
 			sending.SetLimit(8)
 			for name, content := range files {
