@@ -10,8 +10,8 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/replica"
-	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -22,7 +22,7 @@ import (
 // Defaults of Config.
 const (
 	// DefaultGrace is a new cluster's default delay before an unreferenced block is garbage collected.
-	DefaultGrace = schedule.DefaultGrace
+	DefaultGrace = gc.DefaultGrace
 	// DefaultShutdownTimeout bounds a graceful shutdown.
 	DefaultShutdownTimeout = 15 * time.Second
 )

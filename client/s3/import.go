@@ -89,8 +89,6 @@ type MinIOFolders struct {
 	KMSKey string
 	// RootUser and RootPassword are needed for releases until 2021, which encrypt their configuration with them.
 	RootUser, RootPassword string
-	// TempDir is where the names of very large folders are sorted; empty means the system's temporary folder.
-	TempDir string
 }
 
 // ImportPlace is a bucket of the source, or a part of it.

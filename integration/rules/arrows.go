@@ -41,7 +41,7 @@ var rooms = []room{
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
-		program+"bench", program+"convert", program+"drill", program+"giveup", program+"heal",
+		program+"bench", program+"convert", program+"drill", program+"giveup", program+"heal", program+"lossreport",
 		program+"server/control", program+"server/diagnosis", program+"server/machine",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
@@ -71,7 +71,7 @@ var rooms = []room{
 	{
 		program + "server/machine",
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"apply", program+"convert", program+"giveup",
-			program+"server/diagnosis", program+"server/lostlines", program+"server/peers"),
+			program+"lossreport", program+"server/diagnosis", program+"server/lostlines", program+"server/peers"),
 	},
 	{program + "server/control", []string{"protocol"}},
 	{program + "server/diagnosis", withSDK()},
@@ -102,6 +102,7 @@ var rooms = []room{
 			program+"identitysetting", program+"keyfile", program+"report", program+"spell", program+"literal"),
 	},
 	{program + "identitysetting", withSDK(program+"bandwidth", program+"bucketsetting", program+"report", program+"literal")},
+	{program + "lossreport", []string{"protocol", "cmd/backup", "cmd/inventory"}},
 	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},
@@ -157,17 +158,19 @@ var rooms = []room{
 	{"metaserver/state/record", []string{"protocol/pb"}},
 	{"metaserver/state/placement", []string{"protocol"}},
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
-	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
+	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/internal/gc"}},
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
 	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/..."}},
 	{
-		"metaserver/dispatch",
-		[]string{"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...", "metaserver/internal/upgrade"},
+		"metaserver/dispatch", []string{
+			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
+			"metaserver/internal/gc", "metaserver/internal/upgrade",
+		},
 	},
 	{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
-			"metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
+			"metaserver/internal/gc", "metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
 		},
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
@@ -175,6 +178,7 @@ var rooms = []room{
 	{"metaserver/internal/upgrade", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
 	{"metaserver/internal/reservation", []string{"protocol"}},
+	{"metaserver/internal/gc", []string{"protocol/pb"}},
 	{"metaserver/internal/suffrage", nil},
 	{
 		"metaserver/internal/credentials",

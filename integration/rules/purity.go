@@ -12,7 +12,7 @@ var PureRooms = []string{
 	"internal/exportaccess",
 	"internal/featurelevel", "internal/fingerprint", "internal/fork", "internal/identities", "internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
-	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage",
+	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/gc", "metaserver/internal/suffrage",
 }
 
 // pureStd are the packages of the standard library that pure code may use, because they
@@ -65,7 +65,7 @@ func CheckPurity(t *Tree, p *Package, info *types.Info) []Finding {
 func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
 		return isInAny(ours, []string{
-			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state",
+			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
 			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"

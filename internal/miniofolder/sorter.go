@@ -13,7 +13,6 @@ import (
 
 // sorter sorts any number of strings and drops duplicates. Full batches go to a temporary file as sorted runs.
 type sorter struct {
-	tempDir   string
 	batchSize int
 
 	batch []string
@@ -41,7 +40,7 @@ func (s *sorter) takeBatch() iter.Seq[string] {
 
 func (s *sorter) writeRun(level int, texts iter.Seq[string]) {
 	if s.file == nil && s.err == nil {
-		s.file, s.err = os.CreateTemp(s.tempDir, "ashlar-sort-")
+		s.file, s.err = os.CreateTemp("", "ashlar-sort-")
 		if s.err == nil {
 			_ = os.Remove(s.file.Name()) // A kill then leaves nothing behind. Windows refuses this until close.
 		}

@@ -13,10 +13,17 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
+func setTempDir(t *testing.T, folder string) {
+	t.Setenv("TMPDIR", folder)
+	t.Setenv("TMP", folder) // Windows reads this one.
+}
+
 func TestSorterAgreesWithSort(t *testing.T) {
+	tempDir := t.TempDir()
+	setTempDir(t, tempDir)
 	random := rand.New(rand.NewPCG(chooseSeed(t), 0))
 	for _, count := range []int{0, 2, 3, 4, 3 * maxRuns, 3*maxRuns*maxRuns + 100} {
-		s := sorter{tempDir: t.TempDir(), batchSize: 3}
+		s := sorter{batchSize: 3}
 		var want []string
 		for i := range count {
 			want = append(want, fmt.Sprint(random.IntN(count)))
@@ -26,7 +33,7 @@ func TestSorterAgreesWithSort(t *testing.T) {
 		same(t, slices.Compact(want), slices.Collect(s.sorted()))
 		expect(t, s.err, nil)
 		s.close()
-		same(t, 0, len(must(os.ReadDir(s.tempDir))))
+		same(t, 0, len(must(os.ReadDir(tempDir))))
 	}
 }
 
@@ -61,6 +68,7 @@ func TestLargeFolderNeedsLittleMemory(t *testing.T) {
 	if listed != count || most > 4<<20 {
 		t.Errorf("want %d objects within 4 MiB", count)
 	}
-	s := must(Open(t.Context(), Config{Folders: []string{folder}, TempDir: filepath.Join(folder, "absent")}))
+	setTempDir(t, filepath.Join(folder, "absent"))
+	s := open(t, folder)
 	expect(t, listingError(t, s, "files"), fs.ErrNotExist)
 }

@@ -19,8 +19,6 @@ type Config struct {
 	KMSKey string
 	// Releases until 2021 encrypted the identities with RootUser and RootPassword.
 	RootUser, RootPassword string
-	// TempDir is where large folders are sorted. Empty means the system's folder.
-	TempDir string
 }
 
 // Layout describes the drives of a store.

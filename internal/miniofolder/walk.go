@@ -55,7 +55,7 @@ func (w *walk) enter(folder string, sets []set) error {
 	if len(folder) > maxName {
 		return w.yieldUnlisted(folder, tooLarge("its name", maxName, "bytes"))
 	}
-	steps := sorter{tempDir: w.store.config.TempDir, batchSize: maxBatch}
+	steps := sorter{batchSize: maxBatch}
 	defer steps.close()
 	var listErr error
 	for i, drives := range sets {

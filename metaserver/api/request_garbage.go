@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/exportrecord"
-	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -63,7 +63,7 @@ func (a *API) mayWaitForGarbage(r state.Reader, cmd *record.Command) (*bool, err
 		return nil, err
 	}
 	cluster, err := state.ClusterRow(r)
-	if err != nil || cluster.GetSettings().GetGraceMs() > uint64(schedule.DefaultGrace.Milliseconds()) {
+	if err != nil || cluster.GetSettings().GetGraceMs() > uint64(gc.DefaultGrace.Milliseconds()) {
 		return nil, err
 	}
 	shares, err := a.mayShareFullDisk(r)
@@ -79,7 +79,7 @@ func (a *API) mayShareFullDisk(r state.Reader) (bool, error) {
 	nodes, err := state.Nodes(r)
 	for i, node := range nodes {
 		seen := a.cfg.Observed(protocol.NodeID(i + 1))
-		if state.IsMember(node) && seen.Reachable && (!seen.Known || seen.HasNearlyFullDisk()) {
+		if state.IsMember(node) && seen.Reachable && (!seen.Known || gc.HasNearlyFullDisk(seen.Disks)) {
 			return true, nil
 		}
 	}

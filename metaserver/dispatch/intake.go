@@ -1,10 +1,9 @@
 package dispatch
 
 import (
-	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -51,20 +50,6 @@ func roomOf(d *pb.DiskStatus) uint64 {
 
 // isFilling reports whether the node, at its recent rate, will refuse a block within the default grace period.
 func (in *intake) isFilling() bool {
-	expected := in.recent * float64(schedule.DefaultGrace/intakeWindow)
+	expected := in.recent * float64(gc.DefaultGrace/intakeWindow)
 	return !in.at.IsZero() && expected+protocol.MaxBlockSize > float64(in.room)
-}
-
-// nearlyFullBytes and nearlyFullInodes exceed a metaserver's largest reserve by what may be written between two pings.
-const (
-	nearlyFullBytes  = 4 << 30
-	nearlyFullInodes = 50_000
-)
-
-// HasNearlyFullDisk reports whether a metaserver might be short of space on one of the node's disks. If no node has
-// such a disk, deleting blocks frees no space for the metadata.
-func (s *Sighting) HasNearlyFullDisk() bool {
-	return slices.ContainsFunc(s.Disks, func(d *pb.DiskStatus) bool {
-		return d.GetFreeBytes() < nearlyFullBytes || d.GetInodes() > 0 && d.GetFreeInodes() < nearlyFullInodes
-	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -149,7 +150,7 @@ func (l *leading) observe(r state.Reader) (schedule.Observation, error) {
 	obs := schedule.Observation{
 		NowUnixMs: l.cfg.Now().UnixMilli(), Chance: rand.Uint64(), Term: l.term,
 		MakesBackups: l.cfg.MakesBackups, BackupFailure: l.backups.failureText(),
-		MetadataFull: l.cfg.IsLogFull() && l.sight.hasReachable((*Sighting).HasNearlyFullDisk),
+		MetadataFull: l.cfg.IsLogFull() && l.sight.hasReachable(func(n *Sighting) bool { return gc.HasNearlyFullDisk(n.Disks) }),
 		// Until it has led for WriterWait, a new leader cannot tell which writes may still be in progress: it does not
 		// know the age of recent metadata versions, and uploads that have just begun have not been reported.
 		SessionsSettled: milliseconds(led) >= l.cfg.Timing.WriterWait,

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
@@ -39,7 +40,7 @@ func TestFullNodesEndTheGrace(t *testing.T) {
 
 // TestGarbageGoesBeforeANodeIsFull: nodes 1 to 3 each have 60 bytes of garbage, and node 4 has none.
 func TestGarbageGoesBeforeANodeIsFull(t *testing.T) {
-	const usual, longer = schedule.DefaultGrace, 48 * time.Hour
+	const usual, longer = gc.DefaultGrace, 48 * time.Hour
 	for _, c := range []struct {
 		name   string
 		grace  time.Duration

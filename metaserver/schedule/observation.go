@@ -64,7 +64,7 @@ type Node struct {
 	// Full says that the node reports that it accepts no more blocks.
 	Full bool
 	// Room is how many more bytes of clients' blocks the node accepts. Filling says that writes at their recent rate
-	// will use that up within DefaultGrace.
+	// will use that up within the default grace period.
 	Room    uint64
 	Filling bool
 	// Missing says that the node reports that it runs without one of its disks.

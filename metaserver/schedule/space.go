@@ -3,14 +3,10 @@ package schedule
 import (
 	"math/bits"
 	"slices"
-	"time"
 
+	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
-
-// DefaultGrace is a new cluster's grace period. An operator chooses a longer one to keep blocks for restores, so only a
-// full node ends that early.
-const DefaultGrace = 10 * time.Minute
 
 // crowdedShare: garbage crowds a node once it exceeds 1/crowdedShare of the node's free space. The remaining space must
 // last until a backup is complete and the garbage is deleted.
@@ -18,7 +14,7 @@ const crowdedShare = 4
 
 // listShortOfSpace returns the responding nodes whose garbage must not wait for its grace period.
 func (p *planner) listShortOfSpace() (nodes []uint32) {
-	mayShorten := p.cluster.GetSettings().GetGraceMs() <= uint64(DefaultGrace.Milliseconds())
+	mayShorten := p.cluster.GetSettings().GetGraceMs() <= uint64(gc.DefaultGrace.Milliseconds())
 	for _, n := range p.obs.Nodes {
 		if n.Reachable && (n.Full || mayShorten && (p.obs.MetadataFull || p.isCrowded(n))) {
 			nodes = append(nodes, uint32(n.ID))

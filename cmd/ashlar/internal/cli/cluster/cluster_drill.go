@@ -62,6 +62,7 @@ func clusterDrillCommand(a *app.App) *cobra.Command {
 	f.BoolVar(&d.cfg.All, "all", false, "read every byte of every object")
 	cmdutil.BindRetry(cmd, a)
 	cmdutil.BindScratch(cmd, a, &d.cfg.Scratch)
+	cmdutil.BindScratchAlias(cmd, &d.cfg.Scratch)
 	f.StringSliceVar(&d.named.servers, "blockservers", nil, "`addresses` of blockservers, or hosts of machines; then no metaserver is asked")
 	f.IntVar(&d.named.basePort, "base-port", machine.DefaultBasePort, "first `port` of those machines, as for ashlar server")
 	cmd.MarkFlagsMutuallyExclusive("sample", "all")

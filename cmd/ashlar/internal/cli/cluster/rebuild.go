@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -250,7 +251,7 @@ func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, 
 	for _, failure := range search.Failures {
 		head = append(head, "unreadable manifest on "+text.SafeName(failure))
 	}
-	err = backup.WriteReport(path, head, func(tell backup.Teller) (err error) {
+	err = lossreport.Write(path, head, func(tell backup.Teller) (err error) {
 		loss, err = fetched.FindLosses(ctx, search.Usable, search.Manifests, tell)
 		return err
 	})

@@ -27,16 +27,11 @@ func DefaultScratch() string {
 	return os.TempDir()
 }
 
-// BindScratch adds --temp-dir and its alias --scratch, and sets folder before the command runs. cmd.RunE must be set.
+// BindScratch adds --temp-dir, and sets folder before the command runs. cmd.RunE must be set.
 func BindScratch(cmd *cobra.Command, a *app.App, folder *string) {
 	cmd.Flags().StringVar(folder, "temp-dir", "", "`folder` for temporary files (default: TMPDIR, or /var/tmp, or another writable one)")
-	alias := cmd.Flags().String("scratch", "", "the same as --temp-dir `folder`")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *folder != "" && *alias != "" && *folder != *alias {
-			return protocol.Errorf(protocol.InvalidArgument, "--temp-dir and --scratch are one setting, but name two folders; leave out one")
-		}
-		*folder = cmp.Or(*folder, *alias)
 		if *folder == "" {
 			*folder = DefaultScratch()
 		}
@@ -49,5 +44,18 @@ func BindScratch(cmd *cobra.Command, a *app.App, folder *string) {
 			return app.WithHint(err, "name another folder with --temp-dir; in a container, one on a volume")
 		}
 		return err
+	}
+}
+
+// BindScratchAlias adds --scratch, which `ashlar cluster drill` was released with. Call it after BindScratch.
+func BindScratchAlias(cmd *cobra.Command, folder *string) {
+	alias := cmd.Flags().String("scratch", "", "the same as --temp-dir `folder`")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *folder != "" && *alias != "" && *folder != *alias {
+			return protocol.Errorf(protocol.InvalidArgument, "--temp-dir and --scratch are one setting, but name two folders; leave out one")
+		}
+		*folder = cmp.Or(*folder, *alias)
+		return run(cmd, args)
 	}
 }

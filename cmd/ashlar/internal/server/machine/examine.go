@@ -44,24 +44,11 @@ type Stopped struct {
 
 // Examination says whether the folders of a machine need `ashlar rebuild`.
 type Examination struct {
-	Folders []string
 	// Faults describes each damaged or outdated part. Without NeedsRebuild, the other metaservers replace it.
 	Faults       []string
 	NeedsRebuild bool
 	// MayLose means that the files do not prove that a rebuild keeps every change.
 	MayLose bool
-}
-
-// Arguments returns the words of the rebuild command, without the program and the flags for keys.
-func (e Examination) Arguments() []string {
-	words := []string{"rebuild"}
-	for _, f := range e.Folders {
-		words = append(words, "--data", f)
-	}
-	if e.MayLose {
-		words = append(words, "--accept-loss")
-	}
-	return words
 }
 
 // Examine reads the folders, and changes nothing. It fails while a server uses them.
@@ -80,7 +67,7 @@ func Examine(ctx context.Context, s Stopped) (Examination, error) {
 			err = x.obstacle
 		}
 	}
-	return x.describe(folders), cmp.Or(err, ctx.Err())
+	return x.describe(), cmp.Or(err, ctx.Err())
 }
 
 func (s Stopped) machine() *Machine {
@@ -346,11 +333,8 @@ func (m *Machine) isBehindWitness(v protocol.Version, index uint64) bool {
 	return m.replica.Witness.IsAheadOf(readonly.Position{Generation: v.Generation, Index: index})
 }
 
-func (x *examined) describe(folders []folder) Examination {
+func (x *examined) describe() Examination {
 	e := Examination{NeedsRebuild: x.needsRebuild() || len(x.repairs) > 0}
-	for _, f := range folders {
-		e.Folders = append(e.Folders, f.path)
-	}
 	for _, r := range x.repairs {
 		e.Faults = append(e.Faults, r.String())
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -85,7 +86,7 @@ func Rebuild(ctx context.Context, s Stopped, confirm func(*Rebuilt) error) (*Reb
 			return nil, refuse("%s is not named, and may have newer metadata; add it, or its copy, with --data", describeDisks([]entry{e}))
 		}
 	}
-	out := &Rebuilt{Repaired: m.repaired, Faults: x.describe(nil).Faults, OldFolders: moved, IsDone: len(moved) > 0}
+	out := &Rebuilt{Repaired: m.repaired, Faults: x.describe().Faults, OldFolders: moved, IsDone: len(moved) > 0}
 	switch {
 	case x.needsRebuild():
 		if err := m.rebuild(ctx, x, out, confirm); err != nil {
@@ -271,7 +272,7 @@ func (m *Machine) buildMetaFolder(ctx context.Context, x *examined, target *disk
 	if len(out.Losses) == 0 {
 		return nil
 	}
-	return backup.WriteReport(filepath.Join(scratch, lossReport), out.Losses, func(tell backup.Teller) error {
+	return lossreport.Write(filepath.Join(scratch, lossReport), out.Losses, func(tell backup.Teller) error {
 		if x.hasOtherMachines {
 			return nil // their blocks would all count as missing
 		}

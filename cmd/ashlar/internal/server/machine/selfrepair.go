@@ -49,7 +49,7 @@ func (m *Machine) repairAtStart() error {
 		}
 		return nil
 	}
-	found := x.describe(m.named)
+	found := x.describe()
 	faults := strings.Join(found.Faults, "; ")
 	err := errNeedsConsent
 	out := &Rebuilt{Faults: found.Faults}

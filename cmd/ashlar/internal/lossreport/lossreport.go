@@ -1,4 +1,6 @@
-package backup
+// Package lossreport writes the file in which `ashlar rebuild` names the blocks and objects that the rebuilt metadata
+// cannot provide. A rebuild from backups and one from the folders of a stopped server write the same lines.
+package lossreport
 
 import (
 	"bufio"
@@ -7,13 +9,14 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// WriteReport writes a file with the lines of head, and one line for each loss that find tells.
-func WriteReport(path string, head []string, find func(Teller) error) error {
+// Write writes a file with the lines of head, and one line for each loss that find tells.
+func Write(path string, head []string, find func(backup.Teller) error) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "cannot create the loss report; choose a FILE in a folder that you may write: %w", err)
@@ -23,7 +26,7 @@ func WriteReport(path string, head []string, find func(Teller) error) error {
 	for _, l := range head {
 		line("%s", l)
 	}
-	err = find(Teller{
+	err = find(backup.Teller{
 		Missing: func(h protocol.Hash, size uint32) { line("missing block %s %d bytes", h, size) },
 		Newer: func(h protocol.Hash, size uint32, v protocol.Version, s inventory.Source) {
 			line("newer block %s %d bytes, version %s, on %s", h, size, v, s.Name())
