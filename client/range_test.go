@@ -2,13 +2,10 @@ package client_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"errors"
-	"io"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
@@ -78,19 +75,6 @@ func TestDamagedIndexIsRepaired(t *testing.T) {
 	if got := w.get(w.bucket, "object", content[:10], client.WithRange(0, 10)); got.BytesFetched != int64(len(content)) {
 		t.Errorf("%d bytes were fetched, want the whole block", got.BytesFetched)
 	}
-	// The leader drops a report about a node whose last ping was late, and a client repeats it only after a minute.
-	wait.Until(t, "the damaged copy is gone", func() bool {
-		reader := w.Open(client.Config{})
-		defer reader.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // No other copy can be read.
-		defer cancel()
-		if r, err := reader.Get(ctx, w.bucket, "object", client.WithRange(0, 10)); err == nil {
-			_, _ = io.Copy(io.Discard, r)
-			_ = r.Close()
-		}
-		now, _ := os.ReadFile(w.copyPath(0, h))
-		return !bytes.Equal(now, file)
-	})
 	if err := errors.Join(w.RestartBlockserver(t.Context(), 1), w.RestartBlockserver(t.Context(), 2)); err != nil {
 		t.Fatal(err)
 	}

@@ -39,8 +39,8 @@ import (
 
 const (
 	// maxSuspectCopies bounds both the list of possibly bad block copies awaiting verification and each node's queue of
-	// unplanned operations. A node with a full queue gets no more verifications, and its entries are dropped first from
-	// a full list. That is safe, because clients will report the copies again.
+	// unplanned operations. A node that is unreachable or has a full queue gets no more verifications, and its entries
+	// are dropped first from a full list. That is safe, because clients will report the copies again.
 	maxSuspectCopies = 1024
 	// failuresUntilSilent is how many batches in a row must fail before a node counts as
 	// not reachable.
@@ -124,6 +124,8 @@ type link struct {
 	// rest is when the node's backoff or throttling pause ends. The node is sent no work until then.
 	rest      time.Time
 	unplanned unplannedQueue
+	// wasUnreachable is what the last call of VerifyDoubts has observed.
+	wasUnreachable bool
 	// stray is the highest version among the node's orphaned block files that cannot be deleted yet. Such a file
 	// becomes deletable once the garbage collection watermark (W) has passed its version.
 	stray protocol.Version

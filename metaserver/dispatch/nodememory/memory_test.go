@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -156,6 +157,24 @@ func TestDoubtWaitsForOrderAboutItsCopy(t *testing.T) {
 	if got := m.takeSuspectCopies(); !slices.Equal(got, makeDoubts(1, 0, 1)) {
 		t.Errorf("after the order, %v are verified", got)
 	}
+}
+
+// Two late pings make a node unreachable, although readers still get its bad copies.
+func TestDoubtsWaitForAnUnreachableNode(t *testing.T) {
+	m := newTestMemory()
+	verify := func(reachable bool, wantWaiting int) {
+		t.Helper()
+		obs := schedule.Observation{Nodes: []schedule.Node{{ID: 1, Reachable: reachable}, {ID: 2, Reachable: true}}}
+		err := m.VerifyDoubts(table.NewMemory(), obs)
+		if err != nil || len(m.doubts) != wantWaiting {
+			t.Fatalf("%d doubts wait, not %d: %v", len(m.doubts), wantWaiting, err)
+		}
+	}
+	m.AddDoubts(makeDoubts(1, 0, maxSuspectCopies)...)
+	verify(false, maxSuspectCopies)
+	m.AddDoubts(makeDoubts(2, 0, 10)...) // They take the places of waiting ones.
+	verify(false, maxSuspectCopies-10)
+	verify(true, 0)
 }
 
 // TestDoubtsWaitForUnplannedOrders: readers doubt copies on a node that takes no orders. The node

@@ -102,8 +102,10 @@ func (m *Memory) EndErrands(n protocol.NodeID) {
 	at.unplanned = unplannedQueue{}
 }
 
-// isQueueFull reports whether the node's queue is so long that the verification of its suspect copies must wait.
-func (at *link) isQueueFull() bool { return at != nil && len(at.unplanned.list) >= maxSuspectCopies }
+// isStalled reports whether the verification of the node's suspect copies must wait.
+func (at *link) isStalled() bool {
+	return at != nil && (at.wasUnreachable || len(at.unplanned.list) >= maxSuspectCopies)
+}
 
 // AddDoubts records copies that may be bad or missing, so that their nodes verify them.
 func (m *Memory) AddDoubts(refs ...schedule.Ref) {
@@ -112,7 +114,7 @@ func (m *Memory) AddDoubts(refs ...schedule.Ref) {
 		case slices.Contains(m.doubts, r):
 			continue
 		case len(m.doubts) < maxSuspectCopies:
-		case m.links[r.Node].isQueueFull():
+		case m.links[r.Node].isStalled():
 			continue
 		case !m.forgetSuspectCopy():
 			return
@@ -121,9 +123,9 @@ func (m *Memory) AddDoubts(refs ...schedule.Ref) {
 	}
 }
 
-// forgetSuspectCopy drops the oldest suspect copy on a node whose queue is full. It returns false if there is none.
+// forgetSuspectCopy drops the oldest suspect copy on a stalled node. It returns false if there is none.
 func (m *Memory) forgetSuspectCopy() bool {
-	at := slices.IndexFunc(m.doubts, func(r schedule.Ref) bool { return m.links[r.Node].isQueueFull() })
+	at := slices.IndexFunc(m.doubts, func(r schedule.Ref) bool { return m.links[r.Node].isStalled() })
 	if at < 0 {
 		return false
 	}
@@ -133,6 +135,9 @@ func (m *Memory) forgetSuspectCopy() bool {
 
 // VerifyDoubts queues verifications of the block copies that were reported as possibly bad or missing.
 func (m *Memory) VerifyDoubts(r state.Reader, obs schedule.Observation) error {
+	for _, n := range obs.Nodes {
+		m.link(n.ID).wasUnreachable = !n.Reachable
+	}
 	refs := m.takeSuspectCopies()
 	if len(refs) == 0 {
 		return nil
@@ -144,7 +149,7 @@ func (m *Memory) VerifyDoubts(r state.Reader, obs schedule.Observation) error {
 	return err
 }
 
-// takeSuspectCopies removes and returns, sorted, the suspect copies on nodes whose queues can take more orders. A copy
+// takeSuspectCopies removes and returns, sorted, the suspect copies on nodes that can take more orders. A copy
 // with a running or just completed order waits, because its verification would be dropped as a duplicate.
 func (m *Memory) takeSuspectCopies() []schedule.Ref {
 	var refs, wait []schedule.Ref
@@ -155,7 +160,7 @@ func (m *Memory) takeSuspectCopies() []schedule.Ref {
 			has += len(at.unplanned.list)
 			isBusy = at.hasOrderAbout(r) && !at.unplanned.of[r.Hash]
 		}
-		if isBusy || has >= maxSuspectCopies {
+		if isBusy || m.links[r.Node].isStalled() || has >= maxSuspectCopies {
 			wait = append(wait, r)
 			continue
 		}
