@@ -31,22 +31,14 @@ func TestCompression(t *testing.T) {
 		return s
 	}
 	var sizes []int64
-	wait.Until(t, "no node is late with a shard", func() bool {
-		text := w.logLines(3 * blockSize)
-		sizes = nil
-		for i, c := range []client.Compression{client.CompressionBetter, client.CompressionFast, client.CompressionOff} {
-			w.setBucket(w.c, client.BucketChange{Compression: &c})
-			s := put(c.String(), text[i:][:2*blockSize])
-			if s.BytesUncoded.Nodes > 0 {
-				w.c = w.Open(client.Config{}) // The old client avoids the late node for a while.
-				return false
-			}
-			if sizes = append(sizes, s.BytesSent); s.BytesCoded != s.BytesSent {
-				t.Errorf("%s: %+v", c, s)
-			}
+	text := w.logLines(3 * blockSize)
+	for i, c := range []client.Compression{client.CompressionBetter, client.CompressionFast, client.CompressionOff} {
+		w.setBucket(w.c, client.BucketChange{Compression: &c})
+		s := put(c.String(), text[i:][:2*blockSize])
+		if sizes = append(sizes, s.BytesSent); s.BytesCoded != s.BytesSent {
+			t.Errorf("%s: %+v", c, s)
 		}
-		return true
-	})
+	}
 	if sizes[0] > sizes[1]*99/100 || sizes[1] > blockSize || sizes[2] < 2*blockSize {
 		t.Errorf("better, fast and off stored %v bytes", sizes)
 	}

@@ -13,6 +13,9 @@ func (c *Client) SetKeepAlive(d time.Duration) { c.keepAlive = d }
 // SetAbortTimeout sets how long requests about an upload may continue after it was given up.
 func (c *Client) SetAbortTimeout(d time.Duration) { c.abortTimeout = d }
 
+// SetLateShard sets how long a put waits for the last shards of a stripe before it stores copies instead.
+func (c *Client) SetLateShard(d time.Duration) { c.fleet.LateShard = d }
+
 // RenewAround renews an object with a new number of copies. Between the lookup and the
 // commit it calls happens.
 func (c *Client) RenewAround(ctx context.Context, bucket, name string, copies int, happens func()) (Object, error) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
@@ -25,12 +26,21 @@ const (
 // newStripeWorld has a bucket with the code 2+2 for writes.
 func newStripeWorld(t *testing.T) *world {
 	w := newWorld(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(stripeNodes))
+	w.c = w.openForStripes(client.Config{})
 	code, _ := protocol.NewCode(2, 2)
 	wait.Until(t, "the code is accepted", func() bool {
 		b, err := w.c.SetBucket(t.Context(), w.bucket, client.BucketChange{Code: &code, CodeWrites: new(true)})
 		return err == nil && b.CodeWrites
 	})
 	return w
+}
+
+// openForStripes opens a client that does not fall back to copies when a busy machine delays a shard.
+func (w *world) openForStripes(cfg client.Config) *client.Client {
+	cfg.ExchangeTimeout = time.Minute
+	c := w.Open(cfg)
+	c.SetLateShard(time.Minute)
+	return c
 }
 
 // putOnce stores content from a source that cannot be read again.
@@ -149,7 +159,7 @@ func TestTailFillsAStripe(t *testing.T) {
 	}
 	defer file.Close()
 	var s client.Stats
-	if _, err := w.Open(client.Config{}).Put(t.Context(), w.bucket, "file", file, client.WithStats(&s)); err != nil || s.BytesCoded < 2*half {
+	if _, err := w.openForStripes(client.Config{}).Put(t.Context(), w.bucket, "file", file, client.WithStats(&s)); err != nil || s.BytesCoded < 2*half {
 		t.Errorf("a file without a hint: %v, %+v", err, s)
 	}
 
@@ -223,7 +233,7 @@ func TestStripeMemory(t *testing.T) {
 	}
 
 	// The budget is one block. The block of the stalled put waits for a partner, and must not have it.
-	small := w.Open(client.Config{MemoryBudget: pieceSize * 3 / 2})
+	small := w.openForStripes(client.Config{MemoryBudget: pieceSize * 3 / 2})
 	stalled, waits := randomBytes(w.rng, 2*pieceSize), make(chan struct{}, 1)
 	out := w.newWriter(t.Context(), small, "stalled", client.WithBlockSize(pieceSize), client.WithStats(&s), client.WithStripeMemory(func(int64) func() {
 		waits <- struct{}{}
@@ -290,7 +300,7 @@ func TestTwoPutsBringTheSameStripe(t *testing.T) {
 	w := newStripeWorld(t)
 	content := randomBytes(w.rng, 4*pieceSize)
 	var first client.Stats
-	second := w.putOnce(w.c, "second", content, beforeCommit(func() { first = w.putOnce(w.Open(client.Config{}), "first", content) }))
+	second := w.putOnce(w.c, "second", content, beforeCommit(func() { first = w.putOnce(w.openForStripes(client.Config{}), "first", content) }))
 	w.wantCoding(first, 4, &first.BytesUncoded.Refused, 0)
 	w.wantCoding(second, 0, &second.BytesUncoded.Refused, 4)
 	w.loseTwoNodes()

@@ -66,6 +66,9 @@ type Config struct {
 
 // Fleet is a client's view of the blockservers. It is safe for concurrent use.
 type Fleet struct {
+	// LateShard is lateWrite for the shards of a stripe. Tests may change it before the first write.
+	LateShard time.Duration
+
 	cfg     Config
 	meta    *meta.Group
 	layouts layouts
@@ -103,7 +106,7 @@ func NewFleet(cfg Config) *Fleet {
 	if cfg.CapacityChanged == nil {
 		cfg.CapacityChanged = func() {}
 	}
-	f := &Fleet{cfg: cfg, meta: cfg.Meta, roster: newRoster(), local: localHosts()}
+	f := &Fleet{LateShard: lateWrite, cfg: cfg, meta: cfg.Meta, roster: newRoster(), local: localHosts()}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.up = newFlow(cfg.ExchangeTimeout, firstUp, smallUpload)
 	f.up.changed = cfg.CapacityChanged

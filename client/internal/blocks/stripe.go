@@ -153,7 +153,7 @@ func (f *Fleet) StoreStripe(ctx context.Context, at Placement, pieces []*Encoded
 	for responded := 1; responded <= len(pieces); responded++ {
 		causes = append(causes, <-results)
 		if responded == at.Code.Data() {
-			late := time.AfterFunc(slowFactor*time.Since(begun)+lateWrite, cancel)
+			late := time.AfterFunc(slowFactor*time.Since(begun)+f.LateShard, cancel)
 			defer late.Stop()
 		}
 	}
