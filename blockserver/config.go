@@ -129,6 +129,8 @@ type Config struct {
 	keysEvery time.Duration
 	// confirmEvery and electionWait replace their defaults in tests.
 	confirmEvery, electionWait time.Duration
+	// confirmTimeout replaces the timeouts of a confirmation and of a search for the leader in tests.
+	confirmTimeout time.Duration
 	// trust holds the certificate loaded from the files in Config.TLS; nil means no TLS.
 	trust *trust.Source
 }

@@ -40,7 +40,7 @@ func isNeverFinal(error) bool { return false }
 func (s *Server) askToConfirm(ctx context.Context, client *rpc.Client, id []byte) (confirmation, error) {
 	q := &pb.ConfirmRequest{Id: id, Node: uint32(s.Node())}
 	c, err := search[confirmation]{
-		addrs: s.leaderFirst(), limit: askTimeout, isFinal: isNeverFinal, prefer: preferRefusal,
+		addrs: s.leaderFirst(), limit: cmp.Or(s.cfg.confirmTimeout, askTimeout), isFinal: isNeverFinal, prefer: preferRefusal,
 		ask: func(ctx context.Context, addr string) (confirmation, error) {
 			c := confirmation{ConfirmAnswer: &pb.ConfirmAnswer{}, leader: addr}
 			err := client.Call(ctx, addr, protocol.PathNodeConfirm, q, c.ConfirmAnswer)
@@ -119,7 +119,7 @@ func (s *Server) waitForElection(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.electionWait, defaultElectionWait))
 	defer cancel()
 	anyReplica := search[struct{}]{
-		addrs: s.metaservers(), limit: findLeaderTimeout, isFinal: isNeverFinal, prefer: preferRefusal,
+		addrs: s.metaservers(), limit: cmp.Or(s.cfg.confirmTimeout, findLeaderTimeout), isFinal: isNeverFinal, prefer: preferRefusal,
 		ask: func(ctx context.Context, addr string) (struct{}, error) {
 			return struct{}{}, s.peers.Call(ctx, addr, protocol.PathPrepare, &pb.PrepareRequest{}, &pb.PrepareAnswer{})
 		},
@@ -137,7 +137,7 @@ func (s *Server) waitForElection(ctx context.Context) string {
 // findLeader returns the client API address of the leader of the node's own recovery generation, ignoring restored
 // copies of the cluster. It returns "" if no such leader responds.
 func (s *Server) findLeader(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, findLeaderTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.confirmTimeout, findLeaderTimeout))
 	defer cancel()
 	if c, err := s.askToConfirm(ctx, s.peers, nil); err == nil {
 		return c.leader

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -84,16 +83,12 @@ func TestNodeFollowsALaterGenerationOnlyWithoutALeader(t *testing.T) {
 	n.putAt([]byte("stone"), "1.20")
 	n.stop()
 	cfg.Metaservers, cfg.electionWait = []string{listed.addr, own.addr}, 3*time.Second
+	cfg.confirmTimeout = timeout // A leader that responds late would count as none.
 	n = startNode(t, cfg)
 	n.waitReady()
 	want := func(generation uint32, leader string) {
 		t.Helper()
-		var found string
-		wait.For(func() bool { // A search that times out finds no leader.
-			found = n.findLeader(t.Context())
-			return found != "" || leader == ""
-		})
-		if got := n.ownGeneration(); got != generation || found != leader {
+		if got, found := n.ownGeneration(), n.findLeader(t.Context()); got != generation || found != leader {
 			t.Fatalf("generation %d with the leader %q, not %d with %q", got, found, generation, leader)
 		}
 	}

@@ -134,6 +134,8 @@ type Config struct {
 	space func(dir string) (space, error)
 	// inFlight replaces MaxInFlight in measurements.
 	inFlight int
+	// probeTimeout replaces its default in tests.
+	probeTimeout time.Duration
 }
 
 // withDefaults returns cfg with its defaults, or InvalidArgument.
@@ -161,6 +163,7 @@ func (cfg Config) withDefaultLimits() Config {
 	cfg.Pace = cmp.Or(cfg.Pace, cfg.HeartbeatTimeout)
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, 50*time.Millisecond)
 	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)
+	cfg.probeTimeout = cmp.Or(cfg.probeTimeout, defaultProbeTimeout)
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, 10*time.Second)
 	cfg.SnapshotInterval = cmp.Or(cfg.SnapshotInterval, 120*time.Second)
 	cfg.SnapshotThreshold = cmp.Or(cfg.SnapshotThreshold, 8192)

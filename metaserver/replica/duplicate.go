@@ -32,8 +32,8 @@ import (
 // A clone whose original is down, and which has committed nothing, is treated as a member that has moved.
 
 const (
-	// probeTimeout bounds a probe of a recorded address, and firstProbeTimeout the probe at startup.
-	probeTimeout, firstProbeTimeout = time.Second, 2 * time.Second
+	// defaultProbeTimeout bounds a probe of a recorded address, and firstProbeTimeout the probe at startup.
+	defaultProbeTimeout, firstProbeTimeout = time.Second, 2 * time.Second
 	// The verdict that a peer process is not a clone is cached for admittedFor, and then refreshed in the background,
 	// because probing a dead address would delay each connection. After forgetAfter without a check, the next check is
 	// synchronous again.
@@ -175,7 +175,7 @@ func (g *processGuard) judge(p link.Peer, earlier error) (lasts bool, err error)
 	if p.Recorded && p.Configuration < r.committed.newest().index && r.IsRemoved(p.ID) {
 		return true, errNoMember(p)
 	}
-	there, err := r.probe(p.ID, recorded, probeTimeout)
+	there, err := r.probe(p.ID, recorded, r.cfg.probeTimeout)
 	mayBePaused := g.noteSilence(recorded, recorded != "" && err != nil && !isVacated(err))
 	switch {
 	case err != nil:
@@ -258,7 +258,7 @@ func (r *Replica) majorityHas(servers []raft.Server) bool {
 			continue
 		}
 		asking.Go(func() {
-			if p, err := r.probe(string(s.ID), dialable(string(s.Address)), probeTimeout); err == nil && p.Group == group {
+			if p, err := r.probe(string(s.ID), dialable(string(s.Address)), r.cfg.probeTimeout); err == nil && p.Group == group {
 				have.Add(1)
 			}
 		})
@@ -346,12 +346,12 @@ func (r *Replica) watchFormerAddress(servers []raft.Server) {
 		}
 		// A port that has just opened is not probed: a call from a metaserver would keep a new cluster from
 		// bootstrapping there.
-		if isOpen := r.layer.IsOpen(former, probeTimeout); !isOpen || !wasOpen {
+		if isOpen := r.layer.IsOpen(former, r.cfg.probeTimeout); !isOpen || !wasOpen {
 			wasOpen = isOpen
 			continue
 		}
 		self := r.layer.Self()
-		switch there, err := r.probe(r.id, former, probeTimeout); {
+		switch there, err := r.probe(r.id, former, r.cfg.probeTimeout); {
 		case err != nil && isTaken(err), there.Process == self.Process:
 			return
 		case err != nil || !there.HasLeader:

@@ -121,18 +121,13 @@ func TestACopyOfALiveMemberDoesNotStart(t *testing.T) {
 // The copy cannot reach its original. The leader can, and remembers the copy when the original stops.
 func TestACopyOfAMemberTakesNoPlace(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, nil)
+	// An original that responds late would count as silent, as in the next test.
+	g := newGroup(t, 3, func(cfg *Config) { cfg.probeTimeout, cfg.DialTimeout = waitTimeout, waitTimeout })
 	l, original := g.leader(), g.members[2]
 	twin := g.clone(original).members[0]
 	twin.start()
 	l.LearnAddress(twin.name, twin.address)
-	var err error
-	wait.Until(t, "the original responds to a probe in time", func() bool {
-		err = l.MoveMember(testContext(t), twin.name, twin.address)
-		_, isDuplicate := errors.AsType[*link.Duplicate](err)
-		return isDuplicate || protocol.KindOf(err) != protocol.Unavailable
-	})
-	wantDuplicate(t, err, original, twin)
+	wantDuplicate(t, l.MoveMember(testContext(t), twin.name, twin.address), original, twin)
 	original.kill()
 	wantDuplicate(t, l.MoveMember(testContext(t), twin.name, twin.address), original, twin)
 	wantDuplicate(t, l.CheckAnswers(testContext(t), twin.name), original, twin)
