@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -77,15 +78,22 @@ const (
 )
 
 // Build compiles the command into dir and returns its path. race adds the race detector.
+//
+// In the quick tier, test packages share one binary through Go's build cache, which keeps what `go run` has linked but
+// not what `go build` has. That binary has no symbols, which the higher tiers need for machines.FindClock.
 func Build(dir string, race bool) (string, error) {
+	const command = "github.com/ashlar/ashlar/cmd/ashlar"
 	out := filepath.Join(dir, "ashlar")
-	args := []string{"build", "-o", out}
-	if race {
-		args = append(args, "-race")
+	args := []string{"run", "-exec", "cp", command, out}
+	switch {
+	case race:
+		args = []string{"build", "-race", "-o", out, command}
+	case tier.Includes(tier.Full):
+		args = []string{"build", "-o", out, command}
 	}
-	cmd := exec.Command("go", append(args, "github.com/ashlar/ashlar/cmd/ashlar")...)
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w: %s", err, text)
+	text, err := exec.Command("go", args...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("go %s: %w: %s", args[0], err, text)
 	}
 	return out, nil
 }
