@@ -17,25 +17,21 @@ func checkSystem(t *testing.T, s *SourceCache, system System) []Finding {
 	return found
 }
 
+// .ci/run checks macOS and Windows in a step of its own.
 func TestSystems(t *testing.T) {
+	tier.Need(t, tier.Full)
 	sources, err := NewSourceCache(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		System
-		least tier.Tier
-	}{
-		{System{OS: "darwin", Arch: "arm64", Tests: true}, tier.Quick},
-		{System{OS: "windows", Arch: "amd64"}, tier.Quick},
-		{System{OS: "freebsd", Arch: "amd64"}, tier.Full},
-		{System{OS: "linux", Arch: "arm64", Tests: true}, tier.Full},
-		{System{OS: "linux", Arch: "arm"}, tier.Full},
+	for _, system := range []System{
+		{OS: "darwin", Arch: "arm64", Tests: true},
+		{OS: "windows", Arch: "amd64"},
+		{OS: "freebsd", Arch: "amd64"},
+		{OS: "linux", Arch: "arm64", Tests: true},
+		{OS: "linux", Arch: "arm"},
 	} {
-		t.Run(c.OS+"-"+c.Arch, func(t *testing.T) {
-			tier.Need(t, c.least)
-			checkClean(t, checkSystem(t, sources, c.System))
-		})
+		t.Run(system.OS+"-"+system.Arch, func(t *testing.T) { checkClean(t, checkSystem(t, sources, system)) })
 	}
 }
 
