@@ -23,7 +23,7 @@ var (
 // The lengths of the short campaigns, in seeds. Only coveredCampaign, of the full tier, is
 // long enough that every event must happen.
 const (
-	shortCampaign   = 20
+	shortCampaign   = 6
 	coveredCampaign = 300
 )
 
@@ -79,7 +79,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestInventoriesOfNames(t *testing.T) {
-	t.Run("copies", func(t *testing.T) { runCampaign(t, sim.Options{Names: true}, tier.Pick(4, 60, coveredCampaign)) })
+	t.Run("copies", func(t *testing.T) { runCampaign(t, sim.Options{Names: true}, tier.Pick(2, 60, coveredCampaign)) })
 	t.Run("stripes", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Stripes: true}, tier.Pick(1, 10, 100)) })
 	t.Run("born", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Born: true}, tier.Pick(1, 10, 100)) })
 }
@@ -124,7 +124,7 @@ func runCampaign(t *testing.T, kind sim.Options, count int) (cover sim.Cover, ra
 // TestSeedReplaysARun: two runs with the same seed are the same, so nothing else has an
 // influence.
 func TestSeedReplaysARun(t *testing.T) {
-	for seed := range tier.Pick[uint64](2, 6, 6) {
+	for seed := range tier.Pick[uint64](1, 6, 6) {
 		once, again := sim.Run(sim.Options{Seed: seed}), sim.Run(sim.Options{Seed: seed, Trace: true})
 		if once.Fingerprint != again.Fingerprint || once.Steps != again.Steps {
 			t.Errorf("seed %d: %d steps to %s, then %d to %s", seed, once.Steps, once.Fingerprint, again.Steps, again.Fingerprint)

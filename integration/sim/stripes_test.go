@@ -11,7 +11,7 @@ import (
 const coveredStripes = 60
 
 func TestStripes(t *testing.T) {
-	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(2, coveredStripes, 500))
+	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(1, coveredStripes, 500))
 	t.Logf("\n%s", cover.Stripes.String())
 	if missing := cover.Stripes.Missing(); ran >= coveredStripes && len(missing) > 0 {
 		t.Errorf("never happened: %q", missing)

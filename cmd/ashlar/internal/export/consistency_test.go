@@ -9,6 +9,7 @@ import (
 )
 
 func TestChangesBeforeTheListing(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Buckets = []string{"versioned"}
 	var ids []string
@@ -56,6 +57,7 @@ func TestChangesBeforeTheListing(t *testing.T) {
 }
 
 func TestSettingsChangeAfterTheSnapshot(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	from := source{client: w.c, bucket: "plain", snapshot: must(w.c.CreateSnapshot(w.Context(), "plain", "s"))}
 	must(w.c.SetBucket(w.Context(), "plain", client.BucketChange{Settings: &client.Settings{client.PolicySetting(

@@ -18,6 +18,7 @@ func (w *world) badCopies() (reports string) {
 }
 
 func TestOneDamagedCopy(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(w *world) {
 		w.put("plain/a", "1")
 		w.export()
@@ -44,6 +45,7 @@ func TestOneDamagedCopy(t *testing.T) {
 }
 
 func TestOutdatedCopyOfTheManifest(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keep = 0
 	w.put("plain/a", "1")
@@ -62,6 +64,7 @@ func TestOutdatedCopyOfTheManifest(t *testing.T) {
 }
 
 func TestManifestOlderThanItsCopy(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.export()
 	old := must(os.ReadFile(w.path(manifestPath)))

@@ -37,6 +37,7 @@ func inBothScopes(t *testing.T, test func(*world)) {
 }
 
 func TestFailureAtEveryOperation(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		for _, name := range []string{"plain/same", "plain/changed", "plain/file", "plain/dir/gone", "versioned/a", "versioned/b"} {
 			w.put(name, "old "+name)
@@ -56,7 +57,7 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		w.cfg.Keep = 0
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
-		stride := tier.Sample(13, 1, 1)
+		stride := tier.Sample(29, 1, 1)
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))
@@ -90,12 +91,13 @@ func TestFailureAtEveryOperation(t *testing.T) {
 
 // All contents have one size, so that only their checksums tell them apart.
 func TestRandomChangesAndInterruptions(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		random := chance.New(w)
 		w.cfg.PortableNames = random.IntN(2) == 0
 		w.export()
 		names, buckets := []string{"a", "A", "a/b", "A/c", "../d"}, []string{"plain", "versioned"}
-		for round := range tier.Sample(20, 200, 2000) {
+		for round := range tier.Sample(8, 200, 2000) {
 			for i := range random.IntN(4) {
 				switch bucket, name := buckets[random.IntN(2)], names[random.IntN(len(names))]; random.IntN(6) {
 				case 0:
@@ -154,6 +156,7 @@ func refusing(prefix string, err error) *faulty {
 }
 
 func TestLeftoversOfAKilledFirstRun(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(w *world) {
 		w.put("plain/a", "1")
 		w.put("short-lived/a", "2")

@@ -8,6 +8,7 @@ import (
 )
 
 func TestUnavailableFileComesBack(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil
 		for name, hides := range map[string]bool{"a": false, "b": true} {
@@ -26,6 +27,7 @@ func TestUnavailableFileComesBack(t *testing.T) {
 }
 
 func TestUnavailableFileExpires(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent, w.cfg.Keep = nil, 0
 		w.put("plain/a", "1")
@@ -39,6 +41,7 @@ func TestUnavailableFileExpires(t *testing.T) {
 }
 
 func TestUnavailableNoncurrentVersionIsSentAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.put("versioned/a", "1")
 	w.export()
@@ -48,6 +51,7 @@ func TestUnavailableNoncurrentVersionIsSentAgain(t *testing.T) {
 }
 
 func TestFailedRepairKeepsAnUnavailableFile(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for name, failure := range map[string]error{"plain/a": errInjected, "plain/b": errRotten, "plain/c": target.ErrFileTooLarge} {
 		w.put(name, name)
@@ -65,6 +69,7 @@ func TestFailedRepairKeepsAnUnavailableFile(t *testing.T) {
 }
 
 func TestUnavailableFileRetainsItsRun(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.put("versioned/a", "readable")
 	w.export()

@@ -13,6 +13,7 @@ import (
 )
 
 func TestNestedFolder(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(w *world) {
 		w.export()
 		inside, link := w.path("plain/below"), filepath.Join(w.TempDir(), "link")
@@ -26,6 +27,7 @@ func TestNestedFolder(t *testing.T) {
 }
 
 func TestNestedPrefix(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	key := s3.OneKey{ID: "export", Secret: "secret-of-the-export"}
 	server := httptest.NewServer(must(s3.New(s3.Config{Client: newWorld(t).c, Keys: key})))

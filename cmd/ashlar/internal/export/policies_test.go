@@ -20,6 +20,7 @@ import (
 )
 
 func TestPoliciesDoNotStopAnOperator(t *testing.T) {
+	t.Parallel()
 	ca, dir := trusttest.New(t), t.TempDir()
 	check(os.Mkdir(filepath.Join(dir, "meta-1"), 0o700))
 	check(os.WriteFile(filepath.Join(dir, "meta-1", "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
@@ -85,6 +86,7 @@ func (w *world) useUpSnapshots(ctx context.Context, bucket string) {
 }
 
 func TestOverwriteWithoutASnapshotIsAProblem(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.useUpSnapshots(w.Context(), "plain")
 	w.put("plain/deleted", "1")
@@ -104,6 +106,7 @@ func TestOverwriteWithoutASnapshotIsAProblem(t *testing.T) {
 }
 
 func TestAnObjectDoesNotMakeTheTargetADataFolder(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.put("plain/ashlar-server.json", fmt.Sprintf("%x", must(w.c.Status(w.Context())).GetCluster()))
 	if _, err := w.call(Write, refusing(catalogFolder, errInjected)); !errors.Is(err, errInjected) {

@@ -14,6 +14,7 @@ func (w *world) destroyPage(p page) {
 }
 
 func TestRebuildCatalog(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.tuning.pageSize = tinyPages
 	for _, name := range []string{"a", "deleted", "m", "z"} {

@@ -9,6 +9,7 @@ import (
 )
 
 func TestCommitDuringARead(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.tuning.pageSize = pageSize{entries: 1, index: 2, maxBytes: 1}
 	const second = "m"

@@ -55,6 +55,7 @@ func TestParseKeep(t *testing.T) {
 }
 
 func TestRememberedPeriod(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keep, w.cfg.AcceptShorterKeep = 365*oneDay, false
 	for month := range 3 {
@@ -96,6 +97,7 @@ func TestRememberedPeriod(t *testing.T) {
 }
 
 func TestAmbiguousPeriodExpiresNothing(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	exportInDoubt := func() {
 		w.cfg.Keep, w.cfg.KeepDoubt = ParseKeep("30m")
@@ -115,6 +117,7 @@ func TestAmbiguousPeriodExpiresNothing(t *testing.T) {
 }
 
 func TestUnreadableObjectRetainsOnlyItsLastRun(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keep = 0
 	w.put("plain/a", "readable")
@@ -144,6 +147,7 @@ func TestUnreadableObjectRetainsOnlyItsLastRun(t *testing.T) {
 }
 
 func TestFailingKeysRetainTheLastOnes(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keep, w.cfg.Identities, w.cfg.AllowUnencrypted = 0, secretIdentities, true
 	w.export()
@@ -155,6 +159,7 @@ func TestFailingKeysRetainTheLastOnes(t *testing.T) {
 }
 
 func TestBucketsAreCommittedSeparately(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.put("plain/a", "1")
 	w.put("versioned/a", "2")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestMovedContentIsNotSent(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		contents := map[string]string{"a": "same", "b": "same", "c": strings.Repeat("large", 2000)}
 		from := "plain/"
@@ -32,6 +33,7 @@ func TestMovedContentIsNotSent(t *testing.T) {
 }
 
 func TestRotDoesNotFollowAMove(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.beIncremental()
 	w.cfg.Keep = 0
@@ -44,6 +46,7 @@ func TestRotDoesNotFollowAMove(t *testing.T) {
 }
 
 func TestRotInAHardLinkIsRepairedForBothNames(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil
 		for from, to := range map[string]string{"plain/a": "plain/b", "plain/c": "versioned/d", "plain/e": "earlier/f"} {

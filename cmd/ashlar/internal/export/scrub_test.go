@@ -42,6 +42,7 @@ func (w *world) unreadable() (files []string) {
 }
 
 func TestDamageToEachFile(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent, w.cfg.tuning.pageSize = nil, tinyPages
 		w.putMany(9, 1, "content")
@@ -74,6 +75,7 @@ func TestDamageToEachFile(t *testing.T) {
 }
 
 func TestRotInAFileThatOnlyAnOldRunHas(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil
 		w.put("plain/a", "1")
@@ -118,6 +120,7 @@ func TestSharesCoverAllFiles(t *testing.T) {
 }
 
 func TestListingOmitsFiles(t *testing.T) {
+	t.Parallel()
 	for _, unlisted := range []string{"plain/", versionsFolder} {
 		w := newWorld(t)
 		w.cfg.VerifyPercent = new(0.0)
@@ -132,6 +135,7 @@ func TestListingOmitsFiles(t *testing.T) {
 }
 
 func TestStoreRefusesARottenFile(t *testing.T) {
+	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.cfg.VerifyPercent = nil
 		w.put("plain/a", "1")

@@ -9,6 +9,7 @@ import (
 )
 
 func TestSnapshotsOfKilledRuns(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.export()
 	const foreign = "export-00000000-00000000"

@@ -54,6 +54,7 @@ func (w *world) putRange(first, end, step int, content string) {
 }
 
 func TestOnlyChangedContentIsSent(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.putMany(200, 1, "old")
 	w.put("plain/folder/", "")
@@ -84,6 +85,7 @@ func TestOnlyChangedContentIsSent(t *testing.T) {
 }
 
 func TestChangesAfterTheSnapshot(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []string{"deleted", "hidden", "purged", "replaced"} {
 		w.put("versioned/"+name, "1")
@@ -127,6 +129,7 @@ func TestChangesAfterTheSnapshot(t *testing.T) {
 }
 
 func TestDeletedAndRecreatedBuckets(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	remove := func() {
 		w.delete("plain/a")
@@ -149,6 +152,7 @@ func TestDeletedAndRecreatedBuckets(t *testing.T) {
 }
 
 func TestChangesInTheTarget(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []string{"edited", "lost", "vanished"} {
 		w.put("plain/"+name, "ours")
@@ -187,6 +191,7 @@ func TestChangesInTheTarget(t *testing.T) {
 }
 
 func TestFilesThatTheTargetRefuses(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keep = 0
 	w.put("plain/a", "1")
@@ -243,6 +248,7 @@ func TestLostPartTable(t *testing.T) {
 }
 
 func TestRecordsOfPartialExports(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	run := func(every time.Duration, buckets ...string) map[string]string {
 		w.cfg.Every, w.cfg.Buckets = every, buckets
@@ -283,6 +289,7 @@ func TestObjectWithLostBlocks(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.put("plain/a", "1")
 	w.export()
@@ -318,6 +325,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestEncryptedCluster(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, func(c *embedded.Config) { c.DisksAreEncrypted = true })
 	w.put("plain/a", "1")
 	check(w.c.Ask(w.Context(), protocol.PathClusterSet, &pb.ClusterSetRequest{RequireEncryption: true}, &pb.ClusterSetAnswer{}))
@@ -332,6 +340,7 @@ func TestEncryptedCluster(t *testing.T) {
 }
 
 func TestHiddenBuckets(t *testing.T) {
+	t.Parallel()
 	ca, dir := trusttest.New(t), t.TempDir()
 	check(os.Mkdir(filepath.Join(dir, "meta-1"), 0o700))
 	check(os.WriteFile(filepath.Join(dir, "meta-1", "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
@@ -351,6 +360,7 @@ func secretIdentities(context.Context, *client.Client) ([]byte, []string, error)
 }
 
 func TestEncryptionHidesNames(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.cfg.Keys, w.cfg.Identities = newKeys(), secretIdentities
 	w.put("secret/secret", "secret")
