@@ -19,7 +19,7 @@ import (
 // TestBucketModel runs random histories of old gateways, adoptions and new clients against a small model. The model
 // knows who may read each object, wherever that is stored, so it finds an object that becomes public on the way.
 func TestBucketModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		w := &bucketModel{bucketTest: newBucketTest(t), rt: rt, draw: newDraw(rt)}
 		for _, name := range []string{"one", "two"} {
 			w.buckets = append(w.buckets, &modelBucket{name: name, objects: map[string]*modelObject{}, trash: map[string][]*modelObject{}, old: map[string]*pb.AdoptItem{}})

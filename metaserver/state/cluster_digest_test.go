@@ -2,11 +2,14 @@ package state_test
 
 import (
 	"bytes"
+	"flag"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -21,6 +24,19 @@ func runLength(most int) int {
 		return most / 200
 	}
 	return most / tier.Pick(250, 10, 1)
+}
+
+// checkProperty is rapid.Check with 25 cases in the quick tier instead of rapid's default of 100. It changes a flag,
+// so the test must not be parallel.
+func checkProperty(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	const usual, few = "100", "25"
+	checks := flag.Lookup("rapid.checks").Value
+	if !tier.Includes(tier.Full) && checks.String() == usual {
+		_ = checks.Set(few)
+		defer func() { _ = checks.Set(usual) }()
+	}
+	rapid.Check(t, property)
 }
 
 // testSeed returns ASHLAR_SEED, or a random number if that is not set, and prints it.

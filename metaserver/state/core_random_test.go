@@ -20,7 +20,7 @@ import (
 // the same state after each command, and every invariant must hold. rapid prints the seed
 // of a failure, and -rapid.seed repeats that run.
 func TestTwin(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		m := newMachine(t)
 		m.bootstrapAt(uint32(rapid.IntRange(1, state.FeatureLevel).Draw(rt, "level")), someNodes)
 		g := newGenerator(m, newDraw(rt))
@@ -201,7 +201,7 @@ func describeObject(rt *rapid.T, m *machine, name string) string {
 // TestTwice: if a command of a session is applied a second time, it has the same answer and
 // changes nothing, except the time of the session's last use.
 func TestTwice(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		m, draw := newMachine(t), newDraw(rt)
 		m.bootstrapAt(anyLevel(draw), someNodes)
 		g := newGenerator(m, draw)

@@ -31,7 +31,7 @@ func findByTags(tags ...string) *pb.FindRequest {
 // begins at feature level 2, so the count runs among the commands.
 func TestFindEqualsLookups(t *testing.T) {
 	names := []string{"x/a", "x/a.jpg", "x/b", "y/a", "y/a.jpg", "y/b"}
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		b, draw := bucketTest{newMachine(t)}, newDraw(rt)
 		name := func() string { return names[draw(len(names))] }
 		prefix := func() string { return []string{"x/", "y/"}[draw(2)] }

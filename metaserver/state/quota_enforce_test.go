@@ -20,7 +20,7 @@ import (
 // refused if, and only if, it makes that copy grow above the quota. The bucket gets versions, locks and lifecycle
 // rules, and after each command Check compares its usage with a recount.
 func TestQuotaRefusesExactlyGrowth(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		e, draw := &expiryTest{bucketTest: newBucketTest(t)}, newDraw(rt)
 		change := changeOfRules(t, 1, lifecycle.Rule{Prefix: "x/", Days: 1}, lifecycle.Rule{NoncurrentDays: 1, UploadDays: 1})
 		if change.QuotaBytes = new(uint64(20)); draw(3) == 0 {

@@ -78,7 +78,7 @@ func (b bucketTest) anyCommandOfOwners(draw func(int) int) *record.Command {
 // TestOwnerQuotaRefusesExactlyGrowth counts the owners while buckets change, also within one log entry. Then it runs each
 // random command also on a copy of the state without the quota, as TestQuotaRefusesExactlyGrowth does.
 func TestOwnerQuotaRefusesExactlyGrowth(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		b, draw, eve := newLimitTest(t, 5), newDraw(rt), identities.OwnerLimit("eve")
 		b.mustApply(ownedBucketCommand("docs", "eve"))
 		for range bucketsOfOwners {

@@ -67,7 +67,7 @@ func TestPartsCountWhileTheirUploadExists(t *testing.T) {
 
 // TestCountDuringUpgrade counts in short steps between random commands. Check compares with a recount after each.
 func TestCountDuringUpgrade(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	checkProperty(t, func(rt *rapid.T) {
 		m := newMachine(t)
 		m.bootstrapAt(2, someNodes)
 		g := newGenerator(m, newDraw(rt))
