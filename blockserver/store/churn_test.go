@@ -174,10 +174,7 @@ func TestCutWithTwoDisks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step := tier.Sample(7, 3, 3)
-	if isThorough() {
-		step = 1
-	}
+	step := tier.Sample(23, 1, 1)
 	for _, breakAt := range []int{0, 70} {
 		for cutAt := breakAt; ; cutAt += step {
 			m := &machine{disks: [2]*crashfs.FS{blank.disks[0].SyncedCopy(), blank.disks[1].SyncedCopy()}, cutAt: cutAt, breakAt: breakAt}

@@ -76,9 +76,9 @@ func selectChanges(ops []crashfs.Op) []crashfs.Op {
 	})
 }
 
-// sample returns every third operation in the quick tier, and all of them otherwise.
+// sample returns every seventh operation in the quick tier, and all of them otherwise.
 func sample(ops []crashfs.Op) (some []crashfs.Op) {
-	for part := range slices.Chunk(ops, tier.Sample(3, 1, 1)) {
+	for part := range slices.Chunk(ops, tier.Sample(7, 1, 1)) {
 		some = append(some, part[0])
 	}
 	return some
@@ -169,10 +169,7 @@ func testKillAnywhere(t *testing.T, keys atrest.Keys) {
 func TestCrashAfterCrash(t *testing.T) { onBothKindsOfDisk(t, testCrashAfterCrash) }
 
 func testCrashAfterCrash(t *testing.T, keys atrest.Keys) {
-	step := tier.Sample(7, 3, 3)
-	if isThorough() {
-		step = 1
-	}
+	step := tier.Sample(23, 1, 1)
 	for _, p := range newPlaysWith(t, keys)[1:] {
 		ops := selectChanges(p.recordOps(t))
 		for part := range 6 {

@@ -57,7 +57,7 @@ func testFaultAnywhere(t *testing.T, keys atrest.Keys) {
 	p.script, p.strict = (*world).runEveryStep, false
 	for n, op := range p.recordOps(t) {
 		for i, fault := range []crashfs.Fault{{Err: errIO}, {Err: errIO, After: true}, {Err: syscall.ENOSPC}} {
-			if !isThorough() && n%3 != i {
+			if !isThorough() && n%9 != 3*i {
 				continue
 			}
 			if fault.Err == syscall.ENOSPC && !op.Verb.Changes() {

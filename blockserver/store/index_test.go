@@ -125,6 +125,9 @@ func TestFlippedBitInAnIndexedFile(t *testing.T) {
 				if isEmptySlot := at >= 32 && at < 48; isEmptySlot || at > 600 && at%4001 != 0 && at < size-20 {
 					continue
 				}
+				if !isThorough() && at%3 != 0 {
+					continue
+				}
 				_, err := s.Put(t.Context(), put)
 				noError(t, err)
 				block, err := s.Get(t.Context(), put.Hash)

@@ -72,7 +72,7 @@ func (w *twin) quarantine(h protocol.Hash) protocol.Kind {
 func TestTwin(t *testing.T) { onBothKindsOfDisk(t, testTwin) }
 
 func testTwin(t *testing.T, keys atrest.Keys) {
-	for seed := range tier.Sample[uint64](4, 12, 12) {
+	for seed := range tier.Sample[uint64](2, 12, 12) {
 		luck := rand.New(rand.NewPCG(seed, 1))
 		disks := []*crashfs.FS{crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{})}
 		open := func() *store.Store {
@@ -256,7 +256,7 @@ func TestCrashWhileAddingADisk(t *testing.T) {
 	if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }, w.close); err != nil {
 		t.Fatal(err)
 	}
-	for at, done := 0, false; !done; at++ {
+	for at, done := 0, false; !done; at += tier.Sample(5, 1, 1) {
 		if at > 20 && at < 500 {
 			at += 97 // skip most of the many directories
 		}
