@@ -8,15 +8,25 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
-	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+// diskTable is a *table.Pebble. A field of that type would make the compiler instantiate Pebble's generic types again
+// in every package that uses a Replica or its Config.
+type diskTable interface {
+	View() state.View
+	Err() error
+	Flush()
+	Sync() error
+	Checkpoint(dir string) error
+	Close() error
+}
 
 // generation is one open state database. Restoring a Raft snapshot creates a new one, and the old one stays open until
 // its last reader is done.
 type generation struct {
 	dir     string
-	table   *table.Pebble
+	table   diskTable
 	machine *state.Machine
 	// refs counts the shared read views (type moment) of this database. The current database has one extra reference,
 	// so that it stays open without readers.
