@@ -157,15 +157,16 @@ func fileEntries(cmd *cobra.Command, path string) (map[string]Entry, error) {
 	known := Keys(cmd.Root())
 	byKey := map[string]Entry{}
 	for _, e := range entries {
-		if below := firstBelow(known, e.Key); below != "" && !known[e.Key] {
+		if known[e.Key] {
+			byKey[e.Key] = e
+			continue
+		}
+		if below := firstBelow(known, e.Key); below != "" {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "%s:%d: %s is a command and takes no value; write its settings below it, indented, as in %s",
 				path, e.Line, e.Key, strings.TrimPrefix(below, e.Key+"."))
 		}
-		if !known[e.Key] {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "%s:%d: unknown key %s; %s`ashlar config view --resolved` lists the known ones",
-				path, e.Line, protocol.Quote(e.Key), nearestKey(cmd.Root(), e.Key))
-		}
-		byKey[e.Key] = e
+		return nil, protocol.Errorf(protocol.InvalidArgument, "%s:%d: unknown key %s; %s`ashlar config view --resolved` lists the known ones",
+			path, e.Line, protocol.Quote(e.Key), nearestKey(cmd.Root(), e.Key))
 	}
 	return byKey, nil
 }
