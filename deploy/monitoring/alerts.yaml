@@ -131,14 +131,16 @@ groups:
           summary: A node does not verify its blocks in time.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#find-and-repair-bit-rot
       - alert: AshlarMetadataDiskFull
-        expr: ashlar_meta_disk_short == 1
+        expr: ashlar_meta_disk_short == 1 and on (job) ashlar_meta_findings{code="metadata-full"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Metaserver {{ $labels.instance }} is short of space. New objects are refused unless a quorum has enough.
+          summary: Metaserver {{ $labels.instance }} is short of space, and new objects are refused.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#a-metaservers-disk-is-full
       - alert: AshlarMetadataDiskLow
-        expr: ashlar_meta_disk_free_bytes < 2 * 2^30 unless ashlar_meta_disk_short == 1
+        expr: |-
+          (ashlar_meta_disk_free_bytes < 2 * 2^30 or ashlar_meta_disk_free_bytes and ashlar_meta_disk_short == 1)
+          unless (ashlar_meta_disk_short == 1 and on (job) ashlar_meta_findings{code="metadata-full"} > 0)
         for: 15m
         labels: {severity: warning}
         annotations:
