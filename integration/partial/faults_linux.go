@@ -39,6 +39,9 @@ const (
 	year                              = 365 * 24 * time.Hour
 )
 
+// CallsIn matches the packets with which other servers call a machine, for [machines.Network.Drop].
+const CallsIn = "tcp dport " + clusterPorts
+
 // The faults. DiskDies and MachineOff are the complete failures with which the others are compared.
 var (
 	DiskDies        = Fault{Name: "disk-dies", Strike: breakDisk((*machines.Drive).Die)}
@@ -51,7 +54,7 @@ var (
 	DiskLate        = Fault{Name: "disk-mounted-late", Strike: mountLate}
 
 	MachineOff     = Fault{Name: "machine-off", Scope: OfMachine, Strike: switchOff}
-	NoCallsIn      = Fault{Name: "link-no-calls-in", Scope: OfMachine, Strike: dropPackets("tcp dport " + clusterPorts)}
+	NoCallsIn      = Fault{Name: "link-no-calls-in", Scope: OfMachine, Strike: dropPackets(CallsIn)}
 	NoCallsOut     = Fault{Name: "link-no-calls-out", Scope: OfMachine, Strike: dropPackets("tcp sport " + clusterPorts)}
 	OneLinkOneWay  = Fault{Name: "link-one-way", Scope: OfMachine, Strike: cutOneLink}
 	OldConnections = Fault{Name: "link-old-connections", Scope: OfMachine, Strike: dropNewConnections}
@@ -156,7 +159,7 @@ func cutOneLink(s *Site, p Part) (func() error, error) {
 // dropNewConnections also takes the old connections of another machine away, by a restart. If only two machines exist, a
 // restart would be a second fault: meanwhile, all copies of a new block would go behind the firewall.
 func dropNewConnections(s *Site, p Part) (func() error, error) {
-	err := s.Network.Drop(p.Host.Port, "tcp dport "+clusterPorts+" tcp flags & (syn|ack) == syn")
+	err := s.Network.Drop(p.Host.Port, CallsIn+" tcp flags & (syn|ack) == syn")
 	other := s.listOthers(p.Host)[0]
 	if len(s.Hosts) < seats {
 		return s.Network.Heal, errors.Join(err, machines.CloseConnections(other.PID(), firstPort, lastPort))

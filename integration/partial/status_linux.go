@@ -58,6 +58,24 @@ func (st Status) Voters() (ids []string, responding int) {
 	return ids, responding
 }
 
+// CheckServers returns an error if a server does not respond, or a node has a full or failed disk.
+func (st Status) CheckServers() error {
+	for _, n := range st.Blockservers {
+		if !n.Reachable || n.Full || n.Away || n.BadDisks > 0 || !slices.Contains([]string{"up", "draining", "drained"}, n.State) {
+			return fmt.Errorf("a node is %+v", n)
+		}
+	}
+	for _, m := range st.Metaservers {
+		if !m.Answers {
+			return fmt.Errorf("a metaserver is %+v", m)
+		}
+	}
+	return nil
+}
+
+// RoleOf returns the role of the metaserver on a drive, which must not hang.
+func (st Status) RoleOf(d *machines.Drive) Role { return findRole(st, readMember(d)) }
+
 // AwaitStatus waits for a status from the leader that passes check.
 func (s *Site) AwaitStatus(what string, check func(Status) error) (st Status, err error) {
 	err = s.Await(what, func() error {
@@ -101,15 +119,8 @@ func (s *Site) checkProtection(st Status) error {
 	for _, h := range s.Hosts {
 		drives += len(h.Drives)
 	}
-	for _, n := range st.Blockservers {
-		if !n.Reachable || n.Full || n.Away || n.BadDisks > 0 || !slices.Contains([]string{"up", "draining", "drained"}, n.State) {
-			return fmt.Errorf("a node is %+v", n)
-		}
-	}
-	for _, m := range st.Metaservers {
-		if !m.Answers {
-			return fmt.Errorf("a metaserver is %+v", m)
-		}
+	if err := st.CheckServers(); err != nil {
+		return err
 	}
 	now := *st.SurvivesNow
 	switch _, voters := st.Voters(); {

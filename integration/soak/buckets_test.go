@@ -1,3 +1,5 @@
+//go:build linux
+
 package soak
 
 import (
@@ -34,17 +36,12 @@ func createBuckets(t *testing.T, m *server.Machine, receiver string) {
 	for _, name := range buckets {
 		m.Run("bucket", "create", name)
 	}
-	m.Run("bucket", "set", backups, "--lock", "--feed", "1m")
+	m.Run("bucket", "set", backups, "--lock", "--cut", "by-content", "--feed", "1m")
 	must(t, os.WriteFile(filepath.Join(m.Dir, "rules.yaml"), []byte(lifecycleRules), 0o600))
 	m.Run("lifecycle", "set", backups, "rules.yaml")
 	m.Run("bucket", "set", cache, "--quota", fmt.Sprint(cacheQuota))
-	m.Run("bucket", "set", archive, "--code", "4+2", "--trash", "20s")
+	m.Run("bucket", "set", archive, "--code", "4+2", "--code-writes", "on", "--trash", "20s")
 	m.Run("bucket", "set", documents, "--trash", "30s", "--feed", "1m", "--snapshots", "every=1m,last=3")
 	m.Run("webhook", "set", "receiver", receiver, "--batch", "20")
 	m.Run("webhook", "subscribe", "receiver", documents)
-}
-
-func useLevel4(m *server.Machine) {
-	m.Run("bucket", "set", archive, "--code-writes", "on")
-	m.Run("bucket", "set", backups, "--cut", "by-content")
 }

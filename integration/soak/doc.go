@@ -3,8 +3,12 @@
 //
 // Three `ashlar server` machines and a second site serve backups, a build cache, a coded archive and documents with
 // snapshots and a webhook, all at once. Every period is short, and the amount of live data is steady. A ledger verifies
-// every read. One machine begins as the last release; then the cluster is upgraded and encrypted under load. Later a
-// disk is lost and replaced, a machine fails, and machines restart.
+// every read. The cluster begins on the last release. Under load it is upgraded, finalized and encrypted. Then a disk
+// is lost and replaced, and a machine fails.
+//
+// Four partial faults strike the leader: it cannot be called, and its disk hangs, is filled and turns read-only. During
+// each, `ashlar doctor` must name it, and all users must make progress. Afterwards protection must return without a
+// command. In the second half, machines only restart, so that its two quarters can be compared.
 //
 // A real Prometheus monitors the cluster with the shipped alerts. Its time series are shown on one page, and each must
 // level off. At the end all unlocked data is deleted, and the store is compared with an idle one that has only the

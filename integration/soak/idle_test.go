@@ -1,3 +1,5 @@
+//go:build linux
+
 package soak
 
 import (
@@ -21,7 +23,7 @@ import (
 const (
 	// settleLimit is longer than the ten minutes that the session of a killed client lasts.
 	settleLimit = 20 * time.Minute
-	settlePause = 30 * time.Second
+	settlePause = 15 * time.Second
 )
 
 const copies = 3
@@ -62,7 +64,6 @@ func (s *soak) measureIdle(u *users) measures {
 	idle := s.startAlone("idle", "1", "2", "3", "4", "5", "6")
 	createBuckets(s.T, idle.Machine, u.receiver)
 	u.lockForYears([]*s3test.Client{idle.S3(idle.started, idle.started.Key())})
-	useLevel4(idle.Machine)
 	idle.Run("cluster", "backup", "--into-blocks")
 	defer idle.Stop()
 	counts := s.measure(idle)

@@ -1,21 +1,28 @@
+//go:build linux
+
 package soak
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/partial"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -25,6 +32,9 @@ type host struct {
 	name         string
 	disks, flags []string
 	started      server.Started
+	port         *machines.Machine
+	// inUse keeps a planned restart away from the commands of a user.
+	inUse sync.Mutex
 }
 
 func (h *host) start(more ...string) {
@@ -32,8 +42,26 @@ func (h *host) start(more ...string) {
 	h.started = h.Start(slices.Concat(h.disks, []string{"--listen", h.Address, "--zone", h.name, "--backup-every", "15s", "--cache", "32MiB"}, h.flags, more)...)
 }
 
-// commandLimit ends a command that waits for the cluster, so that a soak always ends.
-const commandLimit = 10 * time.Minute
+// restart calls change while the server is stopped.
+func (h *host) restart(change func()) {
+	h.inUse.Lock()
+	defer h.inUse.Unlock()
+	h.Stop()
+	change()
+	h.start()
+}
+
+const (
+	// commandLimit ends a command that waits for the cluster, so that a soak always ends.
+	commandLimit = 10 * time.Minute
+	// checkPause is the time between two checks of await, which may each start a command.
+	checkPause = 500 * time.Millisecond
+	// driveSize leaves more free space than the 2 GiB below which AshlarMetadataDiskLow fires.
+	driveSize = 6 << 30
+)
+
+// encryptedDisks replace the plain disks of each machine after the upgrade.
+var encryptedDisks = []string{"disk1", "disk2"}
 
 // runOrReport runs a command whose failure does not end the soak.
 func (h *host) runOrReport(t *testing.T, args ...string) (succeeded bool) {
@@ -65,6 +93,9 @@ type site struct {
 	hosts   []*host
 	second  *host
 	key     s3.OneKey
+	// faulty is the one of hosts whose encrypted disks are drives that can fail.
+	faulty *host
+	drives []*machines.Drive
 }
 
 func startSite(t *testing.T) *site {
@@ -76,11 +107,13 @@ func startSite(t *testing.T) *site {
 	t.Cleanup(func() { _ = network.Close() })
 	s := &site{t: t, network: network}
 	for i := range 3 {
-		s.hosts = append(s.hosts, s.newHost(fmt.Sprint("host", i+1), "old1", "old2"))
+		h := s.newHost(fmt.Sprint("host", i+1), "old1", "old2")
+		h.SetBinary(*released)
+		s.hosts = append(s.hosts, h)
 	}
-	// The founder sets the feature level.
+	s.faulty = s.hosts[2]
+	s.mountDrives()
 	founder := s.hosts[2]
-	founder.SetBinary(*released)
 	founder.start()
 	s.key = founder.started.Key()
 	for _, h := range s.hosts[:2] {
@@ -96,7 +129,25 @@ func startSite(t *testing.T) *site {
 func (s *site) newHost(name string, disks ...string) *host {
 	m, err := s.network.Add(name)
 	must(s.t, err)
-	return &host{Machine: server.NewMachine(s.t, ashlar, m), name: name, disks: disks}
+	return &host{Machine: server.NewMachine(s.t, ashlar, m), name: name, disks: disks, port: m}
+}
+
+func (s *site) mountDrives() {
+	s.t.Cleanup(func() {
+		// A process cannot end while it waits for a drive.
+		for _, d := range s.drives {
+			_ = d.Resume()
+		}
+		s.faulty.Kill()
+		for _, d := range s.drives {
+			_ = d.Close()
+		}
+	})
+	for _, name := range encryptedDisks {
+		d, err := machines.NewDrive(filepath.Join(s.faulty.Dir, name), driveSize)
+		must(s.t, err)
+		s.drives = append(s.drives, d)
+	}
 }
 
 // startAlone starts an encrypted store of one machine.
@@ -108,37 +159,64 @@ func (s *site) startAlone(name string, disks ...string) *host {
 	return h
 }
 
-func (s *site) awaitVoters() {
-	var text string
-	if !wait.For(func() bool {
-		var status struct {
-			Metaservers []struct {
-				Role    string
-				Answers bool
-			}
+// await waits until check succeeds. If it does not, the soak fails, but goes on.
+func (s *site) await(what string, check func() error) (succeeded bool) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), wait.Limit)
+	defer cancel()
+	for err := check(); err != nil; err = check() {
+		if !sleep.For(ctx, checkPause) {
+			s.t.Errorf("waited %v for %s: %v", wait.Limit, what, err)
+			return false
 		}
-		text, _ = s.hosts[0].Try("status", "-o", "json")
-		_ = json.Unmarshal([]byte(text), &status)
-		voters := 0
-		for _, m := range status.Metaservers {
-			if m.Answers && (m.Role == "leader" || m.Role == "voter") {
-				voters++
-			}
-		}
-		return voters == len(s.hosts)
-	}) {
-		s.t.Errorf("not all machines vote:\n%s", text)
 	}
+	return true
+}
+
+type status struct {
+	partial.Status
+	FeatureLevel int `json:"feature_level"`
+	Upgrade      struct{ State string }
+}
+
+// readStatus returns the zero value if no metaserver responds.
+func (s *site) readStatus() (st status) {
+	text, _ := s.hosts[0].Try("status", "-o", "json") // The exit code also says whether the cluster is well.
+	_ = json.Unmarshal([]byte(text), &st)
+	return st
+}
+
+func (s *site) awaitVoters() {
+	s.await("all machines to vote", func() error {
+		st := s.readStatus()
+		if _, responding := st.Voters(); responding != len(s.hosts) {
+			return fmt.Errorf("the metaservers are %+v", st.Metaservers)
+		}
+		return nil
+	})
+}
+
+// awaitRepair waits until all servers work, and the cluster survives the loss of a machine again.
+func (s *site) awaitRepair() {
+	s.await("the repair", func() error {
+		st := s.readStatus()
+		switch {
+		case st.SurvivesNow == nil:
+			return errors.New("no status from a leader")
+		case st.AtRisk > 0:
+			return fmt.Errorf("%d blocks are at risk", st.AtRisk)
+		case st.SurvivesNow.Machine.Data != "kept" || !st.SurvivesNow.Machine.KeepsRunning:
+			return fmt.Errorf("the cluster survives only %+v", *st.SurvivesNow)
+		}
+		return st.CheckServers()
+	})
 }
 
 func (s *site) makeLeader(h *host) {
-	var err error
-	if !wait.For(func() bool {
-		_, err = s.hosts[0].Try("member", "transfer", s.findMember(h))
-		return err == nil
-	}) {
-		s.t.Errorf("%s does not become the leader: %v", h.name, err)
-	}
+	s.await(h.name+" to lead", func() error {
+		_, err := s.hosts[0].Try("member", "transfer", s.findMember(h))
+		return err
+	})
 }
 
 // findMember returns the address of the metaserver of h, whose port depends on its disk.
@@ -150,31 +228,46 @@ func (s *site) findMember(h *host) string {
 // upgrade restarts each machine with the current binary, a root key and new disks.
 func (s *site) upgrade() {
 	for _, h := range s.hosts {
-		h.Stop()
-		h.SetBinary(ashlar)
-		h.addRootKey()
-		h.disks = append(h.disks, "disk1", "disk2")
-		h.start()
+		h.restart(func() {
+			h.SetBinary(ashlar)
+			h.addRootKey()
+			h.disks = append(h.disks, encryptedDisks...)
+		})
 		s.awaitVoters()
 	}
 }
 
+// finalize sees that the feature level rises with the command, and not before.
+func (s *site) finalize() {
+	s.awaitUpgrade("pending", state.FeatureLevel-1)
+	s.hosts[0].AwaitSuccess("cluster", "upgrade", "finalize") // It is refused until all servers respond.
+	s.awaitUpgrade("finalized", state.FeatureLevel)
+}
+
+func (s *site) awaitUpgrade(want string, level int) {
+	goal := fmt.Sprintf("an upgrade that is %s at feature level %d", want, level)
+	if !s.await(goal, func() error {
+		if st := s.readStatus(); st.Upgrade.State != want || st.FeatureLevel != level {
+			return fmt.Errorf("it is %q at level %d", st.Upgrade.State, st.FeatureLevel)
+		}
+		return nil
+	}) {
+		s.t.FailNow()
+	}
+	s.t.Log("status shows", goal)
+}
+
 func (s *site) encrypt() {
-	wait.Until(s.t, "today's feature level", func() bool {
-		_, _ = s.hosts[0].Try("cluster", "upgrade", "finalize") // It is refused until all servers respond.
-		text, _ := s.hosts[0].Try("status", "-o", "json")
-		return strings.Contains(strings.ReplaceAll(text, " ", ""), fmt.Sprint(`"feature_level":`, state.FeatureLevel))
-	})
 	if !s.hosts[0].runOrReport(s.t, "cluster", "encrypt") {
 		s.t.FailNow()
 	}
 	for _, h := range s.hosts {
-		h.Stop()
-		for _, old := range h.disks[:2] {
-			must(s.t, os.RemoveAll(filepath.Join(h.Dir, old)))
-		}
-		h.disks = h.disks[2:]
-		h.start()
+		h.restart(func() {
+			for _, old := range h.disks[:2] {
+				must(s.t, os.RemoveAll(filepath.Join(h.Dir, old)))
+			}
+			h.disks = h.disks[2:]
+		})
 		s.awaitVoters()
 	}
 }
@@ -191,12 +284,7 @@ func (s *site) loseDisk(h *host) {
 // replaceDisk gives up the lost disk, and waits for the repair: the code 4+2 does not survive a machine on top of a disk.
 func (s *site) replaceDisk(h *host) {
 	h.AwaitSuccess("disk", "forget", h.disks[len(h.disks)-1])
-	if !wait.For(func() bool {
-		text, _ := s.hosts[0].Try("status", "-o", "json")
-		return strings.Contains(strings.ReplaceAll(text, " ", ""), `"at_risk_blocks":0,`)
-	}) {
-		s.t.Error("blocks stay at risk after the disk was replaced")
-	}
+	s.awaitRepair()
 }
 
 // startReplicator runs `ashlar replicate` at the second site, as its service does.

@@ -1,3 +1,5 @@
+//go:build linux
+
 package soak
 
 import (
@@ -56,42 +58,46 @@ func TestSoak(t *testing.T) {
 	if *length == 0 {
 		t.Skip("run it with `make soak`")
 	}
-	if err := machines.Missing(); err != nil {
+	if err := machines.MissingDrives(); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
 	tier.NeedProgram(t, "prometheus")
 	tier.NeedProgram(t, "aws")
 
+	setUp := time.Now()
 	s := &soak{T: t, site: startSite(t)}
 	users := newUsers(t, s.site)
 	idle := s.measureIdle(users)
 	watcher := startWatcher(t, s.site)
 	s.begin = time.Now()
+	s.Logf("the set-up took %v", s.begin.Sub(setUp).Round(time.Second))
 	stop := users.start()
 	defer func() {
 		stop()
 		watcher.writePage(s, users.summarize())
 	}()
 
-	s.runAt(2, period{Name: "upgrade and encrypt"}, func() {
-		s.upgrade()
+	s.runAt(2, period{Name: "upgrade"}, s.upgrade)
+	s.runAt(4, period{Name: "finalize and encrypt"}, func() {
+		s.finalize()
 		s.encrypt()
-		useLevel4(s.hosts[0].Machine)
-		users.hasLevel4.Store(true)
 		s.startReplicator()
 	})
-	s.runAt(15, period{Name: "a disk is lost", alerts: []string{"AshlarBlockserverDown"}}, func() {
+	s.runAt(8, period{Name: "a disk is lost", alerts: []string{"AshlarBlockserverDown"}}, func() {
 		s.loseDisk(s.hosts[1])
 		s.runLoadFor(share(outagePercent))
 		s.replaceDisk(s.hosts[1])
 	})
-	s.runAt(32, period{Name: "the leader's machine is down", alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
+	s.runAt(21, period{Name: "the leader's machine is down", alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
 		s.makeLeader(s.hosts[2])
 		s.hosts[2].Kill()
 		s.runLoadFor(share(outagePercent))
 		s.hosts[2].start()
 	})
+	for i, f := range s.listPartialFaults() {
+		s.runAt(34+i*(faultPercent+1), period{Name: f.name}, func() { s.runPartialFault(f, users, watcher) })
+	}
 	// The first machine and the second site keep running, because a restart would hide a leak. The last two
 	// quarters are compared, so the same happens in both.
 	for i, percent := range []int{50, 62, 75, 87} {

@@ -1,3 +1,5 @@
+//go:build linux
+
 package soak
 
 import (
@@ -43,19 +45,18 @@ type user struct {
 	*ledger
 	every time.Duration
 	step  func(n int)
-	steps int
+	steps atomic.Int64
 }
 
 type users struct {
-	t         *testing.T
-	site      *site
-	random    *rand.Rand
-	gateways  []*s3test.Client
-	totals    totals
-	all       []*user
-	vault     *ledger
-	receiver  string
-	hasLevel4 atomic.Bool
+	t        *testing.T
+	site     *site
+	random   *rand.Rand
+	gateways []*s3test.Client
+	totals   totals
+	all      []*user
+	vault    *ledger
+	receiver string
 	// unreported has the paths of the documents whose event has not arrived.
 	unreported sync.Map
 }
@@ -96,10 +97,10 @@ func (u *users) start() (stop func()) {
 		running.Go(func() {
 			pace := time.NewTicker(one.every)
 			defer pace.Stop()
-			for ; ; one.steps++ {
+			for ; ; one.steps.Add(1) {
 				select {
 				case <-pace.C:
-					one.step(one.steps)
+					one.step(int(one.steps.Load()))
 				case <-ctx.Done():
 					return
 				}
@@ -110,6 +111,22 @@ func (u *users) start() (stop func()) {
 		cancel()
 		running.Wait()
 	}
+}
+
+// awaitProgress waits until each user has begun and finished another step.
+func (u *users) awaitProgress() {
+	var goals []int64
+	for _, one := range u.all {
+		goals = append(goals, one.steps.Load()+2)
+	}
+	u.site.await("all users to make progress", func() error {
+		for i, one := range u.all {
+			if one.steps.Load() < goals[i] {
+				return fmt.Errorf("the user of %s is stuck", one.path(""))
+			}
+		}
+		return nil
+	})
 }
 
 func makeContent(seed uint64, size int) []byte {
@@ -193,15 +210,16 @@ func (u *users) addArchivist() {
 	})
 }
 
-// addAuthor writes and replaces documents. At feature level 4 it also has temporary credentials, and makes forks.
+// addAuthor writes and replaces documents. It also has temporary credentials, and makes forks.
 func (u *users) addAuthor() {
 	l := u.newLedger(documents, "")
 	var forked time.Time
 	u.add(l, 500*time.Millisecond, func(n int) {
-		if u.hasLevel4.Load() && time.Since(forked) > forkEvery {
+		if n > 0 && time.Since(forked) > forkEvery && u.site.hosts[0].inUse.TryLock() {
 			forked = time.Now()
 			u.tryFork(l, fmt.Sprint("fork-", n))
 			l.gateways = u.beginSession()
+			u.site.hosts[0].inUse.Unlock()
 		}
 		name := fmt.Sprint(n)
 		if n%3 == 2 {
@@ -349,5 +367,5 @@ func (u *users) deleteUnlocked() {
 
 func (u *users) summarize() string {
 	return fmt.Sprintf("%d requests have written %s, and were retried %d times. %d reads were verified. %d nights have passed, and %d forks were made.",
-		u.totals.requests.Load(), text.Size(uint64(u.totals.bytesWritten.Load())), u.totals.retries.Load(), u.totals.reads.Load(), u.all[0].steps, u.totals.forks.Load())
+		u.totals.requests.Load(), text.Size(uint64(u.totals.bytesWritten.Load())), u.totals.retries.Load(), u.totals.reads.Load(), u.all[0].steps.Load(), u.totals.forks.Load())
 }

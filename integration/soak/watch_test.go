@@ -1,3 +1,5 @@
+//go:build linux
+
 package soak
 
 import (
@@ -105,6 +107,21 @@ func (w *watcher) fetch(query string, begin, end time.Time) (lines []line) {
 
 func selectAlerts(state string) string {
 	return `group by (alertname, job, severity) (ALERTS{alertstate="` + state + `"})`
+}
+
+func (w *watcher) checkTargets() error {
+	if down := w.Query("up == 0"); len(down) > 0 {
+		return fmt.Errorf("these do not respond: %v", down)
+	}
+	return nil
+}
+
+// checkActive returns an error unless an alert of the cluster is pending or fires.
+func (w *watcher) checkActive(alert string) error {
+	if len(w.Query(fmt.Sprintf(`ALERTS{job="first",alertname=%q}`, alert))) == 0 {
+		return fmt.Errorf("the alerts are %v", w.Query("ALERTS"))
+	}
+	return nil
 }
 
 // checkAlerts sees that each outage has fired its alerts, and that none has fired at another time.
