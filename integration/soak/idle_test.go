@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
@@ -74,6 +75,7 @@ func (s *soak) measureIdle(u *users) measures {
 
 // waitForIdle waits until the store has no more rows, files and bytes than the idle one.
 func (s *soak) waitForIdle(want measures) {
+	closeSessions := sync.OnceFunc(s.restartFollowers)
 	for begin := time.Now(); ; sleep.For(s.Context(), settlePause) {
 		got := s.measure(s.hosts...)
 		allowed := listAllowances(time.Since(s.begin), got, want)
@@ -94,6 +96,19 @@ func (s *soak) waitForIdle(want measures) {
 			return
 		}
 		s.Logf("left after %v: %s", passed, strings.Join(left, ", "))
+		// An earlier restart could hide work that is stuck.
+		if len(left) == 1 && strings.HasPrefix(left[0], "rows s:") {
+			closeSessions()
+		}
+	}
+}
+
+// restartFollowers makes two gateways close their pooled sessions, which would take ten minutes to expire. A leaked
+// session stays.
+func (s *soak) restartFollowers() {
+	for _, h := range s.hosts[1:] {
+		h.restart(func() {})
+		s.awaitVoters()
 	}
 }
 
