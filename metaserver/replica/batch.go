@@ -84,8 +84,8 @@ func (l load) fits() bool {
 	return l.commands <= 1 || l.commands <= MaxBatch && l.bytes <= protocol.MaxEntrySize && l.rows <= maxBatchRows
 }
 
-// batchCounts counts entries and the commands in them.
-type batchCounts struct{ entries, commands atomic.Uint64 }
+// batchCounts counts entries, the commands in them, and the entries that have their outcome.
+type batchCounts struct{ entries, commands, finished atomic.Uint64 }
 
 func newBatcher(apply func(entry []byte) raft.ApplyFuture, inFlight int) *batcher {
 	return &batcher{
@@ -217,6 +217,7 @@ func (b *batcher) send(batch []*proposal, entry []byte) {
 	future := b.apply(entry)
 	go func() {
 		b.tellResults(batch, future)
+		b.counts.finished.Add(1)
 		b.answered <- answered{len(batch), time.Since(began)}
 	}()
 }

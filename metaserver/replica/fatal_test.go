@@ -140,3 +140,27 @@ func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 	g.put("key", "after")
 	g.checkSameState()
 }
+
+// The disk may begin to hang under the applier, while nothing writes to the log.
+func TestAStalledApplierGivesLeadershipUp(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, electsByItself)
+	g.put("key", "before")
+	l := g.leader()
+	committed := l.raftNode().CommitIndex()
+	func() {
+		l.progress.mu.Lock()
+		defer l.progress.mu.Unlock()
+		go func() { _, _ = l.Propose(t.Context(), putCommand("key", "stalled")) }()
+		wait.Until(t, "the commit", func() bool { return l.raftNode().CommitIndex() > committed || !l.lead.now.Load().Leader })
+		resume := make(chan struct{})
+		defer close(resume)
+		l.logs.InjectFault(func() error { <-resume; return nil })
+		wait.Until(t, "another leader", func() bool {
+			others := g.others(l)
+			return others[0].lead.now.Load().Leader || others[1].lead.now.Load().Leader
+		})
+	}()
+	g.put("key", "after")
+	g.checkSameState()
+}

@@ -26,6 +26,7 @@ type watcher struct {
 	// unmute opens the port again, which was closed because the disk hangs; nil if the port
 	// is open.
 	unmute func()
+	probe  diskProbe
 	// asked is when this member last asked the others whether it was removed.
 	asked time.Time
 	busy  atomic.Bool
@@ -50,12 +51,39 @@ type watcher struct {
 const stallFactor = 2
 
 func (r *Replica) watch() {
+	r.probeDisk()
 	r.watchDisk()
 	r.watchDamage()
 	r.watchRoom()
 	r.watchReach()
 	r.watchMembership()
 	r.watchElection()
+}
+
+// diskProbe tracks for how long proposals have made no progress.
+type diskProbe struct {
+	// finished is how many entries had their outcome at the time since.
+	finished uint64
+	since    time.Time
+	// after is when the next probe is due. It doubles, because probes queue up before the applier.
+	after time.Duration
+}
+
+// probeDisk writes to the log while proposals are stuck, so that watchDisk can judge the disk. If the disk hangs under the
+// applier, for example in a checkpoint, the batcher waits for its last entry, and nothing else would write. An applier
+// that is only busy keeps its leadership.
+func (r *Replica) probeDisk() {
+	if !r.joined.Load() {
+		return
+	}
+	p, finished := &r.watcher.probe, r.batcher.counts.finished.Load()
+	switch {
+	case p.after == 0 || finished != p.finished || finished == r.batcher.counts.entries.Load():
+		*p = diskProbe{finished: finished, since: time.Now(), after: stallFactor * r.cfg.ElectionTimeout}
+	case time.Since(p.since) > p.after && r.logs.Stalled() == 0 && r.checkLeading() == nil:
+		p.after = 2 * time.Since(p.since)
+		go r.raftNode().Barrier(r.cfg.ElectionTimeout)
+	}
 }
 
 // watchDisk closes the port while a write of the log takes too long. Otherwise raft would
