@@ -44,7 +44,7 @@ func (s *site) listPartialFaults() []partialFault {
 			name: "the leader's disk turns read-only", witness: s.faulty, finding: "disk-read-only", alert: "AshlarBlockserverDown",
 			strike: (*machines.Drive).TurnReadOnly,
 			end: func(d *machines.Drive) error {
-				if !s.await("the server to close the disk", d.Unmount) {
+				if !s.waitFor("the server to close the disk", d.Unmount) {
 					s.t.FailNow()
 				}
 				return d.Mount()
@@ -56,12 +56,12 @@ func (s *site) listPartialFaults() []partialFault {
 // runPartialFault ends the fault only after it was reported and all users have made progress.
 func (s *soak) runPartialFault(f partialFault, u *users, w *watcher) {
 	s.awaitRepair()
-	s.await("all servers to be scraped", w.checkTargets)
+	s.waitFor("all servers to be scraped", w.checkTargets)
 	drive := s.leadFromDrive()
 	must(s.T, f.strike(drive))
 	struck := time.Now()
 
-	s.await("the finding "+f.finding, func() error {
+	s.waitFor("the finding "+f.finding, func() error {
 		text, _ := f.witness.Try("doctor", "-o", "json") // The exit code says that something is wrong.
 		if !strings.Contains(text, strconv.Quote(f.finding)) {
 			return fmt.Errorf("doctor says %s", text)
@@ -69,7 +69,7 @@ func (s *soak) runPartialFault(f partialFault, u *users, w *watcher) {
 		return nil
 	})
 	s.Logf("doctor reports %s after %v", f.finding, time.Since(struck).Round(time.Second))
-	s.await("the alert "+f.alert, func() error { return w.checkActive(f.alert) })
+	s.waitFor("the alert "+f.alert, func() error { return w.checkActive(f.alert) })
 	u.awaitProgress()
 	s.Logf("all users have made progress after %v", time.Since(struck).Round(time.Second))
 
@@ -81,7 +81,7 @@ func (s *soak) runPartialFault(f partialFault, u *users, w *watcher) {
 // leadFromDrive makes the faulty machine the leader, and returns the drive with its metadata.
 func (s *site) leadFromDrive() *machines.Drive {
 	var at int
-	if !s.await("a leader on a drive", func() error {
+	if !s.waitFor("a leader on a drive", func() error {
 		s.makeLeader(s.faulty)
 		status := s.readStatus()
 		at = slices.IndexFunc(s.drives, func(d *machines.Drive) bool { return status.RoleOf(d) == partial.Leader })

@@ -54,7 +54,7 @@ func (h *host) restart(change func()) {
 const (
 	// commandLimit ends a command that waits for the cluster, so that a soak always ends.
 	commandLimit = 10 * time.Minute
-	// checkPause is the time between two checks of await, which may each start a command.
+	// checkPause is the time between two checks of waitFor, which may each start a command.
 	checkPause = 500 * time.Millisecond
 	// driveSize leaves more free space than the 2 GiB below which AshlarMetadataDiskLow fires.
 	driveSize = 6 << 30
@@ -159,8 +159,8 @@ func (s *site) startAlone(name string, disks ...string) *host {
 	return h
 }
 
-// await waits until check succeeds. If it does not, the soak fails, but goes on.
-func (s *site) await(what string, check func() error) (succeeded bool) {
+// waitFor waits until check succeeds. If it does not, the soak fails, but goes on.
+func (s *site) waitFor(what string, check func() error) (succeeded bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), wait.Limit)
 	defer cancel()
@@ -187,7 +187,7 @@ func (s *site) readStatus() (st status) {
 }
 
 func (s *site) awaitVoters() {
-	s.await("all machines to vote", func() error {
+	s.waitFor("all machines to vote", func() error {
 		st := s.readStatus()
 		if _, responding := st.Voters(); responding != len(s.hosts) {
 			return fmt.Errorf("the metaservers are %+v", st.Metaservers)
@@ -198,7 +198,7 @@ func (s *site) awaitVoters() {
 
 // awaitRepair waits until all servers work, and the cluster survives the loss of a machine again.
 func (s *site) awaitRepair() {
-	s.await("the repair", func() error {
+	s.waitFor("the repair", func() error {
 		st := s.readStatus()
 		switch {
 		case st.SurvivesNow == nil:
@@ -213,7 +213,7 @@ func (s *site) awaitRepair() {
 }
 
 func (s *site) makeLeader(h *host) {
-	s.await(h.name+" to lead", func() error {
+	s.waitFor(h.name+" to lead", func() error {
 		_, err := s.hosts[0].Try("member", "transfer", s.findMember(h))
 		return err
 	})
@@ -246,7 +246,7 @@ func (s *site) finalize() {
 
 func (s *site) awaitUpgrade(want string, level int) {
 	goal := fmt.Sprintf("an upgrade that is %s at feature level %d", want, level)
-	if !s.await(goal, func() error {
+	if !s.waitFor(goal, func() error {
 		if st := s.readStatus(); st.Upgrade.State != want || st.FeatureLevel != level {
 			return fmt.Errorf("it is %q at level %d", st.Upgrade.State, st.FeatureLevel)
 		}

@@ -119,7 +119,7 @@ func (u *users) awaitProgress() {
 	for _, one := range u.all {
 		goals = append(goals, one.steps.Load()+2)
 	}
-	u.site.await("all users to make progress", func() error {
+	u.site.waitFor("all users to make progress", func() error {
 		for i, one := range u.all {
 			if one.steps.Load() < goals[i] {
 				return fmt.Errorf("the user of %s is stuck", one.path(""))
