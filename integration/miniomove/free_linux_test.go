@@ -98,13 +98,15 @@ func TestResumedFreeVerifiesAgain(t *testing.T) {
 }
 
 func TestResumedFreeNamesLastCopies(t *testing.T) {
-	w := newSmallWorld(t, 4, "a", "deleted")
+	w := newSmallWorld(t, 1, "a", "deleted")
 	w.startOnVolume()
 	w.inMinIO("PUT /files/never-copied")
 	w.choose("keep", w.refused("MinIO has changed"))
 	w.startOnVolume()
 	w.killFreeAt(filepath.Join(w.minio.Folders[0], "_ashlar", "minio-freed"))
 	w.expectStatus(http.StatusNoContent, "DELETE /files/deleted")
+	w.expect(exitPartial, "verified 1 version; 1 more", w.freeLine()...)
+	must(t, os.Remove(w.find("files/deleted/*/part.1")[0])) // An unreadable original is named too.
 	for _, line := range [][]string{w.freeLine(), w.freeLine("--yes")} {
 		if out := w.expect(exitPartial, "last copy: files/deleted", line...); strings.Count(out, "last copy:") != 1 {
 			t.Error("no other last copy is deleted")

@@ -93,7 +93,7 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	case err != nil:
 		return out, err
 	case begun != nil && begun.LastStart == now.LastStart:
-		if err := f.verifyRemaining(ctx, store, begun.Plan); err != nil {
+		if err := f.verifyRemaining(ctx, store, begun); err != nil {
 			return out, err
 		}
 	default:

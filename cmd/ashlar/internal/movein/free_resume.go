@@ -13,31 +13,55 @@ const maxPendingLastCopies = 100_000
 
 // verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. It stays in force,
 // because only it knows the files of a half-deleted object.
-func (f Free) verifyRemaining(ctx context.Context, store *miniofolder.Store, planID string) error {
+func (f Free) verifyRemaining(ctx context.Context, store *miniofolder.Store, begun *freeing) error {
 	unused, err := createPlan(nil, true)
 	if err != nil {
 		return err
 	}
-	resumed := &resumedPlan{Free: f, id: planID, pending: map[string]string{}}
-	f.Keep = func(string, string) {}
+	resumed := &resumedPlan{Free: f, id: begun.Plan, pending: map[string]lastCopy{}}
 	v := &verifier{Free: f, store: store, plan: unused, wasAllCopied: true, resumed: resumed}
 	if err := v.verifyAll(ctx); err != nil {
 		return err
 	}
-	return resumed.reportLastCopies(ctx)
+	err = resumed.reportLastCopies(ctx)
+	// The earlier run may have counted the same versions.
+	more := max(resumed.reported-begun.Counts.Superseded, 0)
+	begun.Counts.Superseded += more
+	begun.Counts.Verified -= more
+	return err
+}
+
+// countWithoutCopy checks the copy of each version, also if the original is half deleted or its key is missing.
+func (v *verifier) countWithoutCopy(ctx context.Context, o miniofolder.Object) (count int64, err error) {
+	for _, version := range o.Versions {
+		switch err := v.verifyVersion(ctx, version); {
+		case errors.Is(err, errBadCopy):
+			return 0, err
+		case errors.Is(err, errNoCopy), errors.Is(err, errOtherVersion):
+			count++
+		}
+	}
+	return count, nil
+}
+
+// lastCopy is an object with versions that only MinIO's files have.
+type lastCopy struct {
+	item     string
+	versions int64
 }
 
 // resumedPlan finds out which of the originals without a copy an earlier run's plan will delete.
 type resumedPlan struct {
 	Free
 	id string
-	// pending maps the last file of each such original to its name.
-	pending map[string]string
+	// pending has each such original by its last file, and reported counts the versions that were found in the plan.
+	pending  map[string]lastCopy
+	reported int64
 }
 
-func (p *resumedPlan) addLastCopy(ctx context.Context, item string, files []string) error {
+func (p *resumedPlan) addLastCopy(ctx context.Context, c lastCopy, files []string) error {
 	if len(files) > 0 {
-		p.pending[files[len(files)-1]] = item
+		p.pending[files[len(files)-1]] = c
 	}
 	if len(p.pending) < maxPendingLastCopies {
 		return nil
@@ -48,8 +72,9 @@ func (p *resumedPlan) addLastCopy(ctx context.Context, item string, files []stri
 func (p *resumedPlan) reportLastCopies(ctx context.Context) error {
 	defer clear(p.pending)
 	err := readPlan(ctx, p.Source.Folders, p.id, func(e planEntry) error {
-		if item, ok := p.pending[filepath.Join(p.Source.Folders[e.Drive], e.Path)]; ok {
-			p.Supersede(item)
+		if c, ok := p.pending[filepath.Join(p.Source.Folders[e.Drive], e.Path)]; ok {
+			p.Supersede(c.item)
+			p.reported += c.versions
 		}
 		return nil
 	})

@@ -99,8 +99,8 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 		return ctx.Err()
 	case errors.Is(err, errBadCopy):
 		return refuseFree("%s: %v; run `ashlar doctor`, and keep MinIO's files, which have the original", text.SafeName(item), err)
-	case v.resumed != nil && (superseded > 0 || errors.Is(err, errOtherVersion)):
-		return v.resumed.addLastCopy(ctx, item, o.Files())
+	case v.resumed != nil && superseded > 0:
+		return v.resumed.addLastCopy(ctx, lastCopy{item, superseded}, o.Files())
 	case err != nil:
 		v.counts.Kept++
 		v.Keep(item, err.Error())
@@ -122,6 +122,10 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 
 // verifyObject returns the files that may be deleted, or why they stay. All versions of an object share one file.
 func (v *verifier) verifyObject(ctx context.Context, o miniofolder.Object) (files []planEntry, superseded int64, err error) {
+	if v.resumed != nil {
+		superseded, err = v.countWithoutCopy(ctx, o)
+		return nil, superseded, err
+	}
 	if o.Err != nil {
 		return nil, 0, o.Err
 	}
@@ -148,13 +152,13 @@ func (v *verifier) verifyObject(ctx context.Context, o miniofolder.Object) (file
 }
 
 func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Version) error {
-	if err := cmp.Or(original.Err, protocol.CheckBucket(original.Bucket), protocol.CheckName(original.Name)); err != nil {
+	if err := cmp.Or(protocol.CheckBucket(original.Bucket), protocol.CheckName(original.Name)); err != nil {
 		return err
 	}
 	// An original without a copy is read too. In FS mode, only its ETag shows that it was edited since the move.
-	want, err := v.hashOriginal(ctx, original)
-	if err != nil {
-		return err
+	want, unreadable := v.hashOriginal(ctx, original)
+	if unreadable != nil && v.resumed == nil { // A resumed plan deletes it anyway, so its copy must be checked.
+		return unreadable
 	}
 	ours, err := v.Client.Get(ctx, original.Bucket, original.Name, client.WithVersionID(original.ID))
 	switch {
@@ -176,6 +180,8 @@ func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Versi
 		return fmt.Errorf("%w: %v", errBadCopy, err)
 	case !bytes.Equal(got, want) && !hasSameDate:
 		return errOtherVersion
+	case unreadable != nil:
+		return unreadable
 	case !bytes.Equal(got, want):
 		return fmt.Errorf("%w: the content differs", errBadCopy)
 	case !v.wasAllCopied && !hasAttributes(ours.Object(), original):
@@ -185,8 +191,8 @@ func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Versi
 }
 
 func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Version) ([]byte, error) {
-	if original.Marker {
-		return nil, nil
+	if original.Marker || original.Err != nil {
+		return nil, original.Err
 	}
 	content, err := v.store.Read(ctx, original)
 	if err != nil {
