@@ -112,6 +112,9 @@ func (m *Memory) EndBatch(now time.Time, b *Batch, ans *pb.OrdersAnswer, err err
 		m.noteFailure(at, now)
 		for _, e := range b.unplanned {
 			e.lot.endOne()
+			if e.order.Kind == pb.OrderKind_ORDER_KIND_VERIFY { // Its reader may never report the copy again.
+				m.AddDoubts(schedule.Ref{Hash: protocol.Hash(e.order.Hash), Node: b.Node.ID})
+			}
 		}
 		return at.failures
 	}

@@ -159,6 +159,17 @@ func TestDoubtWaitsForOrderAboutItsCopy(t *testing.T) {
 	}
 }
 
+func TestDoubtOutlivesAFailedBatch(t *testing.T) {
+	m := newTestMemory()
+	doubts := makeDoubts(1, 0, 1)
+	m.link(1).met, m.link(1).credit = true, 1
+	m.giveWithSignal(1, verifyOrders(doubts, 1), 0)
+	m.EndBatch(start, m.beginBatch(start, schedule.Node{ID: 1}, nil, terms{most: 100}), nil, errSilent, 0)
+	if got := m.takeSuspectCopies(); !slices.Equal(got, doubts) {
+		t.Errorf("after the failure, %v are verified", got)
+	}
+}
+
 // Two late pings make a node unreachable, although readers still get its bad copies.
 func TestDoubtsWaitForAnUnreachableNode(t *testing.T) {
 	m := newTestMemory()
@@ -197,9 +208,9 @@ func TestDoubtsWaitForUnplannedOrders(t *testing.T) {
 	}
 	at.busy = false
 	b := m.beginBatch(start, schedule.Node{ID: 1}, nil, terms{most: 100})
-	m.EndBatch(start, b, nil, errSilent, 0)
+	m.EndBatch(start, b, nil, errSilent, 0) // Ten of its orders fill the list of doubts again.
 	m.giveWithSignal(1, verifyOrders(m.takeSuspectCopies(), 1), 0)
-	if len(b.unplanned) != 100 || len(at.unplanned.list) != maxSuspectCopies || len(m.doubts) != maxSuspectCopies-110 {
+	if len(b.unplanned) != 100 || len(at.unplanned.list) != maxSuspectCopies || len(m.doubts) != maxSuspectCopies-100 {
 		t.Fatalf("after %d unplanned orders: %d of them and %d doubts wait", len(b.unplanned), len(at.unplanned.list), len(m.doubts))
 	}
 }
