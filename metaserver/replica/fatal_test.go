@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -144,23 +146,43 @@ func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 // The disk may begin to hang under the applier, while nothing writes to the log.
 func TestAStalledApplierGivesLeadershipUp(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, electsByItself)
-	g.put("key", "before")
-	l := g.leader()
-	committed := l.raftNode().CommitIndex()
-	func() {
-		l.progress.mu.Lock()
-		defer l.progress.mu.Unlock()
-		go func() { _, _ = l.Propose(t.Context(), putCommand("key", "stalled")) }()
-		wait.Until(t, "the commit", func() bool { return l.raftNode().CommitIndex() > committed || !l.lead.now.Load().Leader })
-		resume := make(chan struct{})
-		defer close(resume)
-		l.logs.InjectFault(func() error { <-resume; return nil })
-		wait.Until(t, "another leader", func() bool {
-			others := g.others(l)
-			return others[0].lead.now.Load().Leader || others[1].lead.now.Load().Leader
+	for _, when := range []string{"while it leads", "before its election"} {
+		t.Run(when, func(t *testing.T) {
+			g := newGroup(t, 3, electsByItself)
+			g.put("key", "before")
+			l := g.leader()
+			stalled := l
+			if when == "before its election" {
+				stalled = g.others(l)[0]
+			}
+			others := g.others(stalled)
+			committed := l.raftNode().CommitIndex()
+			func() {
+				stalled.progress.mu.Lock()
+				defer stalled.progress.mu.Unlock()
+				go func() { _, _ = l.Propose(t.Context(), putCommand("key", "stalled")) }()
+				wait.Until(t, "the commit", func() bool { return l.raftNode().CommitIndex() > committed || !l.lead.now.Load().Leader })
+				if stalled != l {
+					for _, s := range l.raftNode().GetConfiguration().Configuration().Servers {
+						if string(s.ID) == stalled.id {
+							_ = l.raftNode().LeadershipTransferToServer(s.ID, s.Address).Error() // Under load, another may win.
+						}
+					}
+					wait.Until(t, "the first entries of a new leader", func() bool {
+						// They are an empty entry and a barrier.
+						return stalled.raftNode().CommitIndex() >= committed+3 ||
+							others[0].raftNode().State() == raft.Leader || others[1].raftNode().State() == raft.Leader
+					})
+				}
+				resume := make(chan struct{})
+				defer close(resume)
+				stalled.logs.InjectFault(func() error { <-resume; return nil })
+				wait.Until(t, "another leader", func() bool {
+					return others[0].lead.now.Load().Leader || others[1].lead.now.Load().Leader
+				})
+			}()
+			g.put("key", "after")
+			g.checkSameState()
 		})
-	}()
-	g.put("key", "after")
-	g.checkSameState()
+	}
 }

@@ -77,10 +77,12 @@ func (r *Replica) probeDisk() {
 		return
 	}
 	p, finished := &r.watcher.probe, r.batcher.counts.finished.Load()
+	// A newly elected leader takes no proposals before it has applied its first entry.
+	isWaiting := finished != r.batcher.counts.entries.Load() || !r.lead.now.Load().Leader
 	switch {
-	case p.after == 0 || finished != p.finished || finished == r.batcher.counts.entries.Load():
+	case p.after == 0 || finished != p.finished || !isWaiting || r.raftNode().State() != raft.Leader:
 		*p = diskProbe{finished: finished, since: time.Now(), after: stallFactor * r.cfg.ElectionTimeout}
-	case time.Since(p.since) > p.after && r.logs.Stalled() == 0 && r.checkLeading() == nil:
+	case time.Since(p.since) > p.after && r.logs.Stalled() == 0:
 		p.after = 2 * time.Since(p.since)
 		go r.raftNode().Barrier(r.cfg.ElectionTimeout)
 	}
