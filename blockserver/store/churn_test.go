@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -175,8 +176,9 @@ func TestCutWithTwoDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	step := tier.Sample(23, 1, 1)
+	offset := chance.New(t).IntN(step)
 	for _, breakAt := range []int{0, 70} {
-		for cutAt := breakAt; ; cutAt += step {
+		for cutAt := breakAt + offset; ; cutAt += step {
 			m := &machine{disks: [2]*crashfs.FS{blank.disks[0].SyncedCopy(), blank.disks[1].SyncedCopy()}, cutAt: cutAt, breakAt: breakAt}
 			s, err := m.open()
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -76,10 +77,11 @@ func selectChanges(ops []crashfs.Op) []crashfs.Op {
 	})
 }
 
-// sample returns every seventh operation in the quick tier, and all of them otherwise.
-func sample(ops []crashfs.Op) (some []crashfs.Op) {
+// sample returns one operation in seven in the quick tier, and all of them otherwise.
+func sample(t *testing.T, ops []crashfs.Op) (some []crashfs.Op) {
+	random := chance.New(t)
 	for part := range slices.Chunk(ops, tier.Sample(7, 1, 1)) {
-		some = append(some, part[0])
+		some = append(some, part[random.IntN(len(part))])
 	}
 	return some
 }
@@ -109,7 +111,7 @@ func testCrashAnywhere(t *testing.T, keys atrest.Keys) {
 		ways = 4
 	}
 	for _, p := range newPlaysWith(t, keys) {
-		if err := p.crashAt(t, sample(selectChanges(p.recordOps(t))), ways); err != nil {
+		if err := p.crashAt(t, sample(t, selectChanges(p.recordOps(t))), ways); err != nil {
 			t.Fatalf("%s: %v", p.name, err)
 		}
 	}
@@ -146,7 +148,7 @@ func TestKillAnywhere(t *testing.T) { onBothKindsOfDisk(t, testKillAnywhere) }
 
 func testKillAnywhere(t *testing.T, keys atrest.Keys) {
 	for _, p := range newPlaysWith(t, keys) {
-		for _, op := range sample(selectChanges(p.recordOps(t))) {
+		for _, op := range sample(t, selectChanges(p.recordOps(t))) {
 			w, err := p.run(t, failAt(op.Index, crashfs.ErrCrashed, op.Index%2 == 0))
 			if !errors.Is(err, crashfs.ErrCrashed) {
 				t.Fatalf("%s, %+v: the script ends with %v", p.name, op, err)
@@ -170,11 +172,12 @@ func TestCrashAfterCrash(t *testing.T) { onBothKindsOfDisk(t, testCrashAfterCras
 
 func testCrashAfterCrash(t *testing.T, keys atrest.Keys) {
 	step := tier.Sample(23, 1, 1)
+	random := chance.New(t)
 	for _, p := range newPlaysWith(t, keys)[1:] {
 		ops := selectChanges(p.recordOps(t))
 		for part := range 6 {
 			first := ops[len(ops)*(part+1)/7]
-			for again := 0; again < 60; again += step {
+			for again := random.IntN(step); again < 60; again += step {
 				w, err := p.run(t, failAt(first.Index, crashfs.ErrCrashed, true))
 				if !errors.Is(err, crashfs.ErrCrashed) {
 					t.Fatal(err)

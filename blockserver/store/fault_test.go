@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -55,9 +56,10 @@ func TestFaultAnywhere(t *testing.T) { onBothKindsOfDisk(t, testFaultAnywhere) }
 func testFaultAnywhere(t *testing.T, keys atrest.Keys) {
 	p := newPlaysWith(t, keys)[1]
 	p.script, p.strict = (*world).runEveryStep, false
+	offset := chance.New(t).IntN(9)
 	for n, op := range p.recordOps(t) {
 		for i, fault := range []crashfs.Fault{{Err: errIO}, {Err: errIO, After: true}, {Err: syscall.ENOSPC}} {
-			if !isThorough() && n%9 != 3*i {
+			if !isThorough() && (n+offset)%9 != 3*i {
 				continue
 			}
 			if fault.Err == syscall.ENOSPC && !op.Verb.Changes() {
