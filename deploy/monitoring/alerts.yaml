@@ -144,7 +144,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Metaserver {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free space.
+          summary: Metaserver {{ $labels.instance }} is short of space or inodes, with {{ $value | humanize1024 }}B free.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#move-a-metaserver-to-a-larger-disk
       - alert: AshlarBackupLate
         expr: max by (job) (ashlar_meta_findings{code=~"backup-old|backup-missing|backup-unusable|backup-holds-garbage"}) > 0

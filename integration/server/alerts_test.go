@@ -68,6 +68,7 @@ func listDays(a, b, c string) []day {
 		{"disk.md: all disks are full", hours, []change{{"disk_full", "1xN"}, {"blockserver_disk_free", "5e10xN"}, finding("no-write-quorum")}, "CannotWrite DiskFull SpaceLow"},
 		{"disk.md: a metaserver's disk fills", minutes, []change{{"meta_disk_free.*" + a, "1e9xN"}}, "MetadataDiskLow"},
 		{"disk.md: a metaserver's disk is full", minutes, []change{{"meta_disk_free.*" + a, "1e8xN"}, {"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
+		{"disk.md: a metaserver has no inodes", minutes, []change{{"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
 		{"disk.md: no quorum has space", minutes, []change{{"meta_disk_free", "1e8xN"}, {"disk_short", "1xN"}, finding("metadata-full")}, "MetadataDiskFull"},
 		{"machine.md: a machine has failed", hours, append([]change{{"at_risk", "7xN"}, finding("blockserver-silent")}, down(c)...), "BlockserverDown MetaserverDown RedundancyLow"},
 		{"machine.md: a metaserver is lost", minutes, down(c + "7430"), "MetaserverDown"},
