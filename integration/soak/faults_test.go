@@ -53,21 +53,29 @@ func (s *site) listPartialFaults() []partialFault {
 	}
 }
 
+func (f partialFault) checkFinding() error {
+	text, _ := f.witness.Try("doctor", "-o", "json") // The exit code says that something is wrong.
+	if !strings.Contains(text, strconv.Quote(f.finding)) {
+		return fmt.Errorf("doctor says %s", text)
+	}
+	return nil
+}
+
 // runPartialFault ends the fault only after it was reported and all users have made progress.
 func (s *soak) runPartialFault(f partialFault, u *users, w *watcher) {
 	s.awaitRepair()
 	s.waitFor("all servers to be scraped", w.checkTargets)
+	s.waitFor("the reports of earlier faults to end", func() error {
+		if f.checkFinding() == nil || w.checkActive(f.alert) == nil {
+			return fmt.Errorf("%s or %s is reported already", f.finding, f.alert)
+		}
+		return nil
+	})
 	drive := s.leadFromDrive()
 	must(s.T, f.strike(drive))
 	struck := time.Now()
 
-	s.waitFor("the finding "+f.finding, func() error {
-		text, _ := f.witness.Try("doctor", "-o", "json") // The exit code says that something is wrong.
-		if !strings.Contains(text, strconv.Quote(f.finding)) {
-			return fmt.Errorf("doctor says %s", text)
-		}
-		return nil
-	})
+	s.waitFor("the finding "+f.finding, f.checkFinding)
 	s.Logf("doctor reports %s after %v", f.finding, time.Since(struck).Round(time.Second))
 	s.waitFor("the alert "+f.alert, func() error { return w.checkActive(f.alert) })
 	u.awaitProgress()

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// A request is retried at the other gateways, as behind a load balancer, for at most requestLimit.
+	// A failed request is retried at any gateway, as behind a load balancer, for at most requestLimit. An attempt has no
+	// limit of its own, so a gateway that never responds fails the soak.
 	requestLimit = 2 * time.Minute
 	retryPause   = 100 * time.Millisecond
 	partSize     = 8 << 20
@@ -166,13 +167,14 @@ func (l *ledger) verifyListing() {
 	missing := maps.Clone(l.current)
 	for _, key := range page.Keys {
 		name := strings.TrimPrefix(key, l.prefix)
-		if _, isLive := missing[name]; !isLive && l.late[name] == nil {
+		hasLatePut := slices.ContainsFunc(l.late[name], func(d digest) bool { return d != digest{} })
+		if _, isLive := missing[name]; !isLive && !hasLatePut {
 			l.t.Errorf("wrong read: %s is listed", l.path(name))
 		}
 		delete(missing, name)
 	}
 	for name := range missing {
-		if l.late[name] == nil {
+		if !slices.Contains(l.late[name], digest{}) {
 			l.t.Errorf("wrong read: %s is not listed", l.path(name))
 		}
 	}

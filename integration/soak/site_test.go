@@ -225,8 +225,8 @@ func (s *site) findMember(h *host) string {
 	return regexp.MustCompile(regexp.QuoteMeta(h.Address) + `:\d+`).FindString(text)
 }
 
-// upgrade restarts each machine with the current binary, a root key and new disks.
-func (s *site) upgrade() {
+// upgrade restarts each machine with the current binary, a root key and new disks. All users meet each mix of releases.
+func (s *site) upgrade(u *users) {
 	for _, h := range s.hosts {
 		h.restart(func() {
 			h.SetBinary(ashlar)
@@ -234,6 +234,7 @@ func (s *site) upgrade() {
 			h.disks = append(h.disks, encryptedDisks...)
 		})
 		s.awaitVoters()
+		u.awaitProgress()
 	}
 }
 

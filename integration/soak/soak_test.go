@@ -27,6 +27,8 @@ const (
 	shortestJudged = time.Hour
 	// outagePercent of an hour is longer than the five minutes that the alerts wait.
 	outagePercent = 11
+	// lastFaultPercent leaves four fifths of the third quarter without faults, which is enough for its medians.
+	lastFaultPercent = 55
 )
 
 func TestMain(m *testing.M) {
@@ -43,8 +45,9 @@ func TestMain(m *testing.M) {
 type period struct {
 	Name       string
 	Begin, End time.Time
-	// alerts must fire in it.
-	alerts []string
+	// isOutage allows warnings to fire in it, and those in alerts must.
+	isOutage bool
+	alerts   []string
 }
 
 type soak struct {
@@ -58,6 +61,11 @@ func TestSoak(t *testing.T) {
 	if *length == 0 {
 		t.Skip("run it with `make soak`")
 	}
+	t.Cleanup(func() {
+		if t.Skipped() {
+			t.Error("a soak that was asked for must not be skipped")
+		}
+	})
 	if err := machines.MissingDrives(); err != nil {
 		t.Fatal(err)
 	}
@@ -78,25 +86,28 @@ func TestSoak(t *testing.T) {
 		watcher.writePage(s, users.summarize())
 	}()
 
-	s.runAt(2, period{Name: "upgrade"}, s.upgrade)
+	s.runAt(1, period{Name: "upgrade"}, func() { s.upgrade(users) })
 	s.runAt(4, period{Name: "finalize and encrypt"}, func() {
 		s.finalize()
 		s.encrypt()
 		s.startReplicator()
 	})
-	s.runAt(8, period{Name: "a disk is lost", alerts: []string{"AshlarBlockserverDown"}}, func() {
+	s.runAt(8, period{Name: "a disk is lost", isOutage: true, alerts: []string{"AshlarBlockserverDown"}}, func() {
 		s.loseDisk(s.hosts[1])
 		s.runLoadFor(share(outagePercent))
 		s.replaceDisk(s.hosts[1])
 	})
-	s.runAt(21, period{Name: "the leader's machine is down", alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
+	s.runAt(21, period{Name: "the leader's machine is down", isOutage: true, alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
 		s.makeLeader(s.hosts[2])
 		s.hosts[2].Kill()
 		s.runLoadFor(share(outagePercent))
 		s.hosts[2].start()
 	})
 	for i, f := range s.listPartialFaults() {
-		s.runAt(34+i*(faultPercent+1), period{Name: f.name}, func() { s.runPartialFault(f, users, watcher) })
+		s.runAt(34+i*(faultPercent+1), period{Name: f.name, isOutage: true}, func() { s.runPartialFault(f, users, watcher) })
+	}
+	if *length >= shortestJudged && time.Since(s.begin) > share(lastFaultPercent) {
+		s.Error("the faults have lasted far into the third quarter, where they could hide a leak")
 	}
 	// The first machine and the second site keep running, because a restart would hide a leak. The last two
 	// quarters are compared, so the same happens in both.
