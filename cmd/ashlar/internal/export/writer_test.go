@@ -324,6 +324,26 @@ func TestRefusals(t *testing.T) {
 	w.expectRefusal("not mounted")
 }
 
+func TestUnmountedTargetWithoutACompleteRun(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.put("plain/a", "1")
+	for _, w.cfg.Buckets = range [][]string{nil, {"plain"}} {
+		w.dir = t.TempDir()
+		f := refusing("plain/a", target.ErrFileTooLarge)
+		var afterAKill error
+		f.afterSnapshot = func() { afterAKill = lastrun.CheckNew(w.Context(), w.c, f.Target) }
+		w.expectProblems(f, 1)
+		w.equal("the target is known before the run ends", true, errors.Is(afterAKill, target.ErrUnmounted))
+
+		check(os.RemoveAll(w.dir))
+		check(os.Mkdir(w.dir, 0o700))
+		w.expectRefusal("not mounted")
+		must(lastrun.Forget(w.Context(), w.c, w.dir))
+		w.export()
+	}
+}
+
 func TestEncryptedCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *embedded.Config) { c.DisksAreEncrypted = true })

@@ -5,6 +5,7 @@
 package lastrun
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -121,12 +122,28 @@ func store(ctx context.Context, c *client.Client, e *pb.LastExport) error {
 	return nil
 }
 
-// CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster has completed one there.
+// Begin records the first run to a target, so that CheckNew knows the target even if no run completes.
+func Begin(ctx context.Context, c *client.Client, t target.Target, chosen []string, started time.Time) error {
+	e, _, err := load(ctx, c, t.Name(), chosen)
+	if err != nil || lastStart(e) != 0 {
+		return err
+	}
+	e.EarlierStartsUnixMs = []int64{started.UnixMilli()}
+	e.CompletedUnixMs = cmp.Or(e.CompletedUnixMs, e.RecordedUnixMs)
+	return store(ctx, c, e)
+}
+
+// lastStart returns the start of the last complete run, or else that of the first run, or 0.
+func lastStart(e *pb.LastExport) int64 {
+	return cmp.Or(e.GetStartedUnixMs(), cmp.Or(e.GetEarlierStartsUnixMs()...))
+}
+
+// CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster has exported there.
 func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 	e, partial, err := load(ctx, c, t.Name(), nil)
-	started := e.GetStartedUnixMs()
+	started := lastStart(e)
 	for _, p := range partial {
-		started = max(started, p.GetStartedUnixMs())
+		started = max(started, lastStart(p))
 	}
 	if err != nil || started == 0 {
 		return err
@@ -136,7 +153,7 @@ func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 		cause = "find out who has deleted it"
 	}
 	return &protocol.Error{Kind: protocol.Disk, Err: target.ErrUnmounted, Detail: fmt.Sprintf(
-		"%s has no export, although this cluster completed one there on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
+		"%s has no export, although this cluster exported there on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
 		t.Name(), time.UnixMilli(started).Format(time.DateOnly), cause, text.QuoteIfNeeded(t.Name()))}
 }
 
