@@ -75,7 +75,7 @@ func (b *bucketRun) placePlainFile(ctx context.Context, f ownedFile) (to string,
 		return "", nil
 	}
 	intact := f.Size == r.Size
-	if intact && (c.Suspect || f.Unavailable || b.mayBeEdited(f, c)) {
+	if intact && (c.Suspect || f.Unavailable || b.mayBeEdited(f, c) || b.needsVerification(r.Path)) {
 		sum, err := b.hashFile(ctx, r.Path)
 		if err != nil {
 			return "", err
@@ -104,6 +104,16 @@ func (b *bucketRun) mayBeEdited(f ownedFile, c content) bool {
 		return !f.Journaled && f.Modified.After(b.previous.Time)
 	}
 	return !f.Journaled && f.Modified.Sub(c.Modified) > dateResolution
+}
+
+// needsVerification reports whether the run must verify all files, and verifyShare cannot know this one, because an
+// interrupted run has written it.
+func (b *bucketRun) needsVerification(file string) bool {
+	if b.verifyPercent() < 100 {
+		return false
+	}
+	f, isOwned := b.findOwned(file)
+	return isOwned && f.Journaled
 }
 
 // checksumAtFile returns the checksum of e if e.File is known to hold its content, and otherwise "".
@@ -148,7 +158,7 @@ func (b *bucketRun) planTransfers(ctx context.Context) error {
 		if e.Path != "" {
 			f, _ := b.unverified.get(key)
 			t.Exists = f.Record.Path == e.Path && f.Size == e.Size
-		} else if sum := b.checksumAtFile(e); sum != "" {
+		} else if sum := b.checksumAtFile(e); sum != "" && !b.needsVerification(e.File) {
 			b.outcomes.put(e.contentKey(), outcome{Stored: Stored{SHA256: sum}})
 			return ctx.Err()
 		} else {

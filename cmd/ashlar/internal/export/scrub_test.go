@@ -1,6 +1,7 @@
 package export
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -39,6 +40,30 @@ func (w *world) unreadable() (files []string) {
 		}
 	}
 	return slices.Compact(files)
+}
+
+func TestFullVerificationReadsTheFilesOfAnInterruptedRun(t *testing.T) {
+	t.Parallel()
+	inBothScopes(t, func(w *world) {
+		w.export()
+		w.put("versioned/a", "noncurrent")
+		w.put("versioned/a", "current")
+		interrupted := &faulty{}
+		interrupted.refuse = func(name string) error {
+			if len(interrupted.sent) > 0 && strings.HasPrefix(name, runsFolder) {
+				return errInjected
+			}
+			return nil
+		}
+		_, err := w.call(Write, interrupted)
+		w.equal("the run is interrupted", true, errors.Is(err, errInjected))
+		w.equal("sent files", 2, len(interrupted.sent))
+		for _, file := range interrupted.sent {
+			w.rot(file)
+		}
+		w.cfg.VerifyPercent = new(100.0)
+		w.equal("files that are sent again", 2, len(w.export()))
+	})
 }
 
 func TestDamageToEachFile(t *testing.T) {
