@@ -18,7 +18,10 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-const manifestFile, manifestCopy = ".ashlar/manifest.json", ".ashlar/copy/manifest.json"
+const (
+	manifestFile, manifestCopy = ".ashlar/manifest.json", ".ashlar/copy/manifest.json"
+	reserveFile                = ".ashlar-work/reserve"
+)
 
 var manifestDates = regexp.MustCompile(`"finished":"[^"]+"|"elapsed_ms":-?\d+`)
 
@@ -89,6 +92,10 @@ func (y *year) rotFiles() {
 		first := firstCopyOf(file)
 		// After a failed run the manifest's copy may be one commit behind, and the model does not know that commit.
 		if y.damagedFiles[first] || y.hasFailed && strings.HasPrefix(file, manifestFile) {
+			continue
+		}
+		// A full target without its reserve can be pruned only if both copies of a run's file are intact.
+		if file == reserveFile {
 			continue
 		}
 		kind := "plain"

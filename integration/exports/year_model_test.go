@@ -22,6 +22,7 @@ type listedRun struct {
 	Number, Problems int
 	Buckets, Earlier []string
 	Unfinished       bool
+	Expired, Keys    bool
 }
 
 // namedProblem is a line of `ashlar import` or `ashlar export verify`.
@@ -126,6 +127,8 @@ func (y *year) compareRuns(keep int) (added listedRun) {
 	out := y.ashlar(y.source, "export runs "+y.target)
 	y.requireCode(out, 0)
 	listed := decodeAll[struct{ Runs []listedRun }](y, out)[0].Runs
+	// The last keys outlast their run while the oldest run has problems.
+	listed = slices.DeleteFunc(listed, func(run listedRun) bool { return run.Expired && run.Keys && len(run.Buckets) == 0 })
 	if n := len(listed); n > 0 && listed[n-1].Number > y.lastRun().number {
 		added = listed[n-1]
 		y.addRun(added)
