@@ -2165,7 +2165,7 @@ type LastExport struct {
 	Encrypted           bool    `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	// Why the latest run has failed or is incomplete; empty after a complete one.
 	Failure string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
-	// What recorded_unix_ms was before the first failure was recorded; 0 after a complete run.
+	// What recorded_unix_ms was before an incomplete run changed the record; 0 after a complete run.
 	CompletedUnixMs int64 `protobuf:"varint,12,opt,name=completed_unix_ms,json=completedUnixMs,proto3" json:"completed_unix_ms,omitempty"`
 	// The damaged or missing files that recent runs have found in the target, and when the last was found.
 	DamagedFiles  uint64          `protobuf:"varint,13,opt,name=damaged_files,json=damagedFiles,proto3" json:"damaged_files,omitempty"`

@@ -138,7 +138,7 @@ func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
 	}
 	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
 	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && !refusesWrites(err) {
-		w.warnf("", "later runs may not notice if this target is not mounted: %v", err)
+		return err
 	}
 	if err := w.exportBuckets(w.exemptFromPolicies(ctx, status), status, live); err != nil {
 		return err

@@ -40,6 +40,9 @@ func saveFailure(ctx context.Context, c *client.Client, name string, r Run) erro
 	}
 	e.Failure = strings.ToValidUTF8(e.Failure, "?")
 	e.CompletedUnixMs = cmp.Or(e.CompletedUnixMs, e.RecordedUnixMs)
+	if !r.Started.IsZero() && lastStart(e) == 0 { // The cluster has refused Begin.
+		e.EarlierStartsUnixMs = []int64{r.Started.UnixMilli()}
+	}
 	updateIncidents(e, r, time.Now())
 	return store(ctx, c, e)
 }
