@@ -217,6 +217,13 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.
 func testIgnoresLaterFields(t *testing.T, level uint32, samples []*record.Command) {
 	released := readReleasedFields(t, level)
+	plain := newMachine(t)
+	var results []proto.Message
+	var digests [][]byte
+	for _, c := range samples {
+		results = append(results, plain.applyOne(c))
+		digests = append(digests, digestOf(t, plain.table))
+	}
 	// unknown adds each number that the release lacks, with extra added to its tag.
 	unknown := func(kind protowire.Type, extra uint64, value string) func(protoreflect.Message) {
 		return func(m protoreflect.Message) {
@@ -249,15 +256,14 @@ func testIgnoresLaterFields(t *testing.T, level uint32, samples []*record.Comman
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plain, m := newMachine(t), newMachine(t)
-			for _, c := range samples {
-				want := plain.applyOne(c)
+			m := newMachine(t)
+			for i, c := range samples {
 				c = proto.CloneOf(c)
 				released.visit(c.ProtoReflect(), add)
-				if got := m.applyOne(c); !proto.Equal(got, want) {
-					t.Fatalf("%s answered %v, not %v", state.CommandName(c), got, want)
+				if got := m.applyOne(c); !proto.Equal(got, results[i]) {
+					t.Fatalf("%s answered %v, not %v", state.CommandName(c), got, results[i])
 				}
-				if !bytes.Equal(digestOf(t, m.table), digestOf(t, plain.table)) {
+				if !bytes.Equal(digestOf(t, m.table), digests[i]) {
 					t.Fatalf("%s has changed other rows", state.CommandName(c))
 				}
 			}

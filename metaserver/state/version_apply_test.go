@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	model "github.com/ashlar/ashlar/integration/versionmodel"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -145,7 +146,7 @@ func (s modelStore) deleteAndPutBack(h *model.History) {
 }
 
 func TestVersionsAgainstModel(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range tier.Pick[uint64](4, 12, 12) {
 		s := newModelStore(t)
 		h := model.NewHistory(s, rand.New(rand.NewPCG(seed, 30)))
 		hasTrash := seed%2 == 1
