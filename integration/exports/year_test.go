@@ -140,6 +140,7 @@ func (y *year) passNights(nights int) {
 		y.restoreExpiring(keepDays)
 		if hasArchive && night == nights/4 {
 			y.createArchive()
+			y.export(nightlyFlags) // Otherwise a total loss could take the archive with it.
 		}
 		y.changeBuckets(y.rand.IntN(4))
 		for _, e := range events {
