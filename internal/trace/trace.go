@@ -95,8 +95,19 @@ func (t *Trace) valueOr(parent context.Context, key any) any {
 // ID returns the id of the operation: 16 hexadecimal digits, as in S3.
 func (t *Trace) ID() string { return string(t.id[:]) }
 
-// Touch remembers that the operation uses the server at addr, and returns the number of this request.
-func (t *Trace) Touch(addr string, via Reporter) uint64 {
+// Touch remembers that the operation of ctx uses the server at addr by a call that gets no id from NextRequest: one in a
+// batch, or within this process. It reports whether ctx has a Trace and via is a Reporter.
+func Touch(ctx context.Context, addr string, via any) bool {
+	t := Of(ctx)
+	reporter, reports := via.(Reporter)
+	if t == nil || !reports {
+		return false
+	}
+	t.touch(addr, reporter)
+	return true
+}
+
+func (t *Trace) touch(addr string, via Reporter) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.servers) < maxServers && !slices.ContainsFunc(t.servers, func(s server) bool { return s.addr == addr }) {
@@ -106,10 +117,10 @@ func (t *Trace) Touch(addr string, via Reporter) uint64 {
 	return t.requests
 }
 
-// NextRequest is Touch, and returns the id of the request.
+// NextRequest remembers that the operation uses the server at addr, and returns the id of the request.
 func (t *Trace) NextRequest(addr string, via Reporter) []byte {
 	id := append(make([]byte, 0, 2*len(t.id)), t.id[:]...)
-	return strconv.AppendUint(append(id, separator), t.Touch(addr, via), 10)
+	return strconv.AppendUint(append(id, separator), t.touch(addr, via), 10)
 }
 
 // IsPart reports whether id comes from NextRequest. If so, the client reports any failure that reaches its user.

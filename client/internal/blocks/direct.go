@@ -21,6 +21,7 @@ func (f *Fleet) tryShortcut(ctx context.Context, address string, take shortcut) 
 	if node == nil || take == nil || ctx.Err() != nil {
 		return false, nil
 	}
+	trace.Touch(ctx, address, f.cfg.Doer)
 	return take(ctx, node)
 }
 

@@ -2,11 +2,14 @@ package blocks
 
 import (
 	"bytes"
+	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -41,13 +44,14 @@ func (n *nearNode) Get(_ direct.Caller, _ protocol.Hash, dst []byte) ([]byte, er
 // nearBed has one node with one block, which the fleet can reach in both ways.
 type nearBed struct {
 	*world
+	ctx     context.Context
 	near    *nearNode
 	plain   []byte
 	encoded *EncodedBlock
 }
 
 func newNearBed(t *testing.T) *nearBed {
-	b := &nearBed{world: newWorld(t, 1), plain: bytes.Repeat([]byte("block"), 1000)}
+	b := &nearBed{world: newWorld(t, 1), ctx: t.Context(), plain: bytes.Repeat([]byte("block"), 1000)}
 	b.encoded, _ = b.newEncodedBlock(b.plain)
 	b.near = &nearNode{id: 1, frames: b.encoded.Body}
 	b.nodes[0].setGet(respondWith(b.plain, false))
@@ -57,15 +61,15 @@ func newNearBed(t *testing.T) *nearBed {
 }
 
 func (b *nearBed) put() error {
-	l, err := b.fleet.currentLayout(b.t.Context(), false)
+	l, err := b.fleet.currentLayout(b.ctx, false)
 	if err == nil {
-		_, err = b.fleet.putBlock(b.t.Context(), l, 1, b.encoded, putRequest{version: testVersion})
+		_, err = b.fleet.putBlock(b.ctx, l, 1, b.encoded, putRequest{version: testVersion})
 	}
 	return err
 }
 
 func (b *nearBed) get() error {
-	got, err := b.fleet.Fetch(b.t.Context(), b.refTo(b.plain))
+	got, err := b.fleet.Fetch(b.ctx, b.refTo(b.plain))
 	if err == nil && !bytes.Equal(got, b.plain) {
 		b.t.Error("a get has returned other bytes")
 	}
@@ -83,6 +87,35 @@ func TestDirectOrHTTP(t *testing.T) {
 			}
 			if got := b.nodes[0].countRequests(); got != requests || b.near.calls.Load() != 2 || b.encoded.IsLent() {
 				t.Errorf("after %v: %d requests, %d direct calls, lent %v", failure, got, b.near.calls.Load(), b.encoded.IsLent())
+			}
+		})
+	}
+}
+
+// reportingDoer records the failure reports of a trace.
+type reportingDoer struct {
+	Doer
+	reported []string
+}
+
+func (d *reportingDoer) ReportFailure(_ context.Context, addr, _, _ string) {
+	d.reported = append(d.reported, addr)
+}
+
+// TestDirectIsTraced: a node in this process learns that an operation has failed, although no request went over HTTP.
+func TestDirectIsTraced(t *testing.T) {
+	for name, call := range map[string]func(*nearBed) error{"put": (*nearBed).put, "get": (*nearBed).get} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newNearBed(t)
+			doer, operation := &reportingDoer{Doer: b.fleet.cfg.Doer}, new(trace.Trace)
+			operation.Start(t.Context())
+			b.ctx, b.fleet.cfg.Doer = operation, doer
+			if err := call(b); err != nil || b.nodes[0].countRequests() != 0 {
+				t.Fatalf("%s: %d requests, %v", name, b.nodes[0].countRequests(), err)
+			}
+			operation.Report("BadDigest")
+			if !slices.Equal(doer.reported, []string{b.nodes[0].addr}) {
+				t.Errorf("%s: the failure is reported to %v", name, doer.reported)
 			}
 		})
 	}

@@ -99,7 +99,7 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 	if b.calls.Add(1) == 1 || !mayBatch(to.path, req) {
 		return to.callAlone(ctx, b.next, req, ans)
 	}
-	mine := &batched{req: req, done: make(chan struct{}), traced: b.touch(ctx, to.addr)}
+	mine := &batched{req: req, done: make(chan struct{}), traced: trace.Touch(ctx, to.addr, b.next)}
 	switch b.addToBatch(to, mine) {
 	case sendAlone:
 		return to.callAlone(ctx, b.next, req, ans)
@@ -117,18 +117,6 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 		return protocol.Errorf(protocol.UnknownOutcome, "the response cannot be decoded: %w", err)
 	}
 	return nil
-}
-
-// touch records in the trace of ctx that it uses the server at addr, because a batch has its own request id. It reports
-// whether ctx has a trace.
-func (b *batcher) touch(ctx context.Context, addr string) bool {
-	t := trace.Of(ctx)
-	via, reports := b.next.(trace.Reporter)
-	if t == nil || !reports {
-		return false
-	}
-	t.Touch(addr, via)
-	return true
 }
 
 // decodeOwn decodes data into ans and takes ownership of data. The inline content of a small object is moved to the
