@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -63,6 +64,29 @@ func TestFullVerificationReadsTheFilesOfAnInterruptedRun(t *testing.T) {
 		}
 		w.cfg.VerifyPercent = new(100.0)
 		w.equal("files that are sent again", 2, len(w.export()))
+	})
+}
+
+func TestFullVerificationReadsTheFileOfARefusedName(t *testing.T) {
+	t.Parallel()
+	inBothScopes(t, func(w *world) {
+		w.export()
+		w.put("plain/a", "refused")
+		interrupted := &faulty{}
+		interrupted.refuse = func(name string) error {
+			if name == "plain/a" {
+				return target.ErrBadName
+			} else if len(interrupted.sent) > 0 && strings.HasPrefix(name, runsFolder) {
+				return errInjected
+			}
+			return nil
+		}
+		_, err := w.call(Write, interrupted)
+		w.equal("the run is interrupted", true, errors.Is(err, errInjected))
+		w.equal("sent files", 1, len(interrupted.sent))
+		w.rot(interrupted.sent[0])
+		w.cfg.VerifyPercent = new(100.0)
+		w.equal("files that are sent again", interrupted.sent, w.exportTo(refusing("plain/a", target.ErrBadName)))
 	})
 }
 
