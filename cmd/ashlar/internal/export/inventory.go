@@ -127,14 +127,41 @@ func (b *bucketRun) findContents(ctx context.Context) error {
 		if err := b.findVersionFile(ctx, r.File); err != nil || !c.Suspect || !b.hasVersionFile(r.File, r.Size) {
 			return err
 		}
-		sum, err := b.hashFile(ctx, r.File)
-		if sum == "" {
-			b.versionFiles.put(r.File, unreadableSize)
-		} else if sum != r.SHA256 {
-			b.versionFiles.put(r.File, damagedSize)
+		return b.verifyVersionFile(ctx, r.File, r.SHA256)
+	})
+}
+
+// verifyJournaledFiles compares an interrupted run's version files with its journal. The cluster may have lost their
+// content since. placePlainFile does the same for plain files.
+func (b *bucketRun) verifyJournaledFiles(ctx context.Context) error {
+	if b.journal.last == 0 {
+		return nil
+	}
+	return inParallel(ctx, b.Parallel, func(submit func(record) error) error {
+		return b.owned.scan(func(f ownedFile) error {
+			if r := f.Record; r.SHA256 != "" && b.needsVerification(r.Path) && b.hasVersionFile(r.Path, r.Size) {
+				return submit(r)
+			}
+			return nil
+		})
+	}, func(ctx context.Context, r record) error {
+		err := b.verifyVersionFile(ctx, r.Path, r.SHA256)
+		if err == nil && !b.hasVersionFile(r.Path, r.Size) && !b.contents.has(r.contentKey()) { // planTransfers reports the others.
+			b.countDamage()
+			b.warnf(b.name, "the file %q of an interrupted run is damaged in the target, and is not used", r.Path)
 		}
 		return err
 	})
+}
+
+func (b *bucketRun) verifyVersionFile(ctx context.Context, file, want string) error {
+	sum, err := b.hashFile(ctx, file)
+	if sum == "" {
+		b.versionFiles.put(file, unreadableSize)
+	} else if sum != want {
+		b.versionFiles.put(file, damagedSize)
+	}
+	return err
 }
 
 func (b *bucketRun) findExpiredFiles(ctx context.Context) error {

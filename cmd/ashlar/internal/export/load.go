@@ -122,7 +122,7 @@ func (w *writer) exportBucket(ctx context.Context, name string, from *source) (B
 	// The source comes as early as it can, so that little changes between the snapshot and the reading of tags and locks.
 	for _, step := range []func(context.Context) error{
 		b.loadJournal, b.chooseNames, b.loadCatalog, b.loadSource, b.checkConsistency, b.displaceUnlisted,
-		b.loadListings, b.findOwnedFiles, b.findContents, b.findExpiredFiles, b.probeNewPaths,
+		b.loadListings, b.findOwnedFiles, b.findContents, b.verifyJournaledFiles, b.findExpiredFiles, b.probeNewPaths,
 		b.retirePlainFiles, b.planTransfers, b.searchLaterBuckets, b.prepareTransfers, b.runTransfers, b.releaseHeldFiles, b.writeCatalog,
 	} {
 		err := step(ctx)

@@ -128,14 +128,6 @@ func (b *bucketRun) checksumAtFile(e Entry) string {
 	return c.Record.SHA256
 }
 
-// trustedChecksumAtFile is checksumAtFile for a caller that will not read the file.
-func (b *bucketRun) trustedChecksumAtFile(e Entry) string {
-	if b.needsVerification(e.File) {
-		return ""
-	}
-	return b.checksumAtFile(e)
-}
-
 func (b *bucketRun) planTransfers(ctx context.Context) error {
 	var failed error
 	if !b.full {
@@ -166,7 +158,7 @@ func (b *bucketRun) planTransfers(ctx context.Context) error {
 		if e.Path != "" {
 			f, _ := b.unverified.get(key)
 			t.Exists = f.Record.Path == e.Path && f.Size == e.Size
-		} else if sum := b.trustedChecksumAtFile(e); sum != "" {
+		} else if sum := b.checksumAtFile(e); sum != "" {
 			b.outcomes.put(e.contentKey(), outcome{Stored: Stored{SHA256: sum}})
 			return ctx.Err()
 		} else {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -43,50 +44,53 @@ func (w *world) unreadable() (files []string) {
 	return slices.Compact(files)
 }
 
+// interruptRun fails a run before its commit, and returns the content files that it has sent.
+func (w *world) interruptRun(refusedName string) []string {
+	f := &faulty{}
+	f.refuse = func(name string) error {
+		if name == refusedName {
+			return target.ErrBadName
+		} else if len(f.sent) > 0 && strings.HasPrefix(name, runsFolder) {
+			return errInjected
+		}
+		return nil
+	}
+	_, err := w.call(Write, f)
+	w.equal("the run is interrupted", true, errors.Is(err, errInjected))
+	return f.sent
+}
+
 func TestFullVerificationReadsTheFilesOfAnInterruptedRun(t *testing.T) {
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.export()
 		w.put("versioned/a", "noncurrent")
 		w.put("versioned/a", "current")
-		interrupted := &faulty{}
-		interrupted.refuse = func(name string) error {
-			if len(interrupted.sent) > 0 && strings.HasPrefix(name, runsFolder) {
-				return errInjected
-			}
-			return nil
-		}
-		_, err := w.call(Write, interrupted)
-		w.equal("the run is interrupted", true, errors.Is(err, errInjected))
-		w.equal("sent files", 2, len(interrupted.sent))
-		for _, file := range interrupted.sent {
+		w.put("versioned/refused", "refused")
+		sent := w.interruptRun("versioned/refused")
+		w.equal("sent files", 3, len(sent))
+		for _, file := range sent {
 			w.rot(file)
 		}
 		w.cfg.VerifyPercent = new(100.0)
-		w.equal("files that are sent again", 2, len(w.export()))
+		w.equal("files that are sent again", 3, len(w.exportTo(refusing("versioned/refused", target.ErrBadName))))
+		w.expectNotice("of an interrupted run is damaged")
 	})
 }
 
-func TestFullVerificationReadsTheFileOfARefusedName(t *testing.T) {
+func TestFullVerificationKeepsAnInterruptedRunsCopyOfLostContent(t *testing.T) {
 	t.Parallel()
 	inBothScopes(t, func(w *world) {
 		w.export()
-		w.put("plain/a", "refused")
-		interrupted := &faulty{}
-		interrupted.refuse = func(name string) error {
-			if name == "plain/a" {
-				return target.ErrBadName
-			} else if len(interrupted.sent) > 0 && strings.HasPrefix(name, runsFolder) {
-				return errInjected
-			}
-			return nil
-		}
-		_, err := w.call(Write, interrupted)
-		w.equal("the run is interrupted", true, errors.Is(err, errInjected))
-		w.equal("sent files", 1, len(interrupted.sent))
-		w.rot(interrupted.sent[0])
+		lost := w.put("versioned/a", strings.Repeat("noncurrent", 1000))
+		w.put("versioned/a", "current")
+		before := w.live()
+		w.interruptRun("")
+		w.loseBlock(lost)
+		w.cfg.Client = w.cluster.Open(client.Config{}) // without cached blocks
 		w.cfg.VerifyPercent = new(100.0)
-		w.equal("files that are sent again", interrupted.sent, w.exportTo(refusing("plain/a", target.ErrBadName)))
+		w.states[w.expectProblems(&faulty{}, 0).Run] = before
+		w.checkRuns()
 	})
 }
 

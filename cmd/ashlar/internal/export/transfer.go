@@ -53,7 +53,7 @@ func (b *bucketRun) runTransfer(ctx context.Context, t transfer) (err error) {
 	defer b.count(func(p *Progress) { p.Pending-- })
 	if e.SHA256, err = b.send(ctx, e, t.Exists); errors.Is(err, target.ErrBadName) && e.Path != "" {
 		b.warnf(b.name, "%s is kept as %s: %v", e.describe(), e.File, err)
-		if e.Path, e.SHA256, err = "", b.trustedChecksumAtFile(e), nil; e.SHA256 == "" {
+		if e.Path, e.SHA256, err = "", b.checksumAtFile(e), nil; e.SHA256 == "" {
 			e.SHA256, err = b.send(ctx, e, b.hasVersionFile(e.File, e.Size))
 		}
 	}
