@@ -137,7 +137,8 @@ func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
 		w.problemf("", "%s", protocol.AsError(refusal).Detail)
 	}
 	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
-	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && !refusesWrites(err) {
+	// An existing export gets its backup without a record. recordOutcome tries again, and reports the failure.
+	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && isNew && !refusesWrites(err) {
 		return err
 	}
 	if err := w.exportBuckets(w.exemptFromPolicies(ctx, status), status, live); err != nil {
