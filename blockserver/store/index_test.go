@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/internal/blockzstd"
@@ -117,6 +118,7 @@ func TestFlippedBitInAnIndexedFile(t *testing.T) {
 		disk := crashfs.New(crashfs.Config{})
 		s := openWith(t, keys, disk)
 		s.SetFeatureLevel(5)
+		offset := chance.New(t).IntN(3)
 		for _, plain := range [][]byte{storetest.Text(1, 140_000), storetest.Random(2, 140_000)} {
 			put, names := sdkPut(plain, 1), s.Disk(0).Key.Names()
 			folder := names.Folder(binary.BigEndian.Uint16(put.Hash[:]))
@@ -125,7 +127,7 @@ func TestFlippedBitInAnIndexedFile(t *testing.T) {
 				if isEmptySlot := at >= 32 && at < 48; isEmptySlot || at > 600 && at%4001 != 0 && at < size-20 {
 					continue
 				}
-				if !isThorough() && at%3 != 0 {
+				if !isThorough() && at > 0 && at%3 != offset {
 					continue
 				}
 				_, err := s.Put(t.Context(), put)

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -256,7 +257,8 @@ func TestCrashWhileAddingADisk(t *testing.T) {
 	if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }, w.close); err != nil {
 		t.Fatal(err)
 	}
-	for at, done := 0, false; !done; at += tier.Sample(5, 1, 1) {
+	step := tier.Sample(5, 1, 1)
+	for at, done := chance.New(t).IntN(step), false; !done; at += step {
 		if at > 20 && at < 500 {
 			at += 97 // skip most of the many directories
 		}
