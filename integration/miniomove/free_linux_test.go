@@ -115,6 +115,24 @@ func TestResumedFreeNamesLastCopies(t *testing.T) {
 	w.inMinIO("GET /files/never-copied")
 }
 
+func TestResumedFreeKeepsWhatItCannotCheck(t *testing.T) {
+	w := newSmallWorld(t, 1, "a", "rotten")
+	w.startOnVolume()
+	w.killFreeAt(filepath.Join(w.minio.Folders[0], "_ashlar", "minio-freed"))
+	w.expectStatus(http.StatusNoContent, "DELETE /files/rotten")
+	meta := w.find("files/rotten/xl.meta")[0]
+	before, err := os.Stat(meta)
+	must(t, err)
+	must(t, os.WriteFile(meta, make([]byte, before.Size()), 0o600))
+	must(t, os.Chtimes(meta, before.ModTime(), before.ModTime()))
+	for _, line := range [][]string{w.freeLine(), w.freeLine("--yes")} {
+		w.expect(exitPartial, "stays: files/rotten", line...)
+	}
+	if left := w.find("files/*/*/part.1"); len(left) != 1 || !strings.Contains(left[0], "rotten") {
+		t.Errorf("only the content of the unreadable object must stay, not %s", left)
+	}
+}
+
 func TestImportAfterFreeDeletesNothing(t *testing.T) {
 	w := newSmallWorld(t, 1, "freed", "deleted")
 	w.startOnVolume()

@@ -93,7 +93,11 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	case err != nil:
 		return out, err
 	case begun != nil && begun.LastStart == now.LastStart:
-		if err := f.verifyRemaining(ctx, store, begun); err != nil {
+		err := f.verifyRemaining(ctx, store, begun)
+		if errors.Is(err, errUnknownVersions) { // A new plan keeps that object.
+			err = f.plan(ctx, store, now, rec)
+		}
+		if err != nil {
 			return out, err
 		}
 	default:

@@ -3,13 +3,17 @@ package movein
 import (
 	"context"
 	"errors"
-	"path/filepath"
+	"io/fs"
+	"os"
 
 	"github.com/ashlar/ashlar/internal/miniofolder"
 )
 
 // maxPendingLastCopies is the number of objects that are looked up in one pass over a plan.
 const maxPendingLastCopies = 100_000
+
+// errUnknownVersions means that a stored plan would delete an object whose copies can no longer be checked.
+var errUnknownVersions = errors.New("the metadata of a verified object has become unreadable")
 
 // verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. It stays in force,
 // because only it knows the files of a half-deleted object.
@@ -48,6 +52,8 @@ func (v *verifier) countWithoutCopy(ctx context.Context, o miniofolder.Object) (
 type lastCopy struct {
 	item     string
 	versions int64
+	// isUnknown means that the object's metadata is unreadable, so any version may be one.
+	isUnknown bool
 }
 
 // resumedPlan finds out which of the originals without a copy an earlier run's plan will delete.
@@ -71,15 +77,32 @@ func (p *resumedPlan) addLastCopy(ctx context.Context, c lastCopy, files []strin
 
 func (p *resumedPlan) reportLastCopies(ctx context.Context) error {
 	defer clear(p.pending)
+	var planned []lastCopy
+	// An object's entries end with its metadata file on each drive. If the first of those is gone, so is its content.
+	var first planEntry
 	err := readPlan(ctx, p.Source.Folders, p.id, func(e planEntry) error {
-		if c, ok := p.pending[filepath.Join(p.Source.Folders[e.Drive], e.Path)]; ok {
-			p.Supersede(c.item)
-			p.reported += c.versions
+		if e.Path != first.Path {
+			first = e
+		}
+		c, isPending := p.pending[e.locate(p.Source.Folders)]
+		if isPending && !c.isUnknown {
+			planned = append(planned, c)
+		} else if isPending && !isGone(first.locate(p.Source.Folders)) {
+			return errUnknownVersions
 		}
 		return nil
 	})
-	if errors.Is(err, errPlanOutdated) { // The deletion stops at the same entry, and drops the plan.
-		return nil
+	if err != nil && !errors.Is(err, errPlanOutdated) { // The deletion stops at the same entry, and drops the plan.
+		return err
 	}
-	return err
+	for _, c := range planned {
+		p.Supersede(c.item)
+		p.reported += c.versions
+	}
+	return nil
+}
+
+func isGone(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }

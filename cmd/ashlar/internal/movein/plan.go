@@ -157,8 +157,10 @@ func readPlan(ctx context.Context, drives []string, id string, visit func(planEn
 	return ctx.Err()
 }
 
+func (e planEntry) locate(drives []string) string { return filepath.Join(drives[e.Drive], e.Path) }
+
 func (e planEntry) remove(drives []string) error {
-	path := filepath.Join(drives[e.Drive], e.Path)
+	path := e.locate(drives)
 	switch now, err := describeFile(drives, path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -181,7 +183,7 @@ func (e planEntry) remove(drives []string) error {
 	return nil
 }
 
-func removeEmptyFolder(path string) (isGone bool) {
+func removeEmptyFolder(path string) (isRemoved bool) {
 	info, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() && os.Remove(path) == nil
 }

@@ -99,8 +99,8 @@ func (v *verifier) planObject(ctx context.Context, bucket string, o miniofolder.
 		return ctx.Err()
 	case errors.Is(err, errBadCopy):
 		return refuseFree("%s: %v; run `ashlar doctor`, and keep MinIO's files, which have the original", text.SafeName(item), err)
-	case v.resumed != nil && superseded > 0:
-		return v.resumed.addLastCopy(ctx, lastCopy{item, superseded}, o.Files())
+	case v.resumed != nil && (superseded > 0 || o.Err != nil):
+		return v.resumed.addLastCopy(ctx, lastCopy{item, superseded, o.Err != nil}, o.Files())
 	case err != nil:
 		v.counts.Kept++
 		v.Keep(item, err.Error())
