@@ -142,6 +142,9 @@ func (y *year) loseCluster() {
 	y.source = y.startSite(y.T)
 	y.requireCode(y.tryExport(nightlyFlags), exitRefused)
 	y.live = y.restore(y.source, y.lastRun(), "")
+	if d, isDisk := y.medium.(*disk); isDisk {
+		d.exportDuringOutage()
+	}
 	y.requireCode(y.tryExport(nightlyFlags), exitRefused)
 	y.uncountedDays += y.day - y.lastRun().day
 	y.export("--accept-rollback")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
@@ -57,6 +58,15 @@ func (w *writer) checkSource(ctx context.Context) error {
 		m.Runs[i].ElapsedMs += int64(status.GetElapsedMs()) - last.ElapsedMs
 	}
 	return nil
+}
+
+// RecordRestore tells a cluster that was restored from another cluster's export about its target. Otherwise its first run
+// could take the empty mount point of that disk for a new target.
+func (r *Reader) RecordRestore(ctx context.Context, c *client.Client) error {
+	if cluster := c.Cluster(); r.Cluster() == hex.EncodeToString(cluster[:]) {
+		return nil
+	}
+	return lastrun.Begin(ctx, c, r.files, nil, r.manifest.Runs.last().Time)
 }
 
 // hasImportedObjects reports whether the cluster has an object of the export, with its date to the millisecond.

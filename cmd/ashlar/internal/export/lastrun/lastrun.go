@@ -138,7 +138,7 @@ func lastStart(e *pb.LastExport) int64 {
 	return cmp.Or(e.GetStartedUnixMs(), cmp.Or(e.GetEarlierStartsUnixMs()...))
 }
 
-// CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster has exported there.
+// CheckNew is for a target without an export. It returns target.ErrUnmounted if the cluster knows of one there.
 func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 	e, partial, err := load(ctx, c, t.Name(), nil)
 	started := lastStart(e)
@@ -153,7 +153,7 @@ func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 		cause = "find out who has deleted it"
 	}
 	return &protocol.Error{Kind: protocol.Disk, Err: target.ErrUnmounted, Detail: fmt.Sprintf(
-		"%s has no export, although this cluster exported there on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
+		"%s has no export, although it had one on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
 		t.Name(), time.UnixMilli(started).Format(time.DateOnly), cause, text.QuoteIfNeeded(t.Name()))}
 }
 
