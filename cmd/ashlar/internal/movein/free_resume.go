@@ -15,8 +15,8 @@ const maxPendingLastCopies = 100_000
 // errUnknownVersions means that a stored plan would delete an object whose copies can no longer be checked.
 var errUnknownVersions = errors.New("the metadata of a verified object has become unreadable")
 
-// verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. It stays in force,
-// because only it knows the files of a half-deleted object.
+// verifyRemaining refuses to resume a plan if a copy has gone bad since. The plan may be months old. Unless the error is
+// errUnknownVersions, it stays in force, because only it knows the files of a half-deleted object.
 func (f Free) verifyRemaining(ctx context.Context, store *miniofolder.Store, begun *freeing) error {
 	unused, err := createPlan(nil, true)
 	if err != nil {
@@ -68,6 +68,8 @@ type resumedPlan struct {
 func (p *resumedPlan) addLastCopy(ctx context.Context, c lastCopy, files []string) error {
 	if len(files) > 0 {
 		p.pending[files[len(files)-1]] = c
+	} else if c.isUnknown { // a folder that cannot be listed
+		return errUnknownVersions
 	}
 	if len(p.pending) < maxPendingLastCopies {
 		return nil
