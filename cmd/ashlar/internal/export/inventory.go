@@ -148,7 +148,7 @@ func (b *bucketRun) verifyJournaledFiles(ctx context.Context) error {
 		err := b.verifyVersionFile(ctx, r.Path, r.SHA256)
 		if err == nil && !b.hasVersionFile(r.Path, r.Size) && !b.contents.has(r.contentKey()) { // planTransfers reports the others.
 			b.countDamage()
-			b.warnf(b.name, "the file %q of an interrupted run is damaged in the target, and is not used", r.Path)
+			b.warnf(b.name, "the file %q of an interrupted run is damaged or unreadable in the target", r.Path)
 		}
 		return err
 	})

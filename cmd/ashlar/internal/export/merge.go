@@ -203,6 +203,11 @@ func (b *bucketRun) storedAfter(old Entry, done outcome) Stored {
 		c, _ := b.contents.get(old.contentKey())
 		old.SHA256 = c.Record.SHA256
 	}
+	// The file of an interrupted run may be the last copy, and intact.
+	if size, _ := b.versionFiles.get(old.File); done.Unreadable != "" && old.SHA256 == "" && size == unreadableSize {
+		f, _ := b.findOwned(old.File)
+		old.SHA256 = f.Record.SHA256
+	}
 	switch {
 	case done.SHA256 != "" || done.Unreadable != "" && old.SHA256 == "":
 		return done.Stored

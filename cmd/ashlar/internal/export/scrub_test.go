@@ -80,18 +80,27 @@ func TestFullVerificationReadsTheFilesOfAnInterruptedRun(t *testing.T) {
 
 func TestFullVerificationKeepsAnInterruptedRunsCopyOfLostContent(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, func(w *world) {
-		w.export()
-		lost := w.put("versioned/a", strings.Repeat("noncurrent", 1000))
-		w.put("versioned/a", "current")
-		before := w.live()
-		w.interruptRun("")
-		w.loseBlock(lost)
-		w.cfg.Client = w.cluster.Open(client.Config{}) // without cached blocks
-		w.cfg.VerifyPercent = new(100.0)
-		w.states[w.expectProblems(&faulty{}, 0).Run] = before
-		w.checkRuns()
-	})
+	for name, isUnreadableAtFirst := range map[string]bool{"readable": false, "unreadable at first": true} {
+		t.Run(name, func(t *testing.T) {
+			inBothScopes(t, func(w *world) {
+				w.export()
+				content := strings.Repeat("noncurrent", 1000)
+				lost := w.put("versioned/a", content)
+				w.put("versioned/a", "current")
+				before := w.live()
+				sent := w.interruptRun("")
+				w.loseBlock(lost)
+				w.cfg.Client = w.cluster.Open(client.Config{}) // without cached blocks
+				w.cfg.VerifyPercent = new(100.0)
+				if isUnreadableAtFirst {
+					i := slices.IndexFunc(sent, func(file string) bool { return must(os.Stat(w.path(file))).Size() >= int64(len(content)) })
+					w.states[w.expectProblems(&faulty{rotten: sent[i]}, 2).Run] = before
+				}
+				w.states[w.expectProblems(&faulty{}, 0).Run] = before
+				w.checkRuns()
+			})
+		})
+	}
 }
 
 func TestDamageToEachFile(t *testing.T) {
