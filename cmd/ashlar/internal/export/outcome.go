@@ -59,3 +59,9 @@ func (w *writer) recordOutcome(ctx context.Context, failure error) error {
 
 // refusesWrites reports whether an error of the cluster means that it is full, or serves only reads.
 func refusesWrites(err error) bool { return readonly.Is(err) || protocol.KindOf(err) == protocol.Full }
+
+// refusesRecord reports whether the cluster will not keep a record of this target. That is no reason to skip a backup,
+// and recordOutcome reports it.
+func refusesRecord(err error) bool {
+	return refusesWrites(err) || protocol.KindOf(err) == protocol.LimitExceeded || protocol.KindOf(err) == protocol.Unauthorized
+}

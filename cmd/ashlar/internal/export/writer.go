@@ -123,7 +123,7 @@ func Write(ctx context.Context, cfg Config) (Result, error) {
 }
 
 func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
-	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Config.Buckets, w.Every); err != nil && !refusesWrites(err) {
+	if err := lastrun.Expect(ctx, w.Client, w.Target, w.Config.Buckets, w.Every); err != nil && !refusesRecord(err) {
 		return err
 	}
 	live, isNew, err := w.checkRun(ctx, status)
@@ -137,8 +137,7 @@ func (w *writer) write(ctx context.Context, status *pb.ClusterStatus) error {
 		w.problemf("", "%s", protocol.AsError(refusal).Detail)
 	}
 	w.run = Run{Number: w.manifest.Runs.last().Number + 1, Time: time.Now().UTC(), Chosen: w.Config.Buckets}
-	// An existing export gets its backup without a record. recordOutcome tries again, and reports the failure.
-	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && isNew && !refusesWrites(err) {
+	if err := lastrun.Begin(ctx, w.Client, w.Target, w.Config.Buckets, w.run.Time); err != nil && !refusesRecord(err) {
 		return err
 	}
 	if err := w.exportBuckets(w.exemptFromPolicies(ctx, status), status, live); err != nil {

@@ -273,6 +273,26 @@ func TestRecordsOfPartialExports(t *testing.T) {
 	w.equal("records after forgetting one", []string{"", once}, slices.Sorted(maps.Keys(run(0, "plain", "versioned"))))
 }
 
+func TestExportGoesOnWithoutItsRecord(t *testing.T) {
+	tier.Need(t, tier.Full)
+	w := newWorld(t)
+	w.export()
+	check(inParallel(w.Context(), 32, func(submit func(int) error) error {
+		for i := range exportrecord.MaxTargets {
+			check(submit(i))
+		}
+		return nil
+	}, func(_ context.Context, i int) error {
+		w.put(fmt.Sprint(protocol.GatewayBucket, "/", exportrecord.Prefix, i), "")
+		return nil
+	}))
+	w.put("plain/a", "1")
+	w.cfg.Buckets, w.cfg.Every = []string{"plain"}, time.Hour
+	_, err := w.call(Write, &faulty{})
+	w.equal("the failure", protocol.LimitExceeded, protocol.KindOf(err))
+	w.expectFile("plain/a", "1")
+}
+
 func TestObjectWithLostBlocks(t *testing.T) {
 	tier.Need(t, tier.Full)
 	w := newWorld(t)
