@@ -60,13 +60,16 @@ func (w *writer) checkSource(ctx context.Context) error {
 	return nil
 }
 
-// RecordRestore tells a cluster that was restored from another cluster's export about its target. Otherwise its first run
+// RecordRestore tells a cluster that is restored from another cluster's export about its target. Otherwise its first run
 // could take the empty mount point of that disk for a new target.
 func (r *Reader) RecordRestore(ctx context.Context, c *client.Client) error {
 	if cluster := c.Cluster(); r.Cluster() == hex.EncodeToString(cluster[:]) {
 		return nil
 	}
-	return lastrun.Begin(ctx, c, r.files, nil, r.manifest.Runs.last().Time)
+	if err := lastrun.Begin(ctx, c, r.files, nil, r.manifest.Runs.last().Time); !refusesRecord(err) {
+		return err
+	}
+	return nil // A restore matters more.
 }
 
 // hasImportedObjects reports whether the cluster has an object of the export, with its date to the millisecond.

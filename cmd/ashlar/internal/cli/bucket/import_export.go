@@ -95,11 +95,6 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	if view.showKeys(keys); err != nil {
 		return err
 	}
-	if len(cfg.Places) == 0 && !cfg.DryRun {
-		if err := cfg.Export.RecordRestore(ctx, cfg.Client); err != nil {
-			a.Screen.Notef("warning: make sure that this export is in place before this cluster first exports there: %v", err)
-		}
-	}
 	switch {
 	case a.Screen.JSON || cfg.Run.Identities == nil:
 	case cfg.Keys && cfg.DryRun:

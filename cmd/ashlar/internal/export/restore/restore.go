@@ -70,6 +70,11 @@ func Import(ctx context.Context, cfg Config) ([]replicate.KeyPromotion, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(cfg.Places) == 0 && !cfg.DryRun { // First, because the disk may be gone when the import is interrupted.
+		if err := cfg.Export.RecordRestore(ctx, cfg.Client); err != nil {
+			return nil, err
+		}
+	}
 	cfg.warnOfOldAccess(ctx, buckets)
 	var unfinished string
 	for _, b := range buckets {
