@@ -35,7 +35,7 @@ type Disk struct {
 
 	mu       sync.Mutex
 	model    model
-	realTime bool
+	slowness int
 	delay    time.Duration
 }
 
@@ -120,11 +120,11 @@ func (d *Disk) Counts() Counts {
 	return d.model.Counts
 }
 
-// SetRealTime sets whether each request takes as long as on a hard disk.
-func (d *Disk) SetRealTime(on bool) {
+// SetSlowness makes each request take factor times as long as on a hard disk. With 0, the disk only counts.
+func (d *Disk) SetSlowness(factor int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.realTime = on
+	d.slowness = factor
 }
 
 // SetDelay adds a delay to each read, write and flush. The disk serves one at a time.
@@ -137,10 +137,9 @@ func (d *Disk) SetDelay(delay time.Duration) {
 // charge counts a request, and waits for its emulated latency.
 func (d *Disk) charge(request func(*model)) {
 	d.mu.Lock()
-	before, pause := d.model.Busy, d.delay
-	if request(&d.model); d.realTime {
-		pause += d.model.Busy - before
-	}
+	before := d.model.Busy
+	request(&d.model)
+	pause := d.delay + time.Duration(d.slowness)*(d.model.Busy-before)
 	d.mu.Unlock()
 	if pause > 0 {
 		sleep.For(d.running, pause)

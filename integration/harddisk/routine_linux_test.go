@@ -73,7 +73,7 @@ func TestScrubLeavesTheDiskToReads(t *testing.T) {
 	must(t, run("find", d.Dir, "-name", "ashlar-scrub.json", "-exec", "sed", "-i", edit, "{}", "+"))
 	d.DropContent()
 	b.Start(b.args...)
-	d.SetRealTime(true)
+	d.SetSlowness(1)
 	b.Run("scrub", "resume")
 	var before Counts
 	var times []time.Time

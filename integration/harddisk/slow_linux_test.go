@@ -44,9 +44,9 @@ func TestOneSlowDisk(t *testing.T) {
 			}
 			cool := func(disks []*Disk) {
 				for _, d := range disks {
-					d.SetRealTime(false)
+					d.SetSlowness(0)
 					d.DropContent()
-					d.SetRealTime(true)
+					d.SetSlowness(1)
 				}
 			}
 

@@ -195,15 +195,20 @@ func (s *cappedStore) measure(what string, work func()) {
 func capMemory(p *os.Process) (peak func() int) {
 	most := 0
 	stop := repeat(10*time.Millisecond, func() {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid)) // The process may have ended.
-		_, rest, _ := strings.Cut(string(text), "VmHWM:")
-		var kib int
-		_, _ = fmt.Sscan(rest, &kib)
-		if most = max(most, kib>>10); most > *memoryCap {
+		if most = max(most, readPeakMiB(p.Pid)); most > *memoryCap {
 			_ = p.Signal(syscall.SIGKILL)
 		}
 	})
 	return func() int { stop(); return most }
+}
+
+// readPeakMiB returns the most resident memory of a process so far, or 0 if it has ended.
+func readPeakMiB(pid int) int {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(text), "VmHWM:")
+	var kib int
+	_, _ = fmt.Sscan(rest, &kib)
+	return kib >> 10
 }
 
 // repeat calls fn now and at each tick. stop waits for the last call, and can be called again.

@@ -7,15 +7,12 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/chance"
-	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -76,21 +73,7 @@ type oneDiskStore struct {
 	client  *s3test.Client
 }
 
-func (s *oneDiskStore) start() {
-	addresses, err := cluster.FreeAddresses(2)
-	must(s.t, err)
-	key := s3.OneKey{ID: otherstores.KeyID, Secret: otherstores.Secret}
-	line := slices.Concat(s.command, []string{"server", s.drive.Dir, "--address", addresses[0], "--console-address", addresses[1]})
-	process := exec.Command(line[0], line[1:]...)
-	process.Env = []string{"HOME=" + s.t.TempDir(), "MINIO_ROOT_USER=" + key.ID, "MINIO_ROOT_PASSWORD=" + key.Secret, "MINIO_UPDATE=off"}
-	process.Stderr = s.t.Output()
-	cluster.EndWithTest(process)
-	must(s.t, process.Start())
-	s.t.Cleanup(func() { _, _ = process.Process.Kill(), process.Wait() })
-	s.process = process
-	s.client = &s3test.Client{Endpoint: "http://" + addresses[0], Key: key, Unsigned: true}
-	wait.Until(s.t, "the store has its bucket", func() bool { return otherstores.CreateBucket(s.t, s.client.Endpoint) })
-}
+func (s *oneDiskStore) start() { s.process, s.client = startAsMinIO(s.t, s.command, s.drive.Dir) }
 
 // putUntilCut stores new objects, one at a time, and cuts the power once enough are acknowledged. It returns those.
 func (s *oneDiskStore) putUntilCut(prefix string, enough int64) map[string][]byte {
