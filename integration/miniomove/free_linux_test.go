@@ -1,6 +1,7 @@
 package miniomove
 
 import (
+	"encoding/json"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -18,6 +20,20 @@ const exitPrecondition = 4
 
 func (w *world) freeLine(more ...string) []string {
 	return slices.Concat([]string{"minio", "free"}, w.minio.Folders, more)
+}
+
+// awaitRedundancy waits for the copies beyond the write quorum, without which free refuses to begin.
+func (w *world) awaitRedundancy() {
+	wait.Until(w.t, "each block has all its copies", func() bool {
+		var status struct {
+			AtRisk   uint64 `json:"at_risk_blocks"`
+			Counters struct {
+				UnderReplicated uint64 `json:"under_replicated_blocks"`
+			} `json:"counters"`
+		}
+		out, _ := w.Command("status", "-o", "json").Output() // A finding changes the exit code.
+		return json.Unmarshal(out, &status) == nil && status.AtRisk+status.Counters.UnderReplicated == 0
+	})
 }
 
 // killFreeAt kills the command when it deletes or renames a file.
@@ -38,6 +54,7 @@ func TestFreeThroughKills(t *testing.T) {
 	w.expectStatus(http.StatusNoContent, "DELETE /files/deleted")
 	w.expectStatus(http.StatusOK, "PUT /files/replaced", "PUT /files/new")
 	shown := w.observe(w.endpoint)
+	w.awaitRedundancy()
 	w.expect(exitPrecondition, "name them all", slices.Concat([]string{"minio", "free", "--yes"}, w.minio.Folders[1:])...)
 	w.expect(exitPrecondition, "no readable disk", "minio", "free", "--yes", t.TempDir())
 	w.expect(0, "verified 3 versions; 2 more", w.freeLine()...)
@@ -50,6 +67,7 @@ func TestFreeThroughKills(t *testing.T) {
 		w.killFreeAt(path)
 		w.Kill()
 		w.startOnVolume()
+		w.awaitRedundancy()
 	}
 	w.expect(0, "these folders stay", w.freeLine("--yes")...)
 	if left := slices.Concat(w.find("files/*/*"), w.find(".minio.sys"), w.find("_minio-free*")); !slices.Equal(left, []string{note}) {
@@ -155,6 +173,7 @@ func TestMoveInAndFreeWithDamagedDrives(t *testing.T) {
 	w.damageTwoDrives()
 	w.startOnVolume()
 	w.expectEqual(w.observe(w.endpoint), w.shown)
+	w.awaitRedundancy()
 	w.expect(0, "; 0 more", w.freeLine("--yes")...)
 	w.expectEqual(w.observe(w.endpoint), w.shown)
 }

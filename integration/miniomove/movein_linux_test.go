@@ -176,6 +176,7 @@ func TestMoveInThroughKills(t *testing.T) {
 				w.expectEqual(w.observe(w.minio.URL), w.shown)
 				w.minio.Stop()
 				w.startOnVolume()
+				w.awaitRedundancy()
 				w.expect(0, "; 0 more", w.freeLine("--yes")...)
 				w.expectEqual(w.observe(w.endpoint), w.shown)
 				if left := slices.Concat(w.find("[a-z]*/*/xl.meta"), w.find(".minio.sys")); len(left) > 0 {
