@@ -104,13 +104,14 @@ func (d *reportingDoer) ReportFailure(_ context.Context, addr, _, _ string) {
 
 // TestDirectIsTraced: a node in this process learns that an operation has failed, although no request went over HTTP.
 func TestDirectIsTraced(t *testing.T) {
-	for name, call := range map[string]func(*nearBed) error{"put": (*nearBed).put, "get": (*nearBed).get} {
+	for _, name := range []string{"put", "get"} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newNearBed(t)
 			doer, operation := &reportingDoer{Doer: b.fleet.cfg.Doer}, new(trace.Trace)
 			operation.Start(t.Context())
 			b.ctx, b.fleet.cfg.Doer = operation, doer
-			if err := call(b); err != nil || b.nodes[0].countRequests() != 0 {
+			call := map[string]func() error{"put": b.put, "get": b.get}[name]
+			if err := call(); err != nil || b.nodes[0].countRequests() != 0 {
 				t.Fatalf("%s: %d requests, %v", name, b.nodes[0].countRequests(), err)
 			}
 			operation.Report("BadDigest")
