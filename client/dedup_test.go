@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -86,7 +85,9 @@ func TestManyPages(t *testing.T) {
 	if _, err := w.c.Put(t.Context(), w.bucket, "broken", source, client.WithBlockSize(blockSize)); !errors.Is(err, broken) {
 		t.Errorf("a source that broke in its third page: %v", err)
 	}
-	wait.Until(t, "the upload is given up", func() bool { return w.counters().GetUploads() == 0 })
+	if n := w.counters().GetUploads(); n != 0 {
+		t.Errorf("the broken put has left %d uploads open", n)
+	}
 	before := w.put(w.bucket, "other", nil)
 	if _, err := w.c.Put(t.Context(), w.bucket, "other", bytes.NewReader(content), client.WithBlockSize(blockSize), client.IfAbsent()); !errors.Is(err, client.ErrPreconditionFailed) {
 		t.Errorf("an upload that must find nothing: %v", err)

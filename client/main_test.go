@@ -113,6 +113,7 @@ func TestCluster(t *testing.T) {
 		{"Feed", testFeed},
 		{"Webhooks", testWebhooks},
 		{"QuotaEarly", testQuotaEarly},
+		{"FailureDuringUploadCreation", testFailureDuringUploadCreation},
 		{"QuotaBoundsRunningPuts", testQuotaBoundsRunningPuts},
 		{"Snapshots", testSnapshots},
 		{"Moments", testMoments},

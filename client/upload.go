@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -107,52 +108,34 @@ func (u *upload) reportRunning(ctx context.Context, session *meta.Session, first
 	}
 }
 
-// createUpload creates the staged upload. If ctx is done meanwhile, the request still completes and the upload is then
-// aborted, because an abandoned one would count against the client session's limit of uploads.
+// createUpload creates the staged upload. If ctx is done meanwhile, it still waits for the response, so that the caller
+// can abort the upload. An abandoned one would count against the client session's limit of uploads.
 func (u *upload) createUpload(ctx context.Context) error {
 	c := u.put.client
 	session, err := c.meta.PinUploadSession(ctx)
 	if err != nil {
 		return err
 	}
-	created := make(chan error)
+	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		sleep.For(request, c.abortTimeout)
+		cancel()
+	})()
 	var ans pb.UploadCreateAnswer
-	// Our caller is registered in calls, so Close waits for this goroutine too.
-	c.calls.Go(func() {
-		through, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		defer cancel()
-		defer context.AfterFunc(ctx, func() {
-			limit := time.NewTimer(c.abortTimeout)
-			defer limit.Stop()
-			select {
-			case <-limit.C:
-				cancel()
-			case <-through.Done():
-			}
-		})()
-		err := c.meta.Mutate(through, session, protocol.PathUploadCreate, func(call *pb.Call) rpc.Message {
-			q := &pb.UploadCreateRequest{Call: call, Bucket: u.put.request.GetBucket()}
-			if u.put.options.codeOf.bucket != "" {
-				q.Part = u.put.request.GetName()
-			}
-			return q
-		}, &ans)
-		select {
-		case created <- err:
-		case <-ctx.Done():
-			if err == nil {
-				c.abortUpload(ctx, session, ans.GetUpload())
-			}
+	err = c.meta.Mutate(request, session, protocol.PathUploadCreate, func(call *pb.Call) rpc.Message {
+		q := &pb.UploadCreateRequest{Call: call, Bucket: u.put.request.GetBucket()}
+		if u.put.options.codeOf.bucket != "" {
+			q.Part = u.put.request.GetName()
 		}
-	})
-	select {
-	case err = <-created:
-	case <-ctx.Done():
-		return withCanceledKind(context.Cause(ctx))
-	}
+		return q
+	}, &ans)
 	if err == nil {
 		u.id, u.put.session = ans.GetUpload(), session
 		u.reporter.Go(func() { u.reportRunning(ctx, session, c.keepAlive) })
+	}
+	if ctx.Err() != nil {
+		return withCanceledKind(context.Cause(ctx))
 	}
 	return err
 }
@@ -175,19 +158,17 @@ func (u *upload) commitLastPage(ctx context.Context, last *page) (Object, error)
 	return obj, err
 }
 
-// abortUpload deletes the staged block list now, instead of leaving it until the client session ends.
+// abortUpload deletes the staged block list now, instead of leaving it until the client session ends. It works even if
+// ctx is done, which may be why the put failed.
 func (u *upload) abortUpload(ctx context.Context) {
-	if u.id != nil {
-		u.put.client.abortUpload(ctx, u.put.session, u.id)
+	if u.id == nil {
+		return
 	}
-}
-
-// abortUpload deletes a staged upload. It works even if ctx is done, which may be why the put failed.
-func (c *Client) abortUpload(ctx context.Context, session *meta.Session, upload []byte) {
+	c := u.put.client
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.abortTimeout)
 	defer cancel()
-	err := c.meta.Mutate(ctx, session, protocol.PathUploadAbort, func(call *pb.Call) rpc.Message {
-		return &pb.UploadAbortRequest{Call: call, Upload: upload}
+	err := c.meta.Mutate(ctx, u.put.session, protocol.PathUploadAbort, func(call *pb.Call) rpc.Message {
+		return &pb.UploadAbortRequest{Call: call, Upload: u.id}
 	}, &pb.UploadAbortAnswer{})
 	if err != nil {
 		c.cfg.Logger.Debug("could not abort an upload; it expires with its client session", "err", err)
