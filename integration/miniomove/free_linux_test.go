@@ -1,14 +1,18 @@
 package miniomove
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/integration/wait"
@@ -22,18 +26,24 @@ func (w *world) freeLine(more ...string) []string {
 	return slices.Concat([]string{"minio", "free"}, w.minio.Folders, more)
 }
 
-// awaitRedundancy waits for the copies beyond the write quorum, without which free refuses to begin.
+// awaitRedundancy waits for the copies beyond the write quorum, which a repair may have to make.
 func (w *world) awaitRedundancy() {
-	wait.Until(w.t, "each block has all its copies", func() bool {
-		var status struct {
-			AtRisk   uint64 `json:"at_risk_blocks"`
-			Counters struct {
-				UnderReplicated uint64 `json:"under_replicated_blocks"`
-			} `json:"counters"`
-		}
-		out, _ := w.Command("status", "-o", "json").Output() // A finding changes the exit code.
-		return json.Unmarshal(out, &status) == nil && status.AtRisk+status.Counters.UnderReplicated == 0
-	})
+	wait.Until(w.t, "each block has all its copies", func() bool { return w.countLacking() == 0 })
+}
+
+// countLacking returns how many blocks lack copies, or -1 if that is unknown.
+func (w *world) countLacking() int {
+	var status struct {
+		AtRisk   int `json:"at_risk_blocks"`
+		Counters struct {
+			UnderReplicated int `json:"under_replicated_blocks"`
+		} `json:"counters"`
+	}
+	out, _ := w.Command("status", "-o", "json").Output() // A finding changes the exit code.
+	if json.Unmarshal(out, &status) != nil {
+		return -1
+	}
+	return max(status.AtRisk, status.Counters.UnderReplicated)
 }
 
 // killFreeAt kills the command when it deletes or renames a file.
@@ -54,7 +64,6 @@ func TestFreeThroughKills(t *testing.T) {
 	w.expectStatus(http.StatusNoContent, "DELETE /files/deleted")
 	w.expectStatus(http.StatusOK, "PUT /files/replaced", "PUT /files/new")
 	shown := w.observe(w.endpoint)
-	w.awaitRedundancy()
 	w.expect(exitPrecondition, "name them all", slices.Concat([]string{"minio", "free", "--yes"}, w.minio.Folders[1:])...)
 	w.expect(exitPrecondition, "no readable disk", "minio", "free", "--yes", t.TempDir())
 	w.expect(0, "verified 3 versions; 2 more", w.freeLine()...)
@@ -77,6 +86,33 @@ func TestFreeThroughKills(t *testing.T) {
 	w.Kill()
 	w.startOnVolume()
 	w.expectEqual(w.observe(w.endpoint), shown)
+}
+
+func TestFreeNeedsRedundancyButNoPauseOfClients(t *testing.T) {
+	w := newSmallWorld(t, 4, "a", "b")
+	w.startOnVolume()
+	w.awaitRedundancy()
+	writing, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		c := s3test.Client{Endpoint: w.endpoint, Key: rootKey}
+		for i := 0; i < 100_000 && writing.Err() == nil; i++ {
+			_, _ = c.Do(writing, s3test.Request{Method: http.MethodPut, Path: fmt.Sprint("/files/new-", i), Body: noise(20_000)})
+		}
+	})
+	for range 5 {
+		w.expect(0, "verified 2 versions", w.freeLine()...)
+	}
+	stop()
+	writer.Wait()
+	w.expectStatus(http.StatusOK, "GET /files/new-0")
+
+	w.awaitRedundancy()
+	w.expect(0, "paused", "resync", "pause", "redundancy", "move") // A move makes missing copies too.
+	w.expect(0, "in the background", "cluster", "set", "--copies", "4")
+	wait.Until(t, "the blocks are counted again", func() bool { return w.countLacking() > 0 })
+	w.expect(exitPrecondition, "too few copies", w.freeLine("--yes")...)
+	w.expectEqual(w.readFiles(), w.files)
 }
 
 func TestFreeKeepsWhatMinIOWroteAfterAKill(t *testing.T) {

@@ -136,17 +136,6 @@ func (f Free) resolveFolders() (paths []string, err error) {
 	return slices.Compact(paths), nil
 }
 
-func (f Free) checkRedundancy(ctx context.Context) error {
-	status, err := f.Client.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if n := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks()); n > 0 {
-		return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(n, "block"))
-	}
-	return nil
-}
-
 // plan verifies all objects, and sets rec.Freeing.
 func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceState, rec *record) (err error) {
 	if drives := len(store.Layout().Folders) + now.Missing - rec.Seen.Missing; drives > len(f.Source.Folders) {
