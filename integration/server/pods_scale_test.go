@@ -63,7 +63,19 @@ func TestPodsCreateCodedBucketsWhenAllHaveJoined(t *testing.T) {
 	first := p.all[0]
 	p.peers = p.all[:2]
 	p.launch(p.peers...)
-	wait.Until(t, "the set-up waits", func() bool { return strings.Contains(first.Log(), "waits for the disks of the other machines") })
+	isWaiting := func() bool { return strings.Contains(first.Log(), "waits for the disks of the other machines") }
+	wait.Until(t, "the set-up waits", isWaiting)
+	first.Kill()
+	p.launch(first)
+	wait.Until(t, "the set-up waits after a restart", isWaiting)
 	p.start(p.all[2])
+	awaitHealth(first, readyCheck, http.StatusOK, "")
 	expect(t, first.Run("bucket", "show", "coded"), "4+2")
+
+	first.Kill()
+	p.disks = append(p.disks, "c") // The peers now seem to lack disks.
+	p.start(first)
+	if isWaiting() {
+		t.Error("a set-up with nothing to do has waited")
+	}
 }
