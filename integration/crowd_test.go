@@ -8,7 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -59,8 +59,8 @@ func TestOneClientStopsNobody(t *testing.T) {
 	}
 	t.Run("large requests", func(t *testing.T) {
 		sendLargeRequests(t, ctx, meta.Address, func() { useCluster(t, ctx, c) })
-		if used := peakMemory(t, meta.Pid()); used > 900<<10 {
-			t.Errorf("the metaserver took up to %d KiB", used)
+		if used := cluster.PeakMiB(meta.Pid()); used > 900 || used == 0 && runtime.GOOS == "linux" {
+			t.Errorf("the metaserver took up to %d MiB", used)
 		}
 	})
 }
@@ -135,18 +135,4 @@ func sendLargeRequests(t *testing.T, ctx context.Context, addr string, during fu
 		})
 	}
 	during()
-}
-
-// peakMemory returns the most memory that a process has had, in KiB.
-func peakMemory(t *testing.T, pid int) (kib int) {
-	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Skip("only Linux tells the memory of a process")
-	}
-	_, line, _ := strings.Cut(string(status), "VmHWM:")
-	if _, err := fmt.Sscan(line, &kib); err != nil {
-		t.Fatal(err)
-	}
-	return kib
 }

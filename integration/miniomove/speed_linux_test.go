@@ -7,11 +7,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -20,12 +20,12 @@ import (
 const parallelPuts = 8
 
 // runForPeak returns the peak memory in MiB. The child's rusage would include the memory of the test.
-func runForPeak(t *testing.T, cmd *exec.Cmd) int64 {
+func runForPeak(t *testing.T, cmd *exec.Cmd) int {
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	must(t, cmd.Start())
-	var peak int64
+	var peak int
 	wait.Within(t, t.Context(), "the import ends", func() bool {
-		now := readPeak(cmd.Process.Pid)
+		now := cluster.PeakMiB(cmd.Process.Pid)
 		peak = max(peak, now)
 		return now == 0
 	})
@@ -34,15 +34,6 @@ func runForPeak(t *testing.T, cmd *exec.Cmd) int64 {
 		t.Fatal("the memory was not measured")
 	}
 	return peak
-}
-
-// readPeak rounds up, so that it returns 0 only for a process that has ended.
-func readPeak(pid int) (mib int64) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	var kib int64
-	_, _ = fmt.Sscan(rest, &kib)
-	return (kib + 1023) >> 10
 }
 
 // TestSpeedAndMemory measures the import of the same buckets from a running MinIO, from its folder, and by a first start on
@@ -72,7 +63,7 @@ func TestSpeedAndMemory(t *testing.T) {
 		writers.Wait()
 		t.Logf("uploading to MinIO: %d objects of %d bytes: %.1f s", b.objects, b.size, time.Since(began).Seconds())
 	}
-	peaks := map[string]int64{}
+	peaks := map[string]int{}
 	measure := func(way, source string) {
 		for _, b := range buckets {
 			cmd, began := w.Command("import", source, b.name, "--from-env"), time.Now()
@@ -83,7 +74,7 @@ func TestSpeedAndMemory(t *testing.T) {
 	}
 	w.start("online")
 	measure("online", w.minio.URL)
-	t.Logf("online: the server has taken at most %d MiB", readPeak(w.PID()))
+	t.Logf("online: the server has taken at most %d MiB", cluster.PeakMiB(w.PID()))
 	measure("online, last pass", w.minio.URL)
 	w.minio.Stop()
 	w.Stop()
@@ -99,5 +90,5 @@ func TestSpeedAndMemory(t *testing.T) {
 	w.launch(w.minio.Folders...)
 	wait.Within(t, t.Context(), "the move ends", func() bool { return w.Output() != "" || !w.IsRunning() })
 	w.Await()
-	t.Logf("the first start: all buckets: %.1f s, at most %d MiB", time.Since(began).Seconds(), readPeak(w.PID()))
+	t.Logf("the first start: all buckets: %.1f s, at most %d MiB", time.Since(began).Seconds(), cluster.PeakMiB(w.PID()))
 }

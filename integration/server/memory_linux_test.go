@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -195,20 +196,11 @@ func (s *cappedStore) measure(what string, work func()) {
 func capMemory(p *os.Process) (peak func() int) {
 	most := 0
 	stop := repeat(10*time.Millisecond, func() {
-		if most = max(most, readPeakMiB(p.Pid)); most > *memoryCap {
+		if most = max(most, cluster.PeakMiB(p.Pid)); most > *memoryCap {
 			_ = p.Signal(syscall.SIGKILL)
 		}
 	})
 	return func() int { stop(); return most }
-}
-
-// readPeakMiB returns the most resident memory of a process so far, or 0 if it has ended.
-func readPeakMiB(pid int) int {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, rest, _ := strings.Cut(string(text), "VmHWM:")
-	var kib int
-	_, _ = fmt.Sscan(rest, &kib)
-	return kib >> 10
 }
 
 // repeat calls fn now and at each tick. stop waits for the last call, and can be called again.

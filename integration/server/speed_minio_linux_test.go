@@ -92,7 +92,7 @@ func TestTwelveDisksBesideMinIO(t *testing.T) {
 				d.SetSlowness(slowness)
 			}
 			seconds := measureSeconds(func() { sendEach(t, c, http.MethodPut, "object", objects, clients, body) })
-			t.Logf("| %s | %.1f | %d |", name, seconds, readPeakMiB(pid))
+			t.Logf("| %s | %.1f | %d |", name, seconds, cluster.PeakMiB(pid))
 		})
 	}
 	startAshlar := func(code string) func(*testing.T, []string) (int, *s3test.Client) {

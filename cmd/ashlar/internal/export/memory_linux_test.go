@@ -60,17 +60,14 @@ func ownCPUTime() time.Duration {
 // runForPeakMiB polls, because a child's rusage includes the memory that its parent had at the fork.
 func runForPeakMiB(cmd *exec.Cmd) (int, error) {
 	check(cmd.Start())
-	done, tick, kib := make(chan error), time.Tick(20*time.Millisecond), 0
-	file := fmt.Sprintf("/proc/%d/status", cmd.Process.Pid)
+	done, tick, peak := make(chan error), time.Tick(20*time.Millisecond), 0
 	go func() { done <- cmd.Wait() }()
 	for {
 		select {
 		case err := <-done:
-			return kib >> 10, err
+			return peak, err
 		case <-tick:
-			status, _ := os.ReadFile(file)
-			_, value, _ := strings.Cut(string(status), "VmHWM:")
-			_, _ = fmt.Sscan(value, &kib)
+			peak = max(peak, cluster.PeakMiB(cmd.Process.Pid))
 		}
 	}
 }
