@@ -65,8 +65,10 @@ func TestPodsCreateCodedBucketsWhenAllHaveJoined(t *testing.T) {
 	p.launch(p.peers...)
 	isWaiting := func() bool { return strings.Contains(first.Log(), "waits for the disks of the other machines") }
 	wait.Until(t, "the set-up waits", isWaiting)
-	first.Kill()
-	p.launch(first)
+	for _, m := range p.peers {
+		m.Kill()
+	}
+	p.launch(p.peers...)
 	wait.Until(t, "the set-up waits after a restart", isWaiting)
 	p.start(p.all[2])
 	awaitHealth(first, readyCheck, http.StatusOK, "")

@@ -61,7 +61,8 @@ func (s *runningServer) lacksNodesForCode(ctx context.Context, c *client.Client)
 	}
 	return slices.ContainsFunc(changes, func(change apply.Change) bool {
 		code, err := apply.ParseNewBuckets(change.New)
-		return change.Setting == "code" && err == nil && (lacking > 0 || !apply.CodeFits(code, status))
+		hasCode := change.Setting == "code" && err == nil && (code.GetAutoCode() || code.GetCode() != 0)
+		return hasCode && (lacking > 0 || !apply.CodeFits(code, status))
 	}), nil
 }
 
