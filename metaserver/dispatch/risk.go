@@ -171,7 +171,7 @@ func (l *leading) countRisk(ctx context.Context) error {
 	}
 	l.risk.set(counted, first, losses)
 	return l.readState(ctx, func(r state.Reader) error {
-		now, err := l.currentRisk(r)
+		now, _, err := l.currentRisk(r)
 		l.metrics.atRisk.Set(float64(now.Blocks))
 		l.metrics.unreadable.Set(float64(now.Unreadable))
 		return err
@@ -179,32 +179,33 @@ func (l *leading) countRisk(ctx context.Context) error {
 }
 
 // currentRisk returns the number of under-replicated blocks. It recounts them if there are at most riskPage block
-// records. For a larger cluster it returns the cached count, or an upper bound if there is none.
-func (l *leading) currentRisk(r state.Reader) (schedule.Risk, error) {
+// records. For a larger cluster it returns the cached count, or an upper bound if there is none. isListed means that
+// the schedule has a row for each of them.
+func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool, err error) {
 	obs, err := l.observe(r)
 	if err != nil {
-		return schedule.Risk{}, err
+		return now, false, err
 	}
 	doubts, err := reasonsToCount(r, &obs)
 	if err != nil {
-		return schedule.Risk{}, err
+		return now, false, err
 	}
 	cluster, err := state.ClusterRow(r)
 	if err != nil {
-		return schedule.Risk{}, err
+		return now, false, err
 	}
 	c := cluster.GetCounters()
 	if len(doubts) > 0 && c.GetLiveBlocks()+c.GetUnreferencedBlocks()+c.GetCondemnedBlocks() < riskPage {
-		var counted schedule.Risk
-		if _, more, err := counted.AddBlocks(r, &obs, protocol.Hash{}, riskPage); err != nil || !more {
-			return counted, err
+		if _, more, err := now.AddBlocks(r, &obs, protocol.Hash{}, riskPage); err != nil || !more {
+			return now, false, err
 		}
 	}
 	if counted, ok := l.risk.countedWhile(doubts); ok {
-		return counted, nil
+		return counted, false, nil
 	}
 	nodes, err := state.Nodes(r)
-	return schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...)), err
+	now = schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...))
+	return now, len(doubts) == 0 && cluster.GetIndexed() == nil, err
 }
 
 // DescribeCluster adds the leader's observations to s: which nodes respond, and how many blocks have too few readable
@@ -227,8 +228,8 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 		return nil
 	}
 	return d.readState(ctx, func(r state.Reader) error {
-		now, err := l.currentRisk(r)
-		s.AtRiskBlocks, s.UnreadableBlocks, s.AtRiskAtMost = now.Blocks, now.Unreadable, now.AtMost
+		now, isListed, err := l.currentRisk(r)
+		s.AtRiskBlocks, s.UnreadableBlocks, s.AtRiskAtMost, s.AtRiskIsListed = now.Blocks, now.Unreadable, now.AtMost, isListed
 		if !now.AtMost {
 			s.LostBlocks = &now.Lost
 		}

@@ -23,15 +23,15 @@ func TestAtRiskCountsCopiesThatAnswer(t *testing.T) {
 			}
 			return s
 		}
-		if s := ask(); s.AtRiskBlocks != 77 {
+		if s := ask(); s.AtRiskBlocks != 77 || s.AtRiskIsListed {
 			t.Errorf("a server that does not lead knows the counters: %v", s)
 		}
 		b.runDispatcher(d, 1)
-		wait.Until(b.t, "all answer", func() bool { return ask().AtRiskBlocks == 0 })
+		wait.Until(b.t, "all answer", func() bool { s := ask(); return s.AtRiskBlocks == 0 && s.AtRiskIsListed })
 		silent.setSilent(1, true)
 		wait.Until(b.t, "one copy is silent", func() bool {
 			s := ask()
-			return s.AtRiskBlocks == 1 && s.UnreadableBlocks == 0 && !s.AtRiskAtMost
+			return s.AtRiskBlocks == 1 && s.UnreadableBlocks == 0 && !s.AtRiskAtMost && !s.AtRiskIsListed
 		})
 		silent.setSilent(2, true)
 		silent.setSilent(3, true)

@@ -866,6 +866,9 @@ type ClusterStatus struct {
 	UnreadableBlocks uint64 `protobuf:"varint,43,opt,name=unreadable_blocks,json=unreadableBlocks,proto3" json:"unreadable_blocks,omitempty"`
 	// The two numbers are upper bounds, because counting has not finished.
 	AtRiskAtMost bool `protobuf:"varint,44,opt,name=at_risk_at_most,json=atRiskAtMost,proto3" json:"at_risk_at_most,omitempty"`
+	// The work of class 1 lists exactly the blocks at risk: the leader doubts no node, no stripe lacks a shard, and no
+	// changed replication factor is being applied. Running writes can then explain all of them.
+	AtRiskIsListed bool `protobuf:"varint,770,opt,name=at_risk_is_listed,json=atRiskIsListed,proto3" json:"at_risk_is_listed,omitempty"`
 	// Those of unreadable_blocks that stay so when all nodes and disks respond. Absent unless the leader has counted them.
 	LostBlocks *uint64 `protobuf:"varint,250,opt,name=lost_blocks,json=lostBlocks,proto3,oneof" json:"lost_blocks,omitempty"`
 	// How long the repair of at_risk_blocks still takes at its recent speed. 0: unknown, or no repair makes progress.
@@ -1079,6 +1082,13 @@ func (x *ClusterStatus) GetUnreadableBlocks() uint64 {
 func (x *ClusterStatus) GetAtRiskAtMost() bool {
 	if x != nil {
 		return x.AtRiskAtMost
+	}
+	return false
+}
+
+func (x *ClusterStatus) GetAtRiskIsListed() bool {
+	if x != nil {
+		return x.AtRiskIsListed
 	}
 	return false
 }
@@ -2976,7 +2986,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\xba\r\n" +
+	"encryption\"\xe6\r\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3003,7 +3013,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0epaused_classes\x18) \x01(\rR\rpausedClasses\x12$\n" +
 	"\x0eat_risk_blocks\x18* \x01(\x04R\fatRiskBlocks\x12+\n" +
 	"\x11unreadable_blocks\x18+ \x01(\x04R\x10unreadableBlocks\x12%\n" +
-	"\x0fat_risk_at_most\x18, \x01(\bR\fatRiskAtMost\x12%\n" +
+	"\x0fat_risk_at_most\x18, \x01(\bR\fatRiskAtMost\x12*\n" +
+	"\x11at_risk_is_listed\x18\x82\x06 \x01(\bR\x0eatRiskIsListed\x12%\n" +
 	"\vlost_blocks\x18\xfa\x01 \x01(\x04H\x00R\n" +
 	"lostBlocks\x88\x01\x01\x12-\n" +
 	"\x12repair_eta_seconds\x18\xec\x04 \x01(\x04R\x10repairEtaSeconds\x12-\n" +

@@ -650,6 +650,18 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa2
 	}
+	if m.AtRiskIsListed {
+		i--
+		if m.AtRiskIsListed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.DefaultBlockSize != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DefaultBlockSize))
 		i--
@@ -2918,6 +2930,9 @@ func (m *ClusterStatus) SizeVT() (n int) {
 	}
 	if m.DefaultBlockSize != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.DefaultBlockSize))
+	}
+	if m.AtRiskIsListed {
+		n += 3
 	}
 	if m.Upgrade != nil {
 		l = m.Upgrade.SizeVT()
@@ -6286,6 +6301,26 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 770:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AtRiskIsListed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AtRiskIsListed = bool(v != 0)
 		case 900:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Upgrade", wireType)

@@ -1,6 +1,7 @@
 package movein
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -21,73 +21,40 @@ const (
 	classRedundancy = 1
 )
 
-// checkRedundancy refuses unless each block that exists now has all its copies. While clients write, some new blocks
-// always have only their write quorum. So it waits for the blocks that lack copies at first, and ignores later ones.
+// checkRedundancy refuses while blocks lack copies. While clients write, some new blocks always have only their write
+// quorum. So in a healthy cluster it waits for the blocks that lack copies at first, and ignores later ones.
 func (f Free) checkRedundancy(ctx context.Context) error {
-	var awaited []protocol.Hash
+	var awaited []*pb.WorkRow
 	for begun, isFirst := time.Now(), true; ; isFirst = false {
-		now, err := f.readShortfall(ctx)
-		if err != nil || now.blocks == 0 {
+		status, err := f.Client.Status(ctx)
+		lacking := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+		if err != nil || lacking == 0 {
+			return err
+		}
+		work, err := admin.New(f.Client).Work(ctx, &pb.WorkListRequest{Class: classRedundancy, Limit: maxAwaitedBlocks})
+		if err != nil {
 			return err
 		}
 		if isFirst {
-			awaited = slices.Clone(now.hashes)
+			awaited = work.GetRows()
+		} else {
+			awaited = keepListed(awaited, work.GetRows())
 		}
-		awaited = slices.DeleteFunc(awaited, func(h protocol.Hash) bool { return !slices.Contains(now.hashes, h) })
+		isHealthy := status.GetAtRiskIsListed() && !work.GetMore()
 		switch {
-		case !now.needsRepair && !now.lacksShards && len(awaited) == 0:
+		case isHealthy && len(awaited) == 0:
 			return nil
-		case now.needsRepair || time.Since(begun) > lastCopiesTimeout:
-			return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(now.blocks, "block"))
+		case !isHealthy || time.Since(begun) > lastCopiesTimeout:
+			return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(lacking, "block"))
 		case !sleep.For(ctx, lastCopiesPause):
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// shortfall describes the blocks that lack redundancy at one moment.
-type shortfall struct {
-	blocks uint64
-	// hashes lists those with too few recorded copies. These are all, unless needsRepair or lacksShards is set.
-	hashes []protocol.Hash
-	// needsRepair means that running writes cannot explain the shortfall.
-	needsRepair, lacksShards bool
-}
-
-func (f Free) readShortfall(ctx context.Context) (s shortfall, err error) {
-	status, err := f.Client.Status(ctx)
-	s.blocks = max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
-	if err != nil || s.blocks == 0 {
-		return s, err
-	}
-	c := admin.New(f.Client)
-	nodes, err := c.Nodes(ctx, false, true)
-	if err != nil {
-		return s, err
-	}
-	work, err := c.Work(ctx, &pb.WorkListRequest{Class: classRedundancy, Limit: maxAwaitedBlocks})
-	if err != nil {
-		return s, err
-	}
-	for _, row := range work.GetRows() {
-		h, err := protocol.HashFromBytes(row.GetHash())
-		if err != nil {
-			return s, err
-		}
-		s.hashes = append(s.hashes, h)
-	}
-	s.needsRepair = work.GetMore() || status.GetUnreadableBlocks() > 0 || slices.ContainsFunc(nodes, mayLackRecordedCopies)
-	for lack, stripes := range status.GetCounters().GetStripesByLack() {
-		s.lacksShards = s.lacksShards || lack > 0 && stripes > 0
-	}
-	return s, nil
-}
-
-// mayLackRecordedCopies reports whether the metadata may count copies or shards on a node that cannot be read there.
-func mayLackRecordedCopies(info *pb.NodeInfo) bool {
-	n := info.GetNode()
-	if n.GetState() == pb.NodeState_NODE_STATE_REMOVED {
-		return info.GetCopies() > 0
-	}
-	return !n.GetReachable() || n.GetBadDisks() > 0
+// keepListed returns the rows whose blocks are still in list.
+func keepListed(rows, list []*pb.WorkRow) []*pb.WorkRow {
+	return slices.DeleteFunc(rows, func(row *pb.WorkRow) bool {
+		return !slices.ContainsFunc(list, func(other *pb.WorkRow) bool { return bytes.Equal(row.GetHash(), other.GetHash()) })
+	})
 }
