@@ -127,6 +127,7 @@ var rooms = []room{
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/identities", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"internal/lastcopies", []string{"protocol/pb"}},
 	{"internal/leaving", []string{"protocol/pb"}},
 	{"internal/load", []string{"protocol", "protocol/access", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/access", "protocol/pb"}},

@@ -54,7 +54,8 @@ func down(address string) []change {
 func listDays(a, b, c string) []day {
 	return []day{
 		{name: "a good day", lasts: longDay},
-		{name: "a machine restarts", lasts: 4 * time.Minute, changes: append(down(c), change{"at_risk", "7xN"}, finding("blockserver-silent"))},
+		{name: "a machine restarts", lasts: 4 * time.Minute, changes: append(down(c), change{"at_risk", "7xN"}, finding("blocks-at-risk"), finding("blockserver-silent"))},
+		{name: "clients write all day", lasts: longDay, changes: []change{{"at_risk", "7xN"}}},
 		{name: "an election", lasts: time.Minute, changes: []change{{"has_leader", "1 0"}}},
 
 		{"disk.md: a disk has failed", minutes, []change{{"disk_failed.*" + a, "1xN"}}, "DiskFailed"},
@@ -70,7 +71,7 @@ func listDays(a, b, c string) []day {
 		{"disk.md: a metaserver's disk is full", minutes, []change{{"meta_disk_free.*" + a, "1e8xN"}, {"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
 		{"disk.md: a metaserver has no inodes", minutes, []change{{"disk_short.*" + a, "1xN"}}, "MetadataDiskLow"},
 		{"disk.md: no quorum has space", minutes, []change{{"meta_disk_free", "1e8xN"}, {"disk_short", "1xN"}, finding("metadata-full")}, "MetadataDiskFull"},
-		{"machine.md: a machine has failed", hours, append([]change{{"at_risk", "7xN"}, finding("blockserver-silent")}, down(c)...), "BlockserverDown MetaserverDown RedundancyLow"},
+		{"machine.md: a machine has failed", hours, append([]change{{"at_risk", "7xN"}, finding("blocks-at-risk"), finding("blockserver-silent")}, down(c)...), "BlockserverDown MetaserverDown RedundancyLow"},
 		{"machine.md: a metaserver is lost", minutes, down(c + "7430"), "MetaserverDown"},
 		{"machine.md: the leader has an old address", minutes, []change{finding("blockserver-silent")}, "ServerUnreachable"},
 		{"quorum.md: two machines are lost", minutes, slices.Concat([]change{{"has_leader", "0xN"}}, down(b), down(c)), "BlockserverDown MetaserverDown QuorumLost"},

@@ -42,6 +42,26 @@ func TestACodeThatDoesNotFitIsNamedEverywhere(t *testing.T) {
 	expect(t, m.Run("bucket", "create", "late"), "2+1: 1.5 times")
 }
 
+func TestDoctorDoesNotWarnOfRunningWrites(t *testing.T) {
+	tier.Need(t, tier.Full)
+	m := NewMachine(t, ashlar, nil)
+	started := m.Start("a", "b", "c")
+	c := m.S3(started, started.Key())
+	load := NewLoad(t, c)
+	for range 8 {
+		load.Start(c)
+	}
+	load.AwaitMore(20)
+	inARow := 0
+	wait.Until(t, "ten runs of doctor in a row find nothing", func() bool {
+		inARow++
+		if _, err := m.Try("doctor"); err != nil {
+			inARow = 0
+		}
+		return inARow == 10
+	})
+}
+
 func TestDoctorFindsSecretsThatARestoreHasLost(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/internal/yield"
@@ -187,6 +188,7 @@ type API struct {
 	refusedParity refusedParity
 	load          load.Collector
 	garbage       garbageWait
+	lastCopies    lastcopies.Waiter
 	reservations  reservation.Ledger
 	// leadershipAge is nil if the log does not have that method.
 	leadershipAge func() (ms int64, term uint64)

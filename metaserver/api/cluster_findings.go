@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/internal/release"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
@@ -23,6 +25,8 @@ const (
 	// same time.
 	clockTimeout = time.Second
 	clocksAtOnce = 32
+	// lastCopiesTimeout bounds the wait for copies that clients are writing. A scrape waits two seconds for the findings.
+	lastCopiesTimeout = time.Second
 )
 
 // findings returns the cluster's problems, as far as this server knows them. The leader adds the fault tolerance and
@@ -160,13 +164,26 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}
 	var asking sync.WaitGroup
 	asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
+	var haveCopiesArrived bool
+	if max(status.GetAtRiskBlocks(), status.GetCounters().GetUnderReplicatedBlocks()) > 0 {
+		// After an error, the finding stays.
+		asking.Go(func() { haveCopiesArrived, _ = a.lastCopies.Await(ctx, status, a.listOwnWork, lastCopiesTimeout) })
+	}
 	facts.Releases = a.listReleases(ctx, status)
 	asking.Wait()
+	if haveCopiesArrived {
+		status.Counters = proto.CloneOf(status.GetCounters()) // Other readers share the cluster's row.
+		status.AtRiskBlocks, status.Counters.UnderReplicatedBlocks = 0, 0
+	}
 	a.addDiskFacts(&facts)
 	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
 	return &pb.FindingsAnswer{
 		Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion(), Release: release.Name(), Exports: facts.Exports,
 	}, nil
+}
+
+func (a *API) listOwnWork(ctx context.Context, q *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
+	return readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, q, a.listWork)
 }
 
 func (a *API) addDiskFacts(facts *findings.Facts) {

@@ -7,12 +7,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,6 +24,9 @@ import (
 // SettingsPrefix begins the new name of MinIO's own folder, once it has no objects. That folder is never deleted, because
 // it has what no import reads: the server's settings and unfinished uploads.
 const SettingsPrefix = "_minio-settings-"
+
+// lastCopiesTimeout bounds the wait for copies that clients are writing.
+const lastCopiesTimeout = 20 * time.Second
 
 // HasFreed reports whether Free has begun to delete the originals of the store on these disks.
 func HasFreed(disks []string) bool { return slices.ContainsFunc(disks, miniofolder.HasFreedMarker) }
@@ -134,6 +140,19 @@ func (f Free) resolveFolders() (paths []string, err error) {
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths), nil
+}
+
+// checkRedundancy refuses while blocks lack copies, other than those that clients write meanwhile.
+func (f Free) checkRedundancy(ctx context.Context) error {
+	status, err := f.Client.Status(ctx)
+	n := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+	if err != nil || n == 0 {
+		return err
+	}
+	if haveArrived, err := new(lastcopies.Waiter).Await(ctx, status, admin.New(f.Client).Work, lastCopiesTimeout); err != nil || haveArrived {
+		return err
+	}
+	return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(n, "block"))
 }
 
 // plan verifies all objects, and sets rec.Freeing.
