@@ -69,7 +69,7 @@ groups:
           summary: Some blocks have no good copy that answers.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/heal.md
       - alert: AshlarRedundancyLow
-        expr: max by (job) (ashlar_meta_at_risk_blocks) > 0 and on (job) ashlar_meta_findings{code="blocks-at-risk"} > 0
+        expr: max by (job) (ashlar_meta_at_risk_blocks) > 0 and on (job) max_over_time(ashlar_meta_findings{code="blocks-at-risk"}[5m]) > 0
         for: 1h
         labels: {severity: warning}
         annotations:

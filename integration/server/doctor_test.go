@@ -60,6 +60,11 @@ func TestDoctorDoesNotWarnOfRunningWrites(t *testing.T) {
 		}
 		return inARow == 10
 	})
+	for range 10 {
+		if out, _ := m.Try("status"); strings.Contains(out, "All is well") {
+			expect(t, out, " 0 blocks with fewer copies")
+		}
+	}
 }
 
 func TestDoctorFindsSecretsThatARestoreHasLost(t *testing.T) {

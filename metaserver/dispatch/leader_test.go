@@ -229,19 +229,27 @@ func TestSuspectNodesInventoryIsTaken(t *testing.T) {
 			}
 			return nil
 		}
-		b.runDispatcher(b.newDispatcher(), 1)
+		d := b.newDispatcher()
+		b.runDispatcher(d, 1)
 		wait.Until(b.t, "attempts", func() bool {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			return len(n.seen) > 6
 		})
+		isRiskListed := func() bool {
+			var s pb.ClusterStatus
+			return d.DescribeCluster(t.Context(), pb.Level_LEVEL_LINEARIZABLE, &s) == nil && s.AtRiskIsListed
+		}
+		if isRiskListed() {
+			t.Error("all blocks at risk are said to be known during an inventory")
+		}
 		if due() == nil {
 			t.Error("an inventory with copies that could not be verified counts as taken")
 		}
 		mu.Lock()
 		broken = false
 		mu.Unlock()
-		wait.Until(b.t, "the inventory", func() bool { return due() == nil })
+		wait.Until(b.t, "the inventory", func() bool { return due() == nil && isRiskListed() })
 		wait.Until(b.t, "every file at its version", func() bool {
 			n.mu.Lock()
 			defer n.mu.Unlock()

@@ -205,7 +205,9 @@ func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool,
 	}
 	nodes, err := state.Nodes(r)
 	now = schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...))
-	return now, len(doubts) == 0 && cluster.GetIndexed() == nil, err
+	// These scans add rows in steps, so a repair can empty the schedule while blocks still lack copies.
+	isScanning := cluster.GetIndexed() != nil || slices.ContainsFunc(nodes, func(n *record.Node) bool { return n.GetInventoryDue() != nil })
+	return now, len(doubts) == 0 && !isScanning, err
 }
 
 // DescribeCluster adds the leader's observations to s: which nodes respond, and how many blocks have too few readable

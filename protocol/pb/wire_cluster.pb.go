@@ -866,8 +866,8 @@ type ClusterStatus struct {
 	UnreadableBlocks uint64 `protobuf:"varint,43,opt,name=unreadable_blocks,json=unreadableBlocks,proto3" json:"unreadable_blocks,omitempty"`
 	// The two numbers are upper bounds, because counting has not finished.
 	AtRiskAtMost bool `protobuf:"varint,44,opt,name=at_risk_at_most,json=atRiskAtMost,proto3" json:"at_risk_at_most,omitempty"`
-	// The work of class 1 lists exactly the blocks at risk: the leader doubts no node, no stripe lacks a shard, and no
-	// changed replication factor is being applied. Running writes can then explain all of them.
+	// The work of class 1 lists exactly the blocks at risk: the leader doubts no node, awaits no inventory, and applies
+	// no changed replication factor, and no stripe lacks a shard. Running writes can then explain all of them.
 	AtRiskIsListed bool `protobuf:"varint,770,opt,name=at_risk_is_listed,json=atRiskIsListed,proto3" json:"at_risk_is_listed,omitempty"`
 	// Those of unreadable_blocks that stay so when all nodes and disks respond. Absent unless the leader has counted them.
 	LostBlocks *uint64 `protobuf:"varint,250,opt,name=lost_blocks,json=lostBlocks,proto3,oneof" json:"lost_blocks,omitempty"`

@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // SettingsPrefix begins the new name of MinIO's own folder, once it has no objects. That folder is never deleted, because
@@ -145,14 +146,23 @@ func (f Free) resolveFolders() (paths []string, err error) {
 // checkRedundancy refuses while blocks lack copies, other than those that clients write meanwhile.
 func (f Free) checkRedundancy(ctx context.Context) error {
 	status, err := f.Client.Status(ctx)
-	n := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
-	if err != nil || n == 0 {
+	if err != nil {
 		return err
 	}
-	if haveArrived, err := new(lastcopies.Waiter).Await(ctx, status, admin.New(f.Client).Work, lastCopiesTimeout); err != nil || haveArrived {
-		return err
+	haveArrived, err := new(lastcopies.Waiter).Await(ctx, status, admin.New(f.Client).Work, lastCopiesTimeout)
+	if err == nil {
+		status, err = f.Client.Status(ctx) // A disk may have failed meanwhile.
 	}
-	return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(n, "block"))
+	lacking := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(status.GetNodes(), (*pb.BlockNode).GetSuspect):
+		return refuseFree("a disk of Ashlar may have lost blocks; wait for its inventory, which `ashlar doctor` shows")
+	case lacking == 0, haveArrived && status.GetAtRiskIsListed():
+		return nil
+	}
+	return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(lacking, "block"))
 }
 
 // plan verifies all objects, and sets rec.Freeing.

@@ -42,6 +42,10 @@ func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, er
 		return s, err
 	}
 	s.Found, s.Survivals, s.FreeSpace, s.Exports = found.Findings, found.Survivals, found.freeSpace, found.exports
+	if critical, warnings := CountWrong(s.Found); !stale && status.GetAtRiskIsListed() && critical+warnings == 0 {
+		// The leader has just seen these blocks get their last copies.
+		s.AtRiskBlocks, s.Counters.UnderReplicatedBlocks, s.RepairETASeconds = 0, 0, 0
+	}
 	operator := admin.New(c)
 	nodes, err := operator.Nodes(ctx, stale, false)
 	if err != nil {
