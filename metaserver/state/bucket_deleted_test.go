@@ -205,6 +205,22 @@ func TestRestoreNamesWhatIsMissing(t *testing.T) {
 		}
 		l.wantPicture(picture[:1])
 	})
+	t.Run("undeleted null version", func(t *testing.T) {
+		l := newLifeTest(t, 6, ofAlice(0))
+		l.Put("a", "null")
+		l.SetVersioning("enabled")
+		l.Put("a", "newer")
+		at, picture := l.Version(), l.picture()
+		l.wipe(newestFirst) // The null version is current again before it is deleted.
+		l.mustApply(undeleteDocsCommand("a", false))
+		if got := l.lookup("a", "").GetContentType(); got != "null" {
+			t.Fatalf("%q has come back", got)
+		}
+		l.wipe(newestFirst)
+		if back := l.restore("", at); !back.LacksVersions {
+			t.Errorf("%v has made %q of %q", back, l.picture(), picture)
+		}
+	})
 	t.Run("webhook", func(t *testing.T) {
 		l := newLifeTest(t, 4, nil)
 		l.mustApply(putWebhookCommand("hook", "docs"))
@@ -471,7 +487,7 @@ type lifeMoment struct {
 func TestLivesOfAName(t *testing.T) {
 	events := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
-		draw, l := newDraw(rt), newLifeTest(t, 4, ofAlice(0))
+		draw, l := newDraw(rt), newLifeTest(t, 6, ofAlice(0))
 		l.unchecked = true
 		life, lives, hasLost := 1, 1, false
 		var moments []lifeMoment

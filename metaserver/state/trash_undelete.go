@@ -77,7 +77,9 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if q.Former && deleted == nil {
 		deletedAt = nil // its ACL and its owner are of another bucket
 	}
-	if (!q.KeepId || q.Former) && (object.Versioned || object.Replaced != nil) {
+	// An object that has become current again was noncurrent at some restore points.
+	wasNoncurrent := object.Replaced != nil || a.level() >= 6 && object.First != nil
+	if (!q.KeepId || q.Former) && (object.Versioned || wasNoncurrent) {
 		a.noteVersionGone(q.Bucket, trashed.Ended)
 	}
 	a.takeFromTrash(q.Bucket, q.Name, trashed)
