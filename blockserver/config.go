@@ -2,6 +2,7 @@ package blockserver
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net"
 	"time"
@@ -103,6 +104,8 @@ type Config struct {
 	Direct *direct.Table
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
+	// Beside, if it is set, runs while the server does. It must return when ctx is done.
+	Beside func(ctx context.Context, s *Server)
 	// TLS names the files of a certificate issued for the role "block". Without them, the node does not use TLS.
 	TLS trust.Files
 	// Insecure allows listening without TLS on an address that is not loopback. With TLS, it also accepts peers without

@@ -183,6 +183,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.background.Go(s.watchRegistration)
 	s.background.Go(func() { s.scrub.Run(s.life) })
 	s.background.Go(s.probeDisks)
+	if cfg.Beside != nil {
+		s.background.Go(func() { cfg.Beside(s.life, s) })
+	}
 	if s.joined {
 		s.background.Go(s.keepCertificate)
 		s.background.Go(s.followMetaservers)
@@ -291,6 +294,9 @@ func (s *Server) Node() protocol.NodeID {
 	}
 	return 0
 }
+
+// Trust returns the source of this node's certificate; nil without TLS.
+func (s *Server) Trust() *trust.Source { return s.cfg.trust }
 
 // Identity returns the id that the node has on its disks.
 func (s *Server) Identity() protocol.ID { return s.store.Identity() }
