@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/mount"
 )
@@ -57,7 +57,7 @@ func (s *Start) findDisks(line CommandLine, v *variables) error {
 // volume, which outlives the container.
 func findBitnamiData() []string {
 	hasData := func(dir string) bool {
-		return exists(filepath.Join(dir, storeFolder)) || exists(filepath.Join(dir, machine.MinIOFolder))
+		return exists(filepath.Join(dir, storeFolder)) || exists(filepath.Join(dir, disks.MinIOFolder))
 	}
 	isOnVolume := func(dir string) bool {
 		point, err := mount.PointOf(dir)
@@ -73,7 +73,7 @@ func findBitnamiData() []string {
 }
 
 func isUnencrypted(disk string) bool {
-	return machine.HasStore(disk) && !exists(filepath.Join(disk, atrest.KeyFile)) && !exists(filepath.Join(disk, atrest.KeyFileCopy))
+	return disks.HasStore(disk) && !exists(filepath.Join(disk, atrest.KeyFile)) && !exists(filepath.Join(disk, atrest.KeyFileCopy))
 }
 
 // refuseDistributed rejects MinIO's distributed mode. The error shows the command line that forms an Ashlar cluster of

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/hung"
 )
 
@@ -31,11 +31,11 @@ type watchedFolder struct {
 // readLayout returns fs.ErrNotExist with the layout of a folder that has no store.
 func readLayout(dir string) (layout, error) {
 	store := filepath.Join(dir, storeFolder)
-	l := layout{hasMinIOData: exists(filepath.Join(dir, machine.MinIOFolder)), isDirect: !exists(store) && machine.HasStore(dir)}
+	l := layout{hasMinIOData: exists(filepath.Join(dir, disks.MinIOFolder)), isDirect: !exists(store) && disks.HasStore(dir)}
 	if l.isDirect {
 		store = dir
 	}
-	if !machine.HasStore(store) {
+	if !disks.HasStore(store) {
 		return l, fs.ErrNotExist
 	}
 	l.isUnencrypted = isUnencrypted(store)

@@ -3,7 +3,7 @@ package miniomode
 import (
 	"io"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 )
 
 // A server with a non-default S3 port uses one of these ranges for its internal ports, so that several servers can run
@@ -17,7 +17,7 @@ func basePortOfRange(n int) int { return firstPortRange + n%portRanges*portRange
 func (s *Start) ReservePorts(preferred int, addresses ...string) (basePort int, reservation io.Closer, err error) {
 	basePort = preferred
 	for next := range portRanges + 1 {
-		if reservation, err = machine.ReservePorts(basePort, len(s.Disks), addresses...); err == nil {
+		if reservation, err = ports.Reserve(basePort, len(s.Disks), addresses...); err == nil {
 			return basePort, reservation, nil
 		}
 		basePort = basePortOfRange(next)

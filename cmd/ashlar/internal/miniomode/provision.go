@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
@@ -116,7 +116,7 @@ func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *
 			if !e.IsDir() || e.Name() == storeFolder || s.seen[path] {
 				continue
 			}
-			if exists(filepath.Join(w.dir, machine.MinIOFolder, "buckets", e.Name())) { // A client may have deleted its copy.
+			if exists(filepath.Join(w.dir, disks.MinIOFolder, "buckets", e.Name())) { // A client may have deleted its copy.
 				s.seen[path] = true
 				continue
 			}

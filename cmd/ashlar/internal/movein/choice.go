@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -72,7 +72,7 @@ func (m *Mover) WantsAgain() bool { return strings.HasPrefix(m.cfg.Choice, "agai
 // same choice renames the rest.
 func (m *Mover) SetAside() error {
 	for _, disk := range m.disks() {
-		if choiceFor("again", machine.ClusterOf(disk)) != m.cfg.Choice {
+		if choiceFor("again", disks.ClusterOf(disk)) != m.cfg.Choice {
 			continue
 		}
 		if !slices.ContainsFunc(m.cfg.Source.Folders, miniofolder.IsDrive) {
@@ -82,7 +82,7 @@ func (m *Mover) SetAside() error {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but after `ashlar minio free` Ashlar's store has the only complete copy; unset the variable")
 		}
 		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")
-		if err := machine.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {
+		if err := disks.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/lastcopies"
@@ -134,7 +134,7 @@ func (f Free) resolveFolders() (paths []string, err error) {
 		if err != nil {
 			return nil, refuseFree("%v; name the folders of `minio server`", err)
 		}
-		if machine.ClusterOf(filepath.Join(path, StoreFolder)) != f.Client.Cluster() {
+		if disks.ClusterOf(filepath.Join(path, StoreFolder)) != f.Client.Cluster() {
 			return nil, refuseFree("%s has no readable disk of the cluster %s; name the folders of `minio server`, as that server's user", folder, f.Client.Cluster())
 		}
 		paths = append(paths, path)
@@ -250,7 +250,7 @@ func (f Free) hasRenamed(begun *freeing) bool {
 
 func (f Free) renameSettings(begun *freeing) error {
 	for _, folder := range f.Source.Folders {
-		err := durablefile.Rename(filepath.Join(folder, machine.MinIOFolder), filepath.Join(folder, SettingsPrefix+begun.Plan))
+		err := durablefile.Rename(filepath.Join(folder, disks.MinIOFolder), filepath.Join(folder, SettingsPrefix+begun.Plan))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
 			return err
 		}

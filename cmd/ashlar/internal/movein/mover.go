@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
@@ -102,7 +102,7 @@ func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
 }
 
 // NeedsCheck reports whether this start would create a store beside MinIO's data.
-func (m *Mover) NeedsCheck() bool { return m.cfg.HasMinIOData && !machine.HasAnyStore(m.disks()) }
+func (m *Mover) NeedsCheck() bool { return m.cfg.HasMinIOData && !disks.HasAnyStore(m.disks()) }
 
 // Check refuses a move that cannot succeed, or would take too long. It changes nothing.
 func (m *Mover) Check(ctx context.Context, log *slog.Logger) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -39,7 +39,7 @@ func (s *runningServer) openConsole() (err error) {
 	if host == "" || s.gateway.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		host = "127.0.0.1" // who keeps S3 behind a proxy expects no other port that takes keys
 	}
-	address := cmp.Or(f.Listen, net.JoinHostPort(host, strconv.Itoa(s.cfg.Machine.BasePort+machine.ConsolePort)))
+	address := cmp.Or(f.Listen, net.JoinHostPort(host, strconv.Itoa(s.cfg.Machine.BasePort+ports.Console)))
 	if scheme := s.gateway.cfg; scheme.Certificate == nil && !scheme.AllowHTTP && gateway.CheckAddress(address, "") != nil {
 		err = protocol.Errorf(protocol.InvalidArgument,
 			"the console uses the S3 gateway's certificate, but the gateway has none; put --console-listen on loopback, or add --https-cert or --allow-http")

@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/advice"
@@ -72,7 +73,7 @@ func ReportRefusedStart(ctx context.Context, n *notify.Notifier, folders []strin
 	f := advice.ServerStopped.New("", "`ashlar server` cannot start")
 	f.Severity, f.Evidence = pb.Finding_CRITICAL, []string{protocol.AsError(err).Detail}
 	// An empty mount point must stay empty.
-	lacksStore := func(dir string) bool { return !machine.HasAnyStore([]string{dir}) }
+	lacksStore := func(dir string) bool { return !disks.HasAnyStore([]string{dir}) }
 	n.ReportExit(ctx, "", []*pb.Finding{f}, slices.DeleteFunc(slices.Clone(folders), lacksStore))
 }
 

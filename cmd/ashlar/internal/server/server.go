@@ -36,8 +36,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -129,7 +131,7 @@ type runningServer struct {
 	traffic     *overview.Traffic
 	consoleLink string
 	// Findings come from installation until opened is set, which is machine for other goroutines.
-	installation *machine.Installation
+	installation *installation.Installation
 	opened       atomic.Pointer[machine.Machine]
 }
 
@@ -141,7 +143,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	if err := s.checkListen(ctx); err != nil {
 		return err
 	}
-	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
+	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+ports.S3)))
 	if err := s.awaitClock(ctx, address); err != nil || ctx.Err() != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/metaserver"
@@ -126,7 +126,7 @@ func loginWithSecret(ctx context.Context, hosts, role, secretFile string) (*join
 	self, _ := os.Hostname() // only for the server's log
 	cfg := peers.Config{Self: self, Secret: strings.TrimSpace(string(secret))}
 	for host := range strings.SplitSeq(hosts, ",") {
-		address, err := peers.Address(host, machine.DefaultPeerPort)
+		address, err := peers.Address(host, ports.DefaultPeer)
 		if err != nil {
 			return nil, err
 		}

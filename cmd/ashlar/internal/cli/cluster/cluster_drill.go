@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/drill"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -64,7 +64,7 @@ func clusterDrillCommand(a *app.App) *cobra.Command {
 	cmdutil.BindScratch(cmd, a, &d.cfg.Scratch)
 	cmdutil.BindScratchAlias(cmd, &d.cfg.Scratch)
 	f.StringSliceVar(&d.named.servers, "blockservers", nil, "`addresses` of blockservers, or hosts of machines; then no metaserver is asked")
-	f.IntVar(&d.named.basePort, "base-port", machine.DefaultBasePort, "first `port` of those machines, as for ashlar server")
+	f.IntVar(&d.named.basePort, "base-port", ports.DefaultBase, "first `port` of those machines, as for ashlar server")
 	cmd.MarkFlagsMutuallyExclusive("sample", "all")
 	return cmd
 }

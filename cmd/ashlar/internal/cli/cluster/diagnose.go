@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
@@ -138,7 +139,7 @@ func askServers(ctx context.Context, a *app.App, probe bool) (machines []diagnos
 
 // inspectInstalled looks at the folders of the servers that could not be asked. cluster is zero if it is unknown.
 func (c checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, status *pb.ClusterStatus) (machines []diagnosis.Machine) {
-	known := machine.ListInstallations(c.app.ServerMemories()...)
+	known := installation.List(c.app.ServerMemories()...)
 	for _, in := range known {
 		if c.concerns(in.Recall(), cluster, status) {
 			machines = append(machines, inspectInChild(ctx, c.app, in.Folders()))
@@ -201,5 +202,5 @@ func inspectInChild(ctx context.Context, a *app.App, folders []string) (m diagno
 }
 
 func inspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
-	return machine.FindInstallation(folders, a.ServerMemories()...).Inspect(ctx)
+	return installation.Find(folders, a.ServerMemories()...).Inspect(ctx)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -96,7 +96,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			"shows, or its first digits. If that disk is plugged in again, the node uses it again.",
 		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !machine.IsDiskID(args[0])
+			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !disks.IsID(args[0])
 			switch hasNode := cmd.Flags().Changed("node"); {
 			case hasNode && len(args) == 0:
 				return giveUpNode(cmd.Context(), a, whole, loss)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -32,7 +32,7 @@ func diskUnlockCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := machine.Unlock(dirs, keys); err != nil {
+			if err := disks.Unlock(dirs, keys); err != nil {
 				return err
 			}
 			if err := keys.Root.CheckApart(dirs...); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -22,7 +22,7 @@ func giveUpFolders(ctx context.Context, a *app.App, names []string, loss bool) (
 		if name == "" {
 			return protocol.Errorf(protocol.InvalidArgument, "the folder of a disk must not be empty")
 		}
-		if machine.IsDiskID(name) {
+		if disks.IsID(name) {
 			continue
 		}
 		if q.Disks[i], err = filepath.Abs(name); err != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -75,7 +76,7 @@ func RebuildCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
-	cmd.Flags().IntVar(&r.basePort, "base-port", machine.DefaultBasePort, "first `port` of the machines, as for ashlar server")
+	cmd.Flags().IntVar(&r.basePort, "base-port", ports.DefaultBase, "first `port` of the machines, as for ashlar server")
 	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "`folder` of a server that does not run; may be repeated")
 	cmd.Flags().Uint32Var(&r.generation, "of-generation", 0, "take the newest backup of the generation with this `number`, to undo a restore")
 	cmd.Flags().BoolVar(&r.acceptLoss, "accept-loss", false, "repair the folders even if the newest metadata in them may lack changes")
@@ -171,7 +172,7 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App, keys atrest.Keys)
 	if err != nil {
 		return nil, err
 	}
-	folders, absent := machine.FindBlockFolders(r.folders)
+	folders, absent := disks.FindBlockFolders(r.folders)
 	for _, disk := range absent {
 		a.Screen.Notef("%s is left out: it is not in that folder; if you have it, name it with --data", disk)
 	}
@@ -205,7 +206,7 @@ func (r *rebuild) openServers(
 	}
 	var names []string
 	last := error(protocol.Errorf(protocol.Unavailable, "no blockserver responds on %s at the ports of --base-port %d", protocol.Quote(server), r.basePort))
-	for _, address := range machine.FindBlockPorts(ctx, strings.Trim(server, "[]"), r.basePort) {
+	for _, address := range ports.FindOpenBlockservers(ctx, strings.Trim(server, "[]"), r.basePort) {
 		s, err := inventory.OpenServer(ctx, address, certificate)
 		if err != nil {
 			a.Screen.Notef("%s is left out: %v", address, err)

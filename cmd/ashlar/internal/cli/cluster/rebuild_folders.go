@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -28,7 +28,7 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 		return err
 	}
 	isPrinted := a.Screen.JSON
-	out, err := machine.Rebuild(ctx, machine.Stopped{Folders: folders, Keys: keys, Memory: a.ServerMemory()}, func(plan *machine.Rebuilt) error {
+	out, err := repair.Rebuild(ctx, repair.Stopped{Folders: folders, Keys: keys, Memory: a.ServerMemory()}, func(plan *repair.Rebuilt) error {
 		if !isPrinted {
 			isPrinted = true
 			if err := printRebuildPlan(a, plan); err != nil {
@@ -55,7 +55,7 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 	return err
 }
 
-func printRebuildPlan(a *app.App, r *machine.Rebuilt) error {
+func printRebuildPlan(a *app.App, r *repair.Rebuilt) error {
 	var rows [][]string
 	add := func(label string, lines ...string) {
 		for _, line := range lines {
@@ -85,7 +85,7 @@ func printRebuildPlan(a *app.App, r *machine.Rebuilt) error {
 	return a.Screen.PrintTable(rows)
 }
 
-func printRebuildEnd(a *app.App, r *machine.Rebuilt) {
+func printRebuildEnd(a *app.App, r *repair.Rebuilt) {
 	switch {
 	case r.IsDone:
 		a.Screen.Printf("\nThe metadata is rebuilt. Start the server as usual.\n")

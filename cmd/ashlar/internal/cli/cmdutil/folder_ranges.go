@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -25,7 +25,7 @@ var (
 func ExpandFolders(names ...string) (folders []string, err error) {
 	for _, name := range names {
 		// A plain name needs no look at its disk, which may hang.
-		if isPlain := !strings.ContainsAny(name, "{}") && !strings.Contains(name, "://"); isPlain || machine.HasStore(name) {
+		if isPlain := !strings.ContainsAny(name, "{}") && !strings.Contains(name, "://"); isPlain || disks.HasStore(name) {
 			folders = append(folders, name)
 			continue
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -29,7 +29,7 @@ import (
 const consoleURLUsage = "`URL` at which browsers reach the console, if a proxy or another DNS name leads to it"
 
 // defaultConsoleAddress is where a console on this machine listens.
-var defaultConsoleAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(machine.DefaultBasePort+machine.ConsolePort))
+var defaultConsoleAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(ports.DefaultBase+ports.Console))
 
 type consoleFlags struct {
 	listen, url, gateway string

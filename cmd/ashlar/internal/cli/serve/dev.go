@@ -23,8 +23,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -135,7 +135,7 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 		p.S3 = &s3Gateway{Endpoint: server.EndpointOf(listener, nil), AccessKey: key.ID, SecretKey: key.Secret}
 	}
 	traffic := overview.NewTraffic("S3 requests and console transfers", time.Now())
-	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
+	history := overview.NewHistory(filepath.Join(f.dir, disks.GrowthFile), traffic)
 	inProcess := &gateway.InProcess{}
 	pages := web.Config{Client: c, OwnKey: key, Logger: logger, Served: traffic.Count, TrackLoad: inProcess.TrackLoad}
 	console, err := f.startConsole(ctx, pages, history, &p)

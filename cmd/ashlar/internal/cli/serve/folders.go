@@ -7,14 +7,14 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // refuseRange rejects a --dir with a range such as {1...4}, which the command would create as a literal folder name. An
 // existing data folder of that name is accepted.
 func refuseRange(dir string) error {
-	if cmdutil.RangePattern.MatchString(dir) && !machine.HasStore(dir) {
+	if cmdutil.RangePattern.MatchString(dir) && !disks.HasStore(dir) {
 		return protocol.Errorf(protocol.InvalidArgument, "--dir must be one folder, but %s is a range; name one of its folders", protocol.Quote(dir))
 	}
 	return nil
@@ -40,7 +40,7 @@ func refuseVanishedStore(args []string, dirs []store.Dir, format bool, wasDisk f
 		if at := strings.LastIndex(name, "="); at >= 0 {
 			name = name[:at]
 		}
-		if cmdutil.RangePattern.MatchString(name) && wasDisk(name) && !machine.HasAnyStore(pathsOf(dirs)) {
+		if cmdutil.RangePattern.MatchString(name) && wasDisk(name) && !disks.HasAnyStore(pathsOf(dirs)) {
 			return protocol.Errorf(protocol.InvalidArgument,
 				"a folder with the literal name %s may have had a store, and has none now; mount its disk. To begin a new store in the folders of that range, start once with --format",
 				protocol.Quote(name))

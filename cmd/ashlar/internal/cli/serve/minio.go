@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
@@ -172,17 +172,17 @@ func announceAsMinIO(cmd *cobra.Command, a *app.App, log *slog.Logger, s server.
 // allowReset begins a new store if all folders were emptied, which is how test setups reset MinIO.
 func (f *serverFlags) allowReset(memory string) error {
 	m := f.minio
-	if f.cfg.Format || machine.HasAnyStore(m.Disks) {
+	if f.cfg.Format || disks.HasAnyStore(m.Disks) {
 		return nil
 	}
 	for _, disk := range m.Disks {
 		// Check the parent directory too: `ashlar server` may have stored its data directly in the data folder, not in
 		// this subfolder.
-		if err := cmp.Or(machine.CheckMounted(memory, disk), machine.CheckMounted(memory, filepath.Dir(disk))); err != nil {
+		if err := cmp.Or(disks.CheckMounted(memory, disk), disks.CheckMounted(memory, filepath.Dir(disk))); err != nil {
 			return err
 		}
 	}
-	isKept := func(dir string) bool { return !machine.WasEmptied(memory, dir) }
+	isKept := func(dir string) bool { return !disks.WasEmptied(memory, dir) }
 	if f.cfg.Listen == "" && len(f.metadataDirs) == 0 && !slices.ContainsFunc(m.Disks, isKept) {
 		f.cfg.Format = true
 		m.Warnings = append(m.Warnings, "the store of an earlier start is no longer in "+strings.Join(m.Disks, " ")+"; starting with an empty one")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/atrest"
 )
 
@@ -41,5 +41,5 @@ func listNewFolders(cfg blockserver.Config) []string {
 }
 
 func withoutStores(folders ...string) []string {
-	return slices.DeleteFunc(slices.Clone(folders), machine.HasStore)
+	return slices.DeleteFunc(slices.Clone(folders), disks.HasStore)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,17 +25,17 @@ func (m *Machine) noteTrouble(p part, err error) {
 	if m.troubles[p] = err; before == nil {
 		m.log.Error("a "+p.role+" has stopped", "disk", p.disk, "error", err)
 	}
-	works := func(d *disk) bool {
-		if m.awaitsRepair(d.id) {
+	works := func(d *disks.Disk) bool {
+		if m.awaitsRepair(d.ID) {
 			return true
 		}
 		_, hasMeta := m.metas[d]
-		return !d.metadataOnly && m.troubles[part{d.id, roleBlock}] == nil && !d.isReplaced.Load() || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
+		return !d.MetadataOnly && m.troubles[part{d.ID, roleBlock}] == nil && !d.IsReplaced() || hasMeta && m.troubles[part{d.ID, roleMeta}] == nil
 	}
 	// Beside a quorum of other machines, the only disk can be replaced without a restart. With peers, a restart would
 	// undo a removal (rejoin.go).
 	awaitsDisk := m.others.haveQuorum && (protocol.KindOf(err) != protocol.Removed || len(m.cfg.Peers) > 0)
-	if !awaitsDisk && !slices.ContainsFunc(m.disks.all(), works) {
+	if !awaitsDisk && !slices.ContainsFunc(m.disks.All(), works) {
 		m.fail(protocol.Errorf(protocol.Disk, "no disk of this machine works: %s", protocol.AsError(err).Detail))
 	}
 }
@@ -46,7 +47,7 @@ func (m *Machine) troubleOf(id string) error {
 
 // findGroup returns the status of a local metaserver, preferably one that knows a leader; nil if none runs.
 func (m *Machine) findGroup() (group *replica.Status) {
-	for _, d := range m.disks.all() {
+	for _, d := range m.disks.All() {
 		m.mu.Lock()
 		s := m.metas[d]
 		m.mu.Unlock()
@@ -54,7 +55,7 @@ func (m *Machine) findGroup() (group *replica.Status) {
 			continue
 		}
 		// Status takes locks that the metaserver holds during I/O.
-		status, err := hung.Call(&d.checks, diskTimeout, func() (replica.Status, error) { return s.Status(), nil })
+		status, err := hung.Call(&d.Checks, disks.Timeout, func() (replica.Status, error) { return s.Status(), nil })
 		if err == nil && status.LeaderID != "" {
 			return &status
 		} else if err == nil && group == nil {
@@ -62,18 +63,4 @@ func (m *Machine) findGroup() (group *replica.Status) {
 		}
 	}
 	return group
-}
-
-// healAdvice returns the advice for a disk that was declared lost and has reappeared.
-func healAdvice(path string) string {
-	return "If objects are damaged, first run `ashlar heal --from-disk " + path + "`"
-}
-
-func votersOf(members []replica.Member) (ids []string) {
-	for _, member := range members {
-		if member.Voter {
-			ids = append(ids, member.ID)
-		}
-	}
-	return ids
 }

@@ -14,35 +14,13 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// The ports of a machine, as offsets from its base port.
-const (
-	// DefaultBasePort gives the first server of each role the same port as a standalone server.
-	DefaultBasePort = 7400
-	// S3Port is the S3 gateway's offset from the base port.
-	S3Port = 80
-	// ConsolePort is the web console's offset from the base port.
-	ConsolePort = 90
-	// peerPort is the offset of the peer discovery port, which is open only if Config.Peers is set.
-	peerPort = 70
-	// DefaultPeerPort is that port with DefaultBasePort.
-	DefaultPeerPort = DefaultBasePort + peerPort
-
-	clientPorts, raftPorts, blockPorts, adminPorts = 0, 10, 20, 30
-	// Only the blockserver ports of the first nearDisks disks fit below the admin ports. Further disks use the range at
-	// offset farBlockPorts, above all other ports.
-	nearDisks, farBlockPorts = 10, 100
-	// maxDisks bounds the disks of a machine, and maxMetaservers its metaservers.
-	maxDisks, maxMetaservers = protocol.MaxDisks, 3
-	maxBasePort              = 1<<16 - farBlockPorts - maxDisks
-)
-
-const loopback = "127.0.0.1"
 
 // Config has the settings of a machine.
 type Config struct {
@@ -113,12 +91,12 @@ type Config struct {
 func (c *Config) check() error {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	switch {
-	case len(c.Disks) == 0 || len(c.Disks) > maxDisks:
-		return refuse("a machine must have 1 to %d disks, not %d; name one folder on each", maxDisks, len(c.Disks))
-	case len(c.MetadataDirs) > maxMetaservers:
-		return refuse("--metadata-dir must name at most %d folders, not %d; each gets a full copy of the metadata", maxMetaservers, len(c.MetadataDirs))
-	case c.BasePort < 0 || c.BasePort > maxBasePort:
-		return refuse("--base-port must be at most %d, not %d", maxBasePort, c.BasePort)
+	case len(c.Disks) == 0 || len(c.Disks) > disks.Max:
+		return refuse("a machine must have 1 to %d disks, not %d; name one folder on each", disks.Max, len(c.Disks))
+	case len(c.MetadataDirs) > ports.MaxMetaservers:
+		return refuse("--metadata-dir must name at most %d folders, not %d; each gets a full copy of the metadata", ports.MaxMetaservers, len(c.MetadataDirs))
+	case c.BasePort < 0 || c.BasePort > ports.MaxBase:
+		return refuse("--base-port must be at most %d, not %d", ports.MaxBase, c.BasePort)
 	case c.Zone != "" && c.Zone != cleanName(c.Zone):
 		return refuse("--zone must be at most %d printable ASCII characters without spaces, not %s", protocol.MaxZoneLength, protocol.Quote(c.Zone))
 	case c.ReplaceRunningCluster && len(c.Lost) == 0 && c.Restore.From == "":
@@ -135,7 +113,7 @@ func (c *Config) check() error {
 		}
 		c.Advertise = name
 	}
-	c.Advertise = cmp.Or(c.Advertise, c.Listen, loopback)
+	c.Advertise = cmp.Or(c.Advertise, c.Listen, ports.Loopback)
 	if len(c.Peers) > 0 {
 		_, err := c.peerConfig()
 		return err
@@ -143,8 +121,13 @@ func (c *Config) check() error {
 	return nil
 }
 
-func refuse(format string, args ...any) error {
-	return protocol.Errorf(protocol.InvalidArgument, format, args...)
+func (c *Config) diskConfig() disks.Config {
+	return disks.Config{
+		Disks: c.Disks, MetadataDirs: c.MetadataDirs, LeaveMetadataDirs: c.LeaveMetadataDirs,
+		Keys: c.Keys, DisksAreEncrypted: c.DisksAreEncrypted,
+		Format: c.Format, Lost: c.Lost, IsRestore: c.Restore.From != "",
+		Name: c.defaultName(), Memory: c.Memory, Place: c.Place, ShareLogin: c.ShareLogin, Logger: c.Logger,
+	}
 }
 
 // listenAddress returns the address to bind for a port offset, and address the one that other machines dial. If
@@ -153,7 +136,7 @@ func (c *Config) listenAddress(port int) string {
 	if c.BasePort == 0 {
 		port = 0
 	}
-	return net.JoinHostPort(cmp.Or(c.Listen, loopback), strconv.Itoa(c.BasePort+port))
+	return net.JoinHostPort(cmp.Or(c.Listen, ports.Loopback), strconv.Itoa(c.BasePort+port))
 }
 
 func (c *Config) address(port int) string {
@@ -163,13 +146,6 @@ func (c *Config) address(port int) string {
 	return net.JoinHostPort(c.Advertise, strconv.Itoa(c.BasePort+port))
 }
 
-func blockPort(slot int) int {
-	if slot < nearDisks {
-		return blockPorts + slot
-	}
-	return farBlockPorts + slot
-}
-
 // joinAddresses completes the hosts in Join with the admin ports that a machine can have.
 func (c *Config) joinAddresses() (all []string) {
 	for _, named := range c.Join {
@@ -177,8 +153,8 @@ func (c *Config) joinAddresses() (all []string) {
 			all = append(all, named)
 			continue
 		}
-		for slot := range maxMetaservers {
-			all = append(all, net.JoinHostPort(named, strconv.Itoa(cmp.Or(c.BasePort, DefaultBasePort)+adminPorts+slot)))
+		for slot := range ports.MaxMetaservers {
+			all = append(all, net.JoinHostPort(named, strconv.Itoa(cmp.Or(c.BasePort, ports.DefaultBase)+ports.Admin+slot)))
 		}
 	}
 	return all
@@ -202,4 +178,8 @@ func cleanName(name string) string {
 		return r
 	}, name)
 	return name[:min(len(name), protocol.MaxZoneLength)]
+}
+
+func refuse(format string, args ...any) error {
+	return protocol.Errorf(protocol.InvalidArgument, format, args...)
 }

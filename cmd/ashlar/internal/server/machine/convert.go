@@ -2,11 +2,12 @@ package machine
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/convert"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -21,17 +22,10 @@ import (
 // An unencrypted metadata-only disk has no blockserver node. It is retired just before the first drained data disk,
 // because that disk's drained node is what signals to the leader and the other machines that a metaserver is moving.
 
-var errReplaced = errors.New("the disk was replaced by another one")
-
-// isOutdated reports whether d is unencrypted while the machine has an encrypted data disk.
-func (m *Machine) isOutdated(d *disk) bool {
-	return m.isPlain(d) && slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil && !d.metadataOnly })
-}
-
 // releasePlainDisks takes the next steps in retiring drained, unencrypted disks. The machine's metaservers must have
 // started.
 func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatus) error {
-	plain := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !m.isOutdated(d) || d.isReplaced.Load() })
+	plain := slices.DeleteFunc(slices.Clone(m.disks.All()), func(d *disks.Disk) bool { return !m.disks.IsOutdated(d) || d.IsReplaced() })
 	if len(plain) == 0 || !m.hasWorkingEncryptedDisk() || convert.FindUnfinishedMove(status) != "" {
 		return nil
 	}
@@ -40,32 +34,32 @@ func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatu
 	if err != nil {
 		return err
 	}
-	due := slices.DeleteFunc(slices.Clone(plain), func(d *disk) bool {
-		e := m.entry(d)
+	due := slices.DeleteFunc(slices.Clone(plain), func(d *disks.Disk) bool {
+		e := m.disks.Entry(d)
 		return !slices.ContainsFunc(nodes, func(n *pb.NodeInfo) bool { return m.isNodeOf(e, n.GetNode()) && isEmptied(n.GetNode()) })
 	})
-	if first := slices.DeleteFunc(slices.Clone(plain), func(d *disk) bool { return !d.metadataOnly }); len(first) > 0 &&
+	if first := slices.DeleteFunc(slices.Clone(plain), func(d *disks.Disk) bool { return !d.MetadataOnly }); len(first) > 0 &&
 		(len(due) > 0 || len(first) == len(plain)) {
 		due = append(first, due...)
 	}
 	for _, d := range due {
-		e := m.entry(d)
+		e := m.disks.Entry(d)
 		switch members := status.GetMembers(); {
 		case slices.ContainsFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }):
 			if status.GetFeatureLevel() < convert.MoveLevel || !mayMoveMetaserver(status, m.Name()) {
-				if d.metadataOnly {
+				if d.MetadataOnly {
 					return nil
 				}
 				continue
 			}
-			m.log.Info("a metaserver moves from an unencrypted disk to an encrypted one", "disk", d.id)
+			m.log.Info("a metaserver moves from an unencrypted disk to an encrypted one", "disk", d.ID)
 			// A machine has ports for only three metaservers, so the old one must be removed first. The leader keeps
 			// the other two voters.
 			_, err := c.RemoveMember(ctx, e.Meta.ID, true)
 			return err
 		case m.hasMetaserver(d):
 			return nil // it has not noticed its removal yet
-		case !d.metadataOnly:
+		case !d.MetadataOnly:
 			if err := c.Remove(ctx, e.Node, false); err != nil {
 				return err
 			}
@@ -84,7 +78,7 @@ func isEmptied(n *pb.BlockNode) bool {
 func (m *Machine) hasWorkingEncryptedDisk() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil && m.blocks[d] != nil && m.troubleOf(d.id) == nil })
+	return slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.IsEncrypted() && m.blocks[d] != nil && m.troubleOf(d.ID) == nil })
 }
 
 // mayMoveMetaserver reports whether it is this machine's turn to remove a member from the Raft group. The group must be
@@ -108,46 +102,23 @@ func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
 			zones[n.GetZone()] = true
 		}
 	}
-	return voters >= maxMetaservers || len(zones) < maxMetaservers
+	return voters >= ports.MaxMetaservers || len(zones) < ports.MaxMetaservers
 }
 
-func (m *Machine) recordReplaced(d *disk) error {
-	// Clearing LoginDisk gives the machine's client certificate a new private key, which is never written to the
-	// retired disk.
-	if err := m.update(func(r *record) { r.disk(d.id).Replaced, r.LoginDisk = true, "" }); err != nil {
+func (m *Machine) recordReplaced(d *disks.Disk) error {
+	err := m.disks.Retire(d)
+	if err != nil {
 		return err
 	}
 	// Stop all writers of the disk before the operator is told to erase it.
-	m.saving.Lock()
-	d.isReplaced.Store(true)
-	m.saving.Unlock()
 	m.awaitStop(func() {
-		d.blockserver.stop()
-		_ = d.writes.Do(noTimeout, func() error { d.close(); return nil })
+		m.rolesOf(d).blockserver.stop()
+		d.CloseAfterWrites()
 	})
 	m.mu.Lock()
-	delete(m.troubles, part{d.id, roleBlock})
-	delete(m.troubles, part{d.id, roleMeta})
+	delete(m.troubles, part{d.ID, roleBlock})
+	delete(m.troubles, part{d.ID, roleMeta})
 	m.mu.Unlock()
-	m.log.Warn(describeReplaced(d.path, d.metadataOnly), "disk", d.id)
+	m.log.Warn(disks.DescribeReplaced(d.Path, d.MetadataOnly), "disk", d.ID)
 	return nil
-}
-
-func describeReplaced(path string, metadataOnly bool) string {
-	if metadataOnly {
-		return path + " has no metadata any more, and is not used: empty it, or erase its disk after `ashlar cluster encrypt`. Then leave out --metadata-dir, or name the folder again as a new one"
-	}
-	return path + " is not encrypted, and has left the cluster: erase its disk. Then leave it out, or name it again as a new disk. " + healAdvice(path)
-}
-
-// forgetReplaced moves the replaced disks to the list of lost disks.
-func (r *record) forgetReplaced() {
-	for _, e := range r.Disks {
-		if e.Replaced {
-			e.Node, e.Meta = 0, metaEntry{}
-			r.Lost = append(r.Lost, e)
-		}
-	}
-	r.Disks = slices.DeleteFunc(r.Disks, func(e entry) bool { return e.Replaced })
-	r.Lost = r.Lost[max(0, len(r.Lost)-maxLost):]
 }

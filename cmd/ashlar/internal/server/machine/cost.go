@@ -2,13 +2,13 @@ package machine
 
 import (
 	"context"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -40,7 +40,7 @@ type cost struct {
 // mayCostData reports whether Config.Lost names anything whose cost must be counted. Before a restore there is no
 // metadata to query, and `ashlar rebuild` has already reported the loss.
 func (m *Machine) mayCostData() bool {
-	hasNode := func(id string) bool { return find(m.record.Disks, id).Node != 0 }
+	hasNode := func(id string) bool { return disks.FindEntry(m.disks.Record().Disks, id).Node != 0 }
 	return len(m.recovery.machines) > 0 || m.cfg.Restore.From == "" && slices.ContainsFunc(m.recovery.disks, hasNode)
 }
 
@@ -51,8 +51,8 @@ func (m *Machine) findRelevantCost() (c cost, err error) {
 		names := slices.Clone(m.recovery.machines)
 		for _, name := range names {
 			switch isKnown := slices.Contains(slices.Concat(c.machines, c.former), name); {
-			case !isKnown && IsDiskID(name):
-				m.ignoreLost(name, "it names no disk of this machine, which has "+describeDisks(m.record.Disks))
+			case !isKnown && disks.IsID(name):
+				m.ignoreLost(name, "it names no disk of this machine, which has "+disks.Describe(m.disks.Record().Disks))
 			case c.live != nil && c.live.GetZone() == name && !m.cfg.ReplaceRunningCluster:
 				m.ignoreLost(name, "the cluster has a leader, and that machine responds")
 			}
@@ -62,12 +62,6 @@ func (m *Machine) findRelevantCost() (c cost, err error) {
 		}
 	}
 	return c, err
-}
-
-// IsDiskID reports whether name has the form of a disk's id.
-func IsDiskID(name string) bool {
-	id, err := hex.DecodeString(name)
-	return err == nil && len(id) == diskIDSize
 }
 
 // checkCost refuses machines in Config.Lost that the cluster does not know, and a loss that the operator has not
@@ -92,7 +86,7 @@ func (m *Machine) checkCost(c cost, err error, voters int) error {
 	for _, name := range r.machines {
 		if !slices.Contains(c.machines, name) && !slices.Contains(c.former, name) {
 			return refuse("nothing was done: --lost %s names no disk of this machine, and no other machine. This machine has %s. The other machines are: %s",
-				protocol.Quote(name), describeDisks(m.record.Disks), m.listOthers(c.machines, nil))
+				protocol.Quote(name), disks.Describe(m.disks.Record().Disks), m.listOthers(c.machines, nil))
 		}
 	}
 	text := c.Cost(what)
@@ -160,8 +154,8 @@ func (m *Machine) findCost() (cost, error) {
 }
 
 // inspectCost reads the cost from the stopped metaserver on d.
-func (m *Machine) inspectCost(lost recovery, d *disk) (c cost, err error) {
-	err = m.metaFolderOf(d).Inspect(func(r state.Reader) (err error) {
+func (m *Machine) inspectCost(lost recovery, d *disks.Disk) (c cost, err error) {
+	err = m.disks.MetaFolderOf(d).Inspect(func(r state.Reader) (err error) {
 		c, err = m.readCost(lost, r)
 		return err
 	})
@@ -253,9 +247,9 @@ func (c *cost) noteMachines(status *pb.ClusterStatus, nodes []*pb.NodeInfo) {
 
 // listLostNodes returns the nodes of lost disks and machines, which would be removed from the cluster.
 func (m *Machine) listLostNodes(lost recovery, status *pb.ClusterStatus) (nodes []uint32) {
-	r := m.snapshot()
+	r := m.disks.Record()
 	for _, e := range slices.Concat(r.Lost, r.Disks) {
-		if find(r.Lost, e.ID) != nil || slices.Contains(lost.disks, e.ID) {
+		if disks.FindEntry(r.Lost, e.ID) != nil || slices.Contains(lost.disks, e.ID) {
 			nodes = append(nodes, m.nodesOf(status, e)...)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -34,7 +35,7 @@ const (
 var errRebuiltTooOften = errors.New("keeps damaging its metadata")
 
 // runOrRebuildMetaserver is runMetaserver, but rebuilds a damaged one.
-func (m *Machine) runOrRebuildMetaserver(ctx context.Context, d *disk, s *metaserver.Server) error {
+func (m *Machine) runOrRebuildMetaserver(ctx context.Context, d *disks.Disk, s *metaserver.Server) error {
 	for {
 		err := m.runMetaserver(ctx, d, s)
 		if metadamage.Of(err) == nil || ctx.Err() != nil {
@@ -51,75 +52,54 @@ func (m *Machine) runOrRebuildMetaserver(ctx context.Context, d *disk, s *metase
 	}
 }
 
-func (m *Machine) hasPeers(d *disk) bool {
-	return slices.ContainsFunc(m.snapshot().Disks, func(e entry) bool { return e.ID != d.id && e.Meta != metaEntry{} }) ||
+func (m *Machine) hasPeers(d *disks.Disk) bool {
+	return slices.ContainsFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return e.ID != d.ID && e.Meta != disks.MetaEntry{} }) ||
 		len(m.otherMetaservers())+len(m.cfg.Join) > 0
 }
 
-// learnPeers adds to the login the other machines' metaservers that a damaged member's table names. The login lacks
-// those that have joined in the last seconds of the previous run.
-func (m *Machine) learnPeers(x *examined) {
-	for _, c := range x.metas {
-		if c.Damage == nil || !x.hasOtherMachines {
-			continue
-		}
-		_, login := m.findLogin()
-		known := login.Servers
-		for _, row := range c.Metaservers {
-			if row.GetMachine() != m.Name() {
-				known.Client = union(known.Client, []string{row.GetClientAddress()})
-				known.Admin = union(known.Admin, []string{row.GetAdminAddress()})
-			}
-		}
-		for _, d := range m.disks.all() {
-			_ = d.saveServers(known) // --join names them too
-		}
-	}
-}
-
 // rebuildFromPeers returns the new metaserver, or nil and nil if the old one has left the group already.
-func (m *Machine) rebuildFromPeers(ctx context.Context, d *disk, damage error) (*metaserver.Server, error) {
+func (m *Machine) rebuildFromPeers(ctx context.Context, d *disks.Disk, damage error) (*metaserver.Server, error) {
 	// The files of a disk that was unmounted look damaged too.
-	if !d.isWritable() {
-		return nil, cmp.Or(d.check(), damage)
+	if !d.IsWritable() {
+		return nil, cmp.Or(d.Check(), damage)
 	}
 	m.noteDamage(d, damage)
 	waiting, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	isMember, err := m.awaitMissed(waiting, m.entry(d).Meta.ID)
+	isMember, err := m.awaitMissed(waiting, m.disks.Entry(d).Meta.ID)
 	if err != nil {
 		return nil, damage
 	}
-	if err := checkRebuildsLeft(d.file(metaFolder), damage); err != nil {
+	if err := checkRebuildsLeft(d.File(disks.MetaFolder), damage); err != nil {
 		return nil, err
 	}
 	token, err := m.awaitToken(waiting, trust.Meta)
 	if err != nil {
 		return nil, damage
 	}
-	if err := d.check(); err != nil {
+	if err := d.Check(); err != nil {
 		return nil, err
 	}
-	aside, err := moveDamagedAside(d.file(metaFolder), damage)
+	aside, err := moveDamagedAside(d.File(disks.MetaFolder), damage)
 	if err != nil {
 		return nil, err
 	}
-	m.log.Warn("a damaged metaserver is rebuilt from the others; nothing is lost, and the disk keeps its blocks", "disk", d.id, "old_files", aside, "damage", damage)
+	m.log.Warn("a damaged metaserver is rebuilt from the others; nothing is lost, and the disk keeps its blocks", "disk", d.ID, "old_files", aside, "damage", damage)
 	if !isMember {
-		return nil, m.update(func(r *record) { r.disk(d.id).Meta = metaEntry{} })
+		return nil, m.disks.Update(func(r *disks.Record) { r.Entry(d.ID).Meta = disks.MetaEntry{} })
 	}
 	// Otherwise findReplaceable would take the new member, which the cluster does not list yet, for a retired one.
-	m.noteTrouble(part{d.id, roleMeta}, nil)
+	m.noteTrouble(part{d.ID, roleMeta}, nil)
 	return m.startMetaserver(ctx, d, func(cfg *metaserver.Config) { cfg.Token = token })
 }
 
 // noteDamage keeps errRebuiltTooOften in place during the next attempt, so that the diagnosis does not alternate.
-func (m *Machine) noteDamage(d *disk, damage error) {
+func (m *Machine) noteDamage(d *disks.Disk, damage error) {
 	m.mu.Lock()
-	before := m.troubles[part{d.id, roleMeta}]
+	before := m.troubles[part{d.ID, roleMeta}]
 	m.mu.Unlock()
 	if !errors.Is(before, errRebuiltTooOften) {
-		m.noteTrouble(part{d.id, roleMeta}, damage)
+		m.noteTrouble(part{d.ID, roleMeta}, damage)
 	}
 }
 
@@ -168,4 +148,16 @@ func moveDamagedAside(dir string, damage error) (string, error) {
 		_ = metadamage.Record(aside, metadamage.Repair{Time: time.Now(), Damage: metadamage.Of(damage).Error(), OldFiles: aside}) // it is only displayed
 	}
 	return aside, err
+}
+
+// stopForRebuild notes damage that a running metaserver has met. It ends the machine if that has no other metaserver,
+// because only the next start can repair it.
+func (m *Machine) stopForRebuild(d *disks.Disk, cause error) {
+	if metadamage.Of(cause) == nil {
+		return
+	}
+	err := d.WriteDamageNote(cause)
+	if err == nil && !m.hasPeers(d) {
+		m.fail(protocol.Errorf(protocol.Corrupt, "%w. The next start repairs it, or says what `ashlar rebuild` would lose", cause))
+	}
 }

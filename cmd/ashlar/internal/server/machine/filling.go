@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -32,9 +35,11 @@ type filling struct {
 func (m *Machine) CheckRedundancy(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	isMissing := func(e entry) bool { return !e.Replaced && !e.HasSuccessor && m.findDisk(e.ID) == nil }
-	isRemoved := func(e entry) bool { return protocol.KindOf(m.troubles[part{e.ID, roleBlock}]) == protocol.Removed }
-	hasFailed := func(e entry) bool {
+	isMissing := func(e disks.Entry) bool { return !e.Replaced && !e.HasSuccessor && m.disks.Find(e.ID) == nil }
+	isRemoved := func(e disks.Entry) bool {
+		return protocol.KindOf(m.troubles[part{e.ID, roleBlock}]) == protocol.Removed
+	}
+	hasFailed := func(e disks.Entry) bool {
 		return !e.Replaced && !e.HasSuccessor && protocol.KindOf(m.troubleOf(e.ID)) == protocol.Disk
 	}
 	why := "this machine has a new disk, and waits for its copies and its vote"
@@ -43,13 +48,13 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 		return nil
 	case m.cfg.isUnknownToOnlyPeer():
 		return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{Why: onlyPeerRisk, Next: onlyPeerAdvice})
-	case slices.ContainsFunc(m.record.Disks, isMissing):
+	case slices.ContainsFunc(m.disks.Record().Disks, isMissing):
 		why = "a disk of this machine is missing"
-	case slices.ContainsFunc(m.record.Disks, isRemoved):
+	case slices.ContainsFunc(m.disks.Record().Disks, isRemoved):
 		why = "a node of this machine was removed"
-	case slices.ContainsFunc(m.record.Disks, hasFailed):
+	case slices.ContainsFunc(m.disks.Record().Disks, hasFailed):
 		why = "a disk of this machine has failed"
-	case !m.record.IsFilling:
+	case !m.disks.Record().IsFilling:
 		return nil
 	case m.filling.waitsFor != "":
 		why += ": " + m.filling.waitsFor
@@ -65,7 +70,7 @@ func (m *Machine) followFilling(ctx context.Context, status *pb.ClusterStatus, h
 	if err := m.resumeSuccession(status); err != nil {
 		return err
 	}
-	r := m.snapshot()
+	r := m.disks.Record()
 	now := filling{isAlone: m.isAlone(status)}
 	if r.IsFilling && !now.isAlone {
 		var err error
@@ -92,7 +97,7 @@ func (m *Machine) followFilling(ctx context.Context, status *pb.ClusterStatus, h
 	if !now.isAlone {
 		m.log.Info("this machine has its copies and its vote")
 	}
-	return m.update(func(r *record) { r.IsFilling = false })
+	return m.disks.Update(func(r *disks.Record) { r.IsFilling = false })
 }
 
 // isAlone reports whether no other machine has nodes.
@@ -102,20 +107,20 @@ func (m *Machine) isAlone(status *pb.ClusterStatus) bool {
 
 // isHere reports whether n is a node of this machine or of its predecessor.
 func (m *Machine) isHere(n *pb.BlockNode) bool {
-	r := m.snapshot()
-	return slices.ContainsFunc(r.Disks, func(e entry) bool { return m.isNodeOf(e, n) }) ||
-		n.GetZone() == r.Name && (m.cfg.BasePort == 0 || m.hasAddress(n.GetAddress(), maxDisks, blockPort))
+	r := m.disks.Record()
+	return slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return m.isNodeOf(e, n) }) ||
+		n.GetZone() == r.Name && (m.cfg.BasePort == 0 || m.hasAddress(n.GetAddress(), disks.Max, ports.Block))
 }
 
 // isMemberHere is isHere for a metaserver.
 func (m *Machine) isMemberHere(member *pb.MetaMember) bool {
-	return member.GetMachine() == m.Name() && m.hasAddress(member.GetClientAddress(), maxMetaNumber, func(i int) int { return clientPorts + i })
+	return member.GetMachine() == m.Name() && m.hasAddress(member.GetClientAddress(), ports.MaxMetaNumber, func(i int) int { return ports.Client + i })
 }
 
 // findFillingWait returns what the machine waits for; "" if it is filled. It tells former servers by their ids, because
 // the leader may not have noticed yet that they are silent.
 func (m *Machine) findFillingWait(ctx context.Context, status *pb.ClusterStatus, hasRoles bool) (string, error) {
-	used := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return e.Replaced || m.findDisk(e.ID) == nil })
+	used := slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return e.Replaced || m.disks.Find(e.ID) == nil })
 	for _, e := range used {
 		isPlaced := func(n *pb.BlockNode) bool {
 			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_JOINING
@@ -125,7 +130,7 @@ func (m *Machine) findFillingWait(ctx context.Context, status *pb.ClusterStatus,
 		}
 	}
 	isFormerVoter := func(member *pb.MetaMember) bool {
-		return member.GetVoter() && m.isMemberHere(member) && !slices.ContainsFunc(used, func(e entry) bool { return e.Meta.ID == member.GetId() })
+		return member.GetVoter() && m.isMemberHere(member) && !slices.ContainsFunc(used, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() })
 	}
 	switch {
 	case !hasRoles:
@@ -144,7 +149,7 @@ func (m *Machine) findFillingWait(ctx context.Context, status *pb.ClusterStatus,
 	}
 	// Only the removal of the former nodes gives this machine all its places in the layout.
 	for _, n := range status.GetNodes() {
-		if m.isHere(n) && n.GetNode() != m.keptByLock && !slices.ContainsFunc(used, func(e entry) bool { return e.Node == n.GetNode() }) {
+		if m.isHere(n) && n.GetNode() != m.keptByLock && !slices.ContainsFunc(used, func(e disks.Entry) bool { return e.Node == n.GetNode() }) {
 			return fmt.Sprintf("node %d of a former disk has not left the cluster", n.GetNode()), nil
 		}
 	}
@@ -161,11 +166,11 @@ func lacksSpreadVotes(members []*pb.MetaMember) bool {
 		}
 		if member.GetVoter() {
 			voters++
-			voting = union(voting, []string{member.GetMachine()})
+			voting = union.Of(voting, []string{member.GetMachine()})
 		}
 		if member.GetVoter() || !member.GetSilent() {
-			running = union(running, []string{member.GetMachine()})
+			running = union.Of(running, []string{member.GetMachine()})
 		}
 	}
-	return len(running) >= maxMetaservers && (len(voting) < maxMetaservers || voters > len(voting))
+	return len(running) >= ports.MaxMetaservers && (len(voting) < ports.MaxMetaservers || voters > len(voting))
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -31,23 +33,10 @@ func TestFillingWaitsUntilThreeMachinesVote(t *testing.T) {
 }
 
 func TestMaintenanceKeepsTheQuorum(t *testing.T) {
-	own := []entry{{Meta: metaEntry{ID: "a1"}}, {Meta: metaEntry{ID: "a2"}}}
+	own := []disks.Entry{{Meta: disks.MetaEntry{ID: "a1"}}, {Meta: disks.MetaEntry{ID: "a2"}}}
 	for members, want := range map[string]bool{"a1 b1 c1": true, "a1 b1 c1!": false, "a1 b1-": false, "a1- b1": true, "a1 a2 b1 c1": false} {
 		if got := hasQuorumWithout(parseMembers(members), own); got != want {
 			t.Errorf("%s: %t", members, got)
-		}
-	}
-}
-
-func TestADiskThatReturnsChangesRolesWithItsSuccessor(t *testing.T) {
-	for path, swaps := range map[string]bool{"/a": true, "/elsewhere": false} {
-		r := record{Disks: []entry{{ID: "old", Path: "/a", HasSuccessor: true}, {ID: "other", Path: "/b"}, {ID: "new", Path: "/a"}}}
-		if got := r.findNamed("/a").ID; got != "old" {
-			t.Errorf("`disk forget` would give up %s", got)
-		}
-		r.noteFound(folder{path: path, marker: &marker{Disk: "old"}})
-		if r.Disks[0].HasSuccessor || r.Disks[1].HasSuccessor || r.Disks[2].HasSuccessor != swaps || r.IsFilling != swaps {
-			t.Errorf("at %s: %+v", path, r)
 		}
 	}
 }
@@ -56,16 +45,16 @@ func TestADiskThatReturnsChangesRolesWithItsSuccessor(t *testing.T) {
 func openPeer(t *testing.T) (*Machine, *pb.ClusterStatus) {
 	t.Helper()
 	m, err := Open(Config{
-		Disks: []store.Dir{{Path: t.TempDir()}, {Path: t.TempDir()}}, BasePort: DefaultBasePort, Format: true, Zone: "a",
+		Disks: []store.Dir{{Path: t.TempDir()}, {Path: t.TempDir()}}, BasePort: ports.DefaultBase, Format: true, Zone: "a",
 		Listen: "127.0.0.1", Peers: []string{"127.0.0.1", "127.0.0.2"}, ClusterSecret: "0123456789abcdefghijklmnopqrstuvwxyz",
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(m.Close)
-	m.record.Disks[0].Node, m.record.Disks[1].Node, m.record.IsFilling = 4, 5, false
+	m.disks.Amend(func(r *disks.Record) { r.Disks[0].Node, r.Disks[1].Node, r.IsFilling = 4, 5, false })
 	return m, &pb.ClusterStatus{Nodes: []*pb.BlockNode{
-		{Node: 1, Zone: "b"}, {Node: 4, Zone: "a", Address: m.cfg.address(blockPort(0))}, {Node: 5, Zone: "a", Address: m.cfg.address(blockPort(1))},
+		{Node: 1, Zone: "b"}, {Node: 4, Zone: "a", Address: m.cfg.address(ports.Block(0))}, {Node: 5, Zone: "a", Address: m.cfg.address(ports.Block(1))},
 	}}
 }
 
@@ -80,7 +69,7 @@ func expectHeldBack(t *testing.T, m *Machine, why string) {
 func TestAFailedOrForgottenDiskHoldsBackEvictions(t *testing.T) {
 	m, _ := openPeer(t)
 	expectHeldBack(t, m, "")
-	id := m.record.Disks[1].ID
+	id := m.disks.Record().Disks[1].ID
 	m.noteTrouble(part{id, roleBlock}, protocol.Errorf(protocol.Disk, "it is unplugged"))
 	expectHeldBack(t, m, "has failed")
 	if err := m.releaseDisks([]string{id}); err != nil {
@@ -117,9 +106,11 @@ func TestFillingResumesAfterARollback(t *testing.T) {
 				expectHeldBack(t, m, why)
 			}
 			resume("")
-			status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "a", Address: m.cfg.address(blockPort(c.slot))})
+			status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "a", Address: m.cfg.address(ports.Block(c.slot))})
 			if c.isListed {
-				m.record.Disks = append(m.record.Disks, entry{ID: "old", Path: m.record.Disks[0].Path, Slot: 2, Node: 2})
+				m.disks.Amend(func(r *disks.Record) {
+					r.Disks = append(r.Disks, disks.Entry{ID: "old", Path: r.Disks[0].Path, Slot: 2, Node: 2})
+				})
 			}
 			resume(c.why)
 		})

@@ -80,7 +80,7 @@ func (m *Machine) hasTrouble() bool {
 
 // isSettingUp reports whether the start is still creating a cluster, or doing a recovery that the operator has asked for.
 func (m *Machine) isSettingUp() bool {
-	return m.snapshot().Cluster.IsZero() || !isClosed(m.connected) && (m.cfg.Restore.From != "" || len(m.cfg.Lost) > 0)
+	return m.disks.Record().Cluster.IsZero() || !isClosed(m.connected) && (m.cfg.Restore.From != "" || len(m.cfg.Lost) > 0)
 }
 
 // logCauses logs the causes that are new or due again. It returns when each was logged last.

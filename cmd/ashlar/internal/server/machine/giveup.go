@@ -3,16 +3,17 @@ package machine
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -66,23 +67,23 @@ func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.R
 
 // readRequest finds the disks of a request. It refuses one that works, so a repeated command spares the replacement.
 func (m *Machine) readRequest(q giveup.Request) (recovery, error) {
-	r, known := recovery{machines: q.Machines, acceptLoss: q.AcceptLoss}, m.snapshot()
+	r, known := recovery{machines: q.Machines, acceptLoss: q.AcceptLoss}, m.disks.Record()
 	switch {
 	case (len(q.Disks) == 0) == (len(q.Machines) == 0):
 		return r, refuse("name either disks or machines")
 	case slices.Contains(q.Machines, known.Name):
 		return r, refuse("nothing was done: %s is this machine; stop its server, and run the command on another one", known.Name)
-	case !slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.stalled() <= hungAfter }) && len(m.disks.all()) > 0:
+	case !slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.Stalled() <= disks.HungAfter }) && len(m.disks.All()) > 0:
 		return r, protocol.Errorf(protocol.Unavailable, "nothing was done: all disks of this machine hang; disconnect the failed ones, and try again")
 	}
 	for _, name := range q.Disks {
-		switch e := known.findNamed(name); {
+		switch e := known.FindNamed(name); {
 		case e == nil:
 			return r, protocol.Errorf(protocol.NotFound, "nothing was done: %s is no disk of this machine, which has %s",
-				protocol.Quote(name), describeDisks(known.Disks))
-		case find(known.Disks, e.ID) == nil || e.Replaced:
+				protocol.Quote(name), disks.Describe(known.Disks))
+		case disks.FindEntry(known.Disks, e.ID) == nil || e.Replaced:
 		case m.hasFailed(*e):
-			r.disks = union(r.disks, []string{e.ID})
+			r.disks = union.Of(r.disks, []string{e.ID})
 		default:
 			return r, errWorks(*e)
 		}
@@ -90,41 +91,18 @@ func (m *Machine) readRequest(q giveup.Request) (recovery, error) {
 	return r, nil
 }
 
-func errWorks(e entry) error {
+func errWorks(e disks.Entry) error {
 	if e.Node == 0 {
-		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s works; only a failed or missing disk can be forgotten", describeDisks([]entry{e}))
+		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s works; only a failed or missing disk can be forgotten", disks.Describe([]disks.Entry{e}))
 	}
 	return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s works; to retire it, run `ashlar node drain %d --wait`, then `ashlar node remove %d`",
-		describeDisks([]entry{e}), e.Node, e.Node)
-}
-
-// findNamed returns the disk with this id, or else the one in this folder that has a successor, or else the last one
-// there; nil if there is none.
-func (r *record) findNamed(name string) *entry {
-	all := slices.Concat(r.Disks, r.Lost)
-	if e := find(all, name); e != nil {
-		return e
-	}
-	if at := slices.IndexFunc(r.Disks, func(e entry) bool { return e.HasSuccessor && e.Path == name }); at >= 0 {
-		return &r.Disks[at]
-	}
-	// The folder is often one below the mount point, as with `ashlar minio`.
-	var below []string
-	for _, e := range all {
-		if filepath.Dir(e.Path) == name {
-			below = union(below, []string{e.Path})
-		}
-	}
-	if e := r.formerDisk(name); e != nil || len(below) != 1 {
-		return e
-	}
-	return r.formerDisk(below[0])
+		disks.Describe([]disks.Entry{e}), e.Node, e.Node)
 }
 
 // hasFailed reports whether a disk is missing, hangs, is read-only, or lacks one of its roles.
-func (m *Machine) hasFailed(e entry) bool {
-	d := m.findDisk(e.ID)
-	if d == nil || e.Meta.ID != "" && !m.hasMetaserver(d) || d.findFailure(func() error { return d.use(func() error { return nil }) }) != nil {
+func (m *Machine) hasFailed(e disks.Entry) bool {
+	d := m.disks.Find(e.ID)
+	if d == nil || e.Meta.ID != "" && !m.hasMetaserver(d) || d.FindFailure(func() error { return d.Use(func() error { return nil }) }) != nil {
 		return true
 	}
 	m.mu.Lock()
@@ -154,11 +132,11 @@ func (m *Machine) readLeaderStatus(ctx context.Context) (*pb.ClusterStatus, erro
 }
 
 func (m *Machine) describeLost(r recovery) string {
-	disks := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return !slices.Contains(r.disks, e.ID) })
-	if len(disks)+len(r.machines) == 0 {
+	lost := slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return !slices.Contains(r.disks, e.ID) })
+	if len(lost)+len(r.machines) == 0 {
 		return "a disk that was forgotten before"
 	}
-	return strings.Join(union([]string{describeDisks(disks)}, r.machines), " and ")
+	return strings.Join(union.Of([]string{disks.Describe(lost)}, r.machines), " and ")
 }
 
 func (m *Machine) giveUpMachines(ctx context.Context, r recovery) (giveup.Result, error) {
@@ -188,20 +166,20 @@ func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, e
 	}
 	// A blockserver that runs may take the only copy of a new block, so the count that decides is made without it. If it
 	// still serves, as on a read-only disk, an earlier count spares its readers an outage that would end in a refusal.
-	if !r.acceptLoss && slices.ContainsFunc(m.findDisks(r.disks), m.servesBlocks) {
+	if !r.acceptLoss && slices.ContainsFunc(m.disks.FindAll(r.disks), m.servesBlocks) {
 		if result, err := check(); err != nil {
 			return result, err
 		}
 	}
 	m.changing.Lock()
-	paused := m.findDisks(r.disks)
+	paused := m.disks.FindAll(r.disks)
 	resume := m.pauseRoles(paused, roleBlock)
 	m.changing.Unlock()
 	// The count may read all objects, and the machine must be able to replace a voter meanwhile.
 	result, err := check()
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	if err == nil && slices.ContainsFunc(m.findDisks(r.disks), func(d *disk) bool { return !slices.Contains(paused, d) }) {
+	if err == nil && slices.ContainsFunc(m.disks.FindAll(r.disks), func(d *disks.Disk) bool { return !slices.Contains(paused, d) }) {
 		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s has come back; run `ashlar doctor`", m.describeLost(r))
 	}
 	if err == nil {
@@ -216,17 +194,17 @@ func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, e
 	return result, err
 }
 
-func (m *Machine) servesBlocks(d *disk) bool {
+func (m *Machine) servesBlocks(d *disks.Disk) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.blocks[d] != nil && m.troubles[part{d.id, roleBlock}] == nil && d.stalled() <= hungAfter
+	return m.blocks[d] != nil && m.troubles[part{d.ID, roleBlock}] == nil && d.Stalled() <= disks.HungAfter
 }
 
 // removeVotes takes the metaservers of disks out of the Raft group before they are stopped, because the quorum for that
 // change may need them.
-func (m *Machine) removeVotes(ctx context.Context, disks []string) error {
-	for _, e := range m.snapshot().Disks {
-		if e.Meta.ID == "" || !slices.Contains(disks, e.ID) {
+func (m *Machine) removeVotes(ctx context.Context, ids []string) error {
+	for _, e := range m.disks.Record().Disks {
+		if e.Meta.ID == "" || !slices.Contains(ids, e.ID) {
 			continue
 		}
 		if _, err := admin.New(m.client).RemoveMember(ctx, e.Meta.ID, true); err != nil {
@@ -242,9 +220,9 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 	defer m.changing.Unlock()
 	var voters []string
 	r.survivor, voters = m.findRunningSurvivor(r.disks)
-	known := m.snapshot()
-	gone := slices.DeleteFunc(slices.Concat(known.Disks, known.Lost), func(e entry) bool {
-		return find(known.Lost, e.ID) == nil && !slices.Contains(r.disks, e.ID) && (len(r.machines) == 0 || !m.hasFailed(e))
+	known := m.disks.Record()
+	gone := slices.DeleteFunc(slices.Concat(known.Disks, known.Lost), func(e disks.Entry) bool {
+		return disks.FindEntry(known.Lost, e.ID) == nil && !slices.Contains(r.disks, e.ID) && (len(r.machines) == 0 || !m.hasFailed(e))
 	})
 	switch {
 	case r.survivor == nil:
@@ -257,15 +235,15 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 		return result, err
 	}
 	// The last entries of a log without a leader are not applied, so only the folder shows what a recovery keeps.
-	resumeSurvivor, resumeLost := m.pauseRoles([]*disk{r.survivor}, roleMeta), func() {}
+	resumeSurvivor, resumeLost := m.pauseRoles([]*disks.Disk{r.survivor}, roleMeta), func() {}
 	defer func() {
 		if err != nil {
 			resumeLost()
 		}
 		resumeSurvivor()
 	}()
-	if r.survivor.metaserver.isActive() {
-		return result, errHung(r.survivor.path)
+	if m.rolesOf(r.survivor).metaserver.isActive() {
+		return result, disks.NewHungError(r.survivor.Path)
 	}
 	if result, err = m.checkRecovery(r, gone, voters); err != nil {
 		return result, err
@@ -273,7 +251,7 @@ func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.
 	if err := ctx.Err(); err != nil {
 		return result, err
 	}
-	resumeLost = m.pauseRoles(m.findDisks(r.disks), roleBlock, roleMeta)
+	resumeLost = m.pauseRoles(m.disks.FindAll(r.disks), roleBlock, roleMeta)
 	if err := m.beginGroup(m.metaservers.life, r); err != nil {
 		return result, explainRefusedRecovery(err)
 	}
@@ -287,15 +265,15 @@ func (m *Machine) askRemainingNodes(ctx context.Context, r *recovery) (err error
 	s := m.metas[r.survivor]
 	m.mu.Unlock()
 	if s == nil {
-		return protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", r.survivor.path)
+		return protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", r.survivor.Path)
 	}
-	disks := m.snapshot().Disks
+	entries := m.disks.Record().Disks
 	r.backup, r.silent, err = s.FindNewestBackup(ctx, func(node uint32, zone string) bool {
-		return slices.Contains(r.machines, zone) || slices.ContainsFunc(disks, func(e entry) bool { return e.Node == node && slices.Contains(r.disks, e.ID) })
+		return slices.Contains(r.machines, zone) || slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && slices.Contains(r.disks, e.ID) })
 	})
 	// The blockserver of a disk that works may still be starting.
 	r.silent = slices.DeleteFunc(r.silent, func(node uint32) bool {
-		return slices.ContainsFunc(disks, func(e entry) bool { return e.Node == node && !m.hasFailed(e) })
+		return slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && !m.hasFailed(e) })
 	})
 	return err
 }
@@ -318,13 +296,13 @@ func errQuorumIsPossible(what string) error {
 }
 
 // checkRecovery reads the folder of the stopped survivor. gone has this machine's disks that cannot vote.
-func (m *Machine) checkRecovery(r recovery, gone []entry, voters []string) (giveup.Result, error) {
+func (m *Machine) checkRecovery(r recovery, gone []disks.Entry, voters []string) (giveup.Result, error) {
 	c, err := m.inspectCost(r, r.survivor)
 	if err == nil {
 		err = giveup.CheckNames(r.machines, slices.Concat(c.machines, c.former))
 	}
 	for _, id := range c.members {
-		gone = append(gone, entry{Meta: metaEntry{ID: id}})
+		gone = append(gone, disks.Entry{Meta: disks.MetaEntry{ID: id}})
 	}
 	result := giveup.NewResult(m.describeLost(r), c.nodes, c.Count)
 	switch {
@@ -343,19 +321,19 @@ func (m *Machine) checkRecovery(r recovery, gone []entry, voters []string) (give
 }
 
 // findRunningSurvivor is like findSurvivor, for metaservers that run on other disks than lost.
-func (m *Machine) findRunningSurvivor(lost []string) (survivor *disk, voters []string) {
-	for _, d := range m.disks.all() {
+func (m *Machine) findRunningSurvivor(lost []string) (survivor *disks.Disk, voters []string) {
+	for _, d := range m.disks.All() {
 		m.mu.Lock()
 		s := m.metas[d]
 		m.mu.Unlock()
-		if s == nil || slices.Contains(lost, d.id) || m.runsReadOnly(d, roleMeta) {
+		if s == nil || slices.Contains(lost, d.ID) || m.runsReadOnly(d, roleMeta) {
 			continue
 		}
-		group, err := hung.Call(&d.checks, diskTimeout, func() (replica.Status, error) { return s.Status(), nil })
+		group, err := hung.Call(&d.Checks, disks.Timeout, func() (replica.Status, error) { return s.Status(), nil })
 		if err != nil || len(group.Members) == 0 {
 			continue
 		}
-		survivor, voters = d, votersOf(group.Members)
+		survivor, voters = d, disks.ListVoters(group.Members)
 		if slices.Contains(voters, s.ID()) {
 			break
 		}
@@ -389,16 +367,16 @@ func (m *Machine) awaitRemoval(ctx context.Context, machines []string) (status *
 }
 
 // replaceNow uses the empty disk in the place of lost, if one is there already, and says how things stand.
-func (m *Machine) replaceNow(ctx context.Context, named folder, lost entry) string {
+func (m *Machine) replaceNow(ctx context.Context, named disks.Folder, lost disks.Entry) string {
 	var err error
 	if m.findVacated(named) != nil {
 		err = m.fillVacancy(ctx, &vacancy{guard: &hung.Guard{}, wasEmpty: true}, named, &lost)
 	}
-	switch known := m.snapshot(); {
-	case known.formerDisk(lost.Path).ID != lost.ID:
+	switch known := m.disks.Record(); {
+	case known.FormerDisk(lost.Path).ID != lost.ID:
 		m.awaitBlockservers(ctx)
 		return "The empty disk at " + lost.Path + " takes its place."
-	case find(known.hanging, lost.ID) != nil:
+	case known.IsHanging(lost.ID):
 		return lost.Path + " hangs, so its files stay open. Detach it with `umount -l`, disconnect it, and mount an empty disk in its place. " +
 			"That one gets a vote only when the old one no longer hangs."
 	case err != nil:
@@ -422,10 +400,10 @@ func (m *Machine) awaitBlockservers(ctx context.Context) {
 
 // finishGiveUp uses the replacements that are there, and returns what is left for the operator to do.
 func (m *Machine) finishGiveUp(ctx context.Context, r recovery, status *pb.ClusterStatus, result giveup.Result) (notes []string) {
-	for _, e := range m.snapshot().Lost {
-		at := slices.IndexFunc(m.named, func(f folder) bool { return f.path == e.Path })
+	for _, e := range m.disks.Record().Lost {
+		at := slices.IndexFunc(m.disks.Named(), func(f disks.Folder) bool { return f.Path == e.Path })
 		if at >= 0 && slices.Contains(r.disks, e.ID) {
-			notes = append(notes, m.replaceNow(ctx, m.named[at], e))
+			notes = append(notes, m.replaceNow(ctx, m.disks.Named()[at], e))
 		}
 	}
 	for _, name := range r.machines {

@@ -1,11 +1,9 @@
 package machine
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/ecdsa"
-	"crypto/x509"
 	"errors"
 	"io/fs"
 	"net"
@@ -15,8 +13,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
@@ -39,37 +38,12 @@ const ownTokenTime, tokenSharedFor = 10 * time.Minute, 10 * time.Second
 // probeTimeout bounds a TLS handshake that only looks at a metaserver's certificate.
 const probeTimeout = time.Second
 
-// findLogin returns the path and content of the newest copy of the machine's client certificate file. The path is "" if
-// no disk has one.
-func (m *Machine) findLogin() (newest string, saved join.Saved) {
-	disks, saved := m.findLoginDisks()
-	if len(disks) == 0 {
-		return "", saved
-	}
-	return disks[0].file(loginFile), saved
-}
-
-// findLoginDisks returns the disks that have the newest client certificate, and the content of the first one's file.
-func (m *Machine) findLoginDisks() (newest []*disk, saved join.Saved) {
-	disks := m.disks.all()
-	for i, r := range readDisks(disks, func(d *disk) (join.Saved, error) { return join.Load(d.file(loginFile)) }) {
-		switch {
-		case r.Err != nil:
-		case r.Value.Until.After(saved.Until):
-			newest, saved = []*disk{disks[i]}, r.Value
-		case r.Value.ID == saved.ID:
-			newest = append(newest, disks[i])
-		}
-	}
-	return newest, saved
-}
-
 // loadServers reads the metaserver addresses saved with the client certificate, except those on this machine's former
 // host address.
 func (m *Machine) loadServers() {
-	_, saved := m.findLogin()
+	_, saved := m.disks.FindLogin()
 	hasMoved := func(address string) bool {
-		return hostport.Host(address) == m.formerHost && m.formerHost != m.cfg.Advertise
+		return hostport.Host(address) == m.disks.FormerHost() && m.disks.FormerHost() != m.cfg.Advertise
 	}
 	m.setServers(join.Servers{Client: slices.DeleteFunc(saved.Servers.Client, hasMoved), Admin: slices.DeleteFunc(saved.Servers.Admin, hasMoved)})
 }
@@ -80,61 +54,6 @@ func (m *Machine) setServers(servers join.Servers) {
 	m.servers = servers
 }
 
-func (m *Machine) saveLogin(f *join.File) error {
-	m.saving.Lock()
-	defer m.saving.Unlock()
-	return m.onEachDisk(func(d *disk) error { return f.SaveSealed(d.file(loginFile), d.key()) })
-}
-
-// spreadLogin copies the newest client certificate file, with the current metaserver addresses, to all disks and to
-// Config.ShareLogin.
-func (m *Machine) spreadLogin(servers join.Servers) error {
-	m.saving.Lock()
-	defer m.saving.Unlock()
-	disks, _ := m.findLoginDisks()
-	if len(disks) == 0 {
-		return protocol.Errorf(protocol.Disk, "no disk has the login of this machine")
-	}
-	// A disk that cannot be written must not keep the login from the others.
-	if at := slices.IndexFunc(disks, func(d *disk) bool { return d.saveServers(servers) == nil }); at >= 0 {
-		disks = disks[at : at+1]
-	}
-	var text []byte
-	var err error
-	for _, d := range disks {
-		text, err = hung.Call(&d.reads, diskTimeout, func() ([]byte, error) { return readLogin(d.file(loginFile), d.key()) })
-		if err == nil {
-			break
-		}
-	}
-	if isHung(err) {
-		return nil // the next round of keepUp tries again
-	} else if err != nil {
-		return protocol.Errorf(protocol.Disk, "%w", err)
-	}
-	if m.cfg.ShareLogin != nil && !bytes.Equal(text, m.shared) {
-		m.shared = text
-		m.cfg.ShareLogin(text)
-	}
-	return m.onEachDisk(func(d *disk) error {
-		if old, _ := readLogin(d.file(loginFile), d.key()); bytes.Equal(old, text) {
-			return nil
-		}
-		return join.WriteSecret(d.file(loginFile), d.key().SealPEM(text))
-	})
-}
-
-// saveServers updates the addresses in the disk's client certificate file.
-func (d *disk) saveServers(servers join.Servers) error {
-	return d.write(diskTimeout, func() error {
-		saved, err := join.Load(d.file(loginFile))
-		if err != nil || slices.Equal(saved.Servers.Client, servers.Client) && slices.Equal(saved.Servers.Admin, servers.Admin) {
-			return err
-		}
-		return join.SetServers(d.file(loginFile), servers)
-	})
-}
-
 // checkJoin refuses --join and --token if they cannot work.
 func (m *Machine) checkJoin() error {
 	if m.cfg.Token != "" {
@@ -142,7 +61,7 @@ func (m *Machine) checkJoin() error {
 			return refuse("--token: %s", protocol.AsError(err).Detail)
 		}
 	}
-	login, _ := m.findLogin()
+	login, _ := m.disks.FindLogin()
 	switch isFar := func(address string) bool { return !hostport.IsLoopback(address) }; {
 	case !m.IsNew():
 	case (len(m.cfg.Join) > 0) != (m.cfg.Token != ""):
@@ -157,7 +76,7 @@ func (m *Machine) checkJoin() error {
 
 // joinCluster obtains the machine's first client certificate, using the operator's join token.
 func (m *Machine) joinCluster(ctx context.Context) error {
-	key, err := m.loadJoinKey()
+	key, err := m.disks.LoadJoinKey()
 	if err != nil {
 		return err
 	}
@@ -172,11 +91,11 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 	// A leader running an earlier release admits an unencrypted machine even if the cluster requires encryption. Check
 	// here too, so that the credentials are not written to unencrypted disks.
 	isRequired := protocol.KindOf(err) == protocol.PreconditionFailed || err == nil && f.EncryptionRequired
-	if isRequired && slices.ContainsFunc(m.disks.all(), m.isPlain) {
+	if isRequired && slices.ContainsFunc(m.disks.All(), m.disks.IsPlain) {
 		return m.refusePlainDisks()
 	}
 	if err == nil {
-		err = m.saveLogin(f)
+		err = m.disks.SaveLogin(f)
 	}
 	if err != nil {
 		return err
@@ -188,40 +107,20 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 		return err
 	})
 	if err == nil {
-		err = m.update(func(r *record) { r.Cluster, r.Name, r.OwesInvitation = f.Cluster, name, false })
+		err = m.disks.Update(func(r *disks.Record) { r.Cluster, r.Name, r.OwesInvitation = f.Cluster, name, false })
 	}
 	if err != nil {
 		return err
 	}
-	return m.onEachDisk(func(d *disk) error {
-		return errors.Join(os.RemoveAll(d.file(joinKeyFile)), os.RemoveAll(d.file(calledFile)))
+	return m.disks.WriteEach(func(d *disks.Disk) error {
+		return errors.Join(os.RemoveAll(d.File(disks.JoinKeyFile)), os.RemoveAll(d.File(disks.CalledFile)))
 	})
-}
-
-// loadJoinKey loads or creates the private key for joining. The key is saved for reuse after a crash, because each
-// distinct key consumes one use of the join token.
-func (m *Machine) loadJoinKey() (*ecdsa.PrivateKey, error) {
-	path := m.disks.all()[0].file(joinKeyFile)
-	if saved, err := m.disks.all()[0].key().ReadFile(path); err == nil {
-		if key, err := x509.ParseECPrivateKey(saved); err == nil {
-			return key, nil
-		}
-	}
-	key, err := join.NewKey()
-	if err != nil {
-		return nil, err
-	}
-	saved, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	return key, join.WriteSecret(path, m.disks.all()[0].key().SealFile(joinKeyFile, saved))
 }
 
 // chooseName returns a name that no other machine has. Two machines with one name would count as one.
 // A machine that was wiped takes its old name again.
 func (m *Machine) chooseName(ctx context.Context) (string, error) {
-	r := m.snapshot()
+	r := m.disks.Record()
 	if m.cfg.Zone != "" {
 		return r.Name, nil
 	}
@@ -233,7 +132,7 @@ func (m *Machine) chooseName(ctx context.Context) (string, error) {
 	status, err := c.Status(ctx)
 	for _, n := range status.GetNodes() {
 		// The predecessor may have got its name at another address.
-		if len(m.cfg.Peers) > 0 && n.GetZone() != "" && m.hasAddress(n.GetAddress(), maxDisks, blockPort) {
+		if len(m.cfg.Peers) > 0 && n.GetZone() != "" && m.hasAddress(n.GetAddress(), disks.Max, ports.Block) {
 			r.Name = n.GetZone()
 		}
 	}
@@ -254,16 +153,16 @@ func (m *Machine) enroll(ctx context.Context, token string, key *ecdsa.PrivateKe
 	if err != nil {
 		return nil, err
 	}
-	self := join.Candidate{Cluster: m.snapshot().Cluster}
+	self := join.Candidate{Cluster: m.disks.Record().Cluster}
 	if self.Cluster.IsZero() {
-		self.Plain, self.FeatureLevel = slices.ContainsFunc(m.disks.all(), m.isPlain), state.FeatureLevel
+		self.Plain, self.FeatureLevel = slices.ContainsFunc(m.disks.All(), m.disks.IsPlain), state.FeatureLevel
 	}
 	return join.Enroll(ctx, m.adminAddresses(), t, key, join.Request{Role: trust.Admin.String(), ID: node, Server: self})
 }
 
 // logInWith replaces the machine's client certificate with one for a new private key. The certificate is bound to d's
 // blockserver, unless d is nil.
-func (m *Machine) logInWith(ctx context.Context, token string, d *disk, node string) error {
+func (m *Machine) logInWith(ctx context.Context, token string, d *disks.Disk, node string) error {
 	key, err := join.NewKey()
 	if err != nil {
 		return err
@@ -272,18 +171,18 @@ func (m *Machine) logInWith(ctx context.Context, token string, d *disk, node str
 	if err != nil {
 		return err
 	}
-	if cluster := m.snapshot().Cluster; f.Cluster != cluster {
+	if cluster := m.disks.Record().Cluster; f.Cluster != cluster {
 		return refuse("--token is for cluster %s, and the disks belong to cluster %s; use a token of that cluster, or empty folders", f.Cluster, cluster)
 	}
 	// Clear LoginDisk first. Otherwise, after a crash, the machine record could name a blockserver that the certificate
 	// is not bound to, and the certificate could not be renewed once it expires.
-	if err := m.update(func(r *record) { r.LoginDisk = "" }); err != nil {
+	if err := m.disks.Update(func(r *disks.Record) { r.LoginDisk = "" }); err != nil {
 		return err
 	}
-	if err := m.saveLogin(f); err != nil || d == nil {
+	if err := m.disks.SaveLogin(f); err != nil || d == nil {
 		return err
 	}
-	return m.update(func(r *record) { r.LoginDisk = d.id })
+	return m.disks.Update(func(r *disks.Record) { r.LoginDisk = d.ID })
 }
 
 // OpenClientWithKey opens a client that connects with the machine's certificate, but has only the permissions of the
@@ -299,11 +198,11 @@ func (m *Machine) openClient(ctx context.Context) (*client.Client, error) {
 }
 
 func (m *Machine) openClientAs(ctx context.Context, cfg client.Config) (*client.Client, error) {
-	path, saved := m.findLogin()
+	path, saved := m.disks.FindLogin()
 	if !saved.IsValid(time.Now()) {
 		return nil, protocol.RefusedExpired.Errorf("this machine has no valid login")
 	}
-	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.snapshot().Cluster, m.loginFiles(path), m.Name()
+	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.disks.Record().Cluster, m.disks.LoginFiles(path), m.Name()
 	if len(cfg.Endpoints) == 0 {
 		return nil, refuse("this machine has no metaserver, and knows no other; name a machine of the cluster with --join")
 	}
@@ -329,7 +228,7 @@ func (m *Machine) connect(ctx context.Context) error {
 		return err
 	}
 	close(m.connected)
-	return m.spreadLogin(m.addresses())
+	return m.disks.SpreadLogin(m.addresses())
 }
 
 // openClientWithNewLogin returns Unavailable if even a new login is not valid at this time. A clock that is some days
@@ -351,7 +250,7 @@ func (m *Machine) needsLogin(ctx context.Context, err error) bool {
 		return false
 	}
 	// The certificate may have expired while the machine was suspended or disconnected.
-	_, saved := m.findLogin()
+	_, saved := m.disks.FindLogin()
 	return protocol.KindOf(err) == protocol.Unauthorized || !saved.IsValid(time.Now()) || m.distrustsServers(ctx)
 }
 
@@ -364,8 +263,8 @@ func (m *Machine) distrustsServers(ctx context.Context) bool {
 
 // listRefusals returns why this machine refuses the certificates of metaservers. It is empty if it accepts any.
 func (m *Machine) listRefusals(ctx context.Context) (refusals []error) {
-	path, _ := m.findLogin()
-	source, err := trust.OpenExpired(m.loginFiles(path), nil)
+	path, _ := m.disks.FindLogin()
+	source, err := trust.OpenExpired(m.disks.LoginFiles(path), nil)
 	if err != nil {
 		return nil
 	}
@@ -392,7 +291,7 @@ func (m *Machine) replaceLogin(ctx context.Context) error {
 	if err == nil || isPassing(err) && !m.distrustsServers(ctx) {
 		return err
 	}
-	d := m.findMetaFolder()
+	d := m.disks.FindMetaFolder()
 	if d != nil {
 		err = m.logInWithCA(ctx, d)
 	}
@@ -416,11 +315,11 @@ func (m *Machine) replaceLogin(ctx context.Context) error {
 
 // renewLogin renews the machine's client certificate, even an expired one, keeping its private key.
 func (m *Machine) renewLogin(ctx context.Context) error {
-	path, _ := m.findLogin()
+	path, _ := m.disks.FindLogin()
 	if path == "" {
 		return fs.ErrNotExist
 	}
-	source, err := trust.OpenExpired(m.loginFiles(path), nil)
+	source, err := trust.OpenExpired(m.disks.LoginFiles(path), nil)
 	if err != nil {
 		return err
 	}
@@ -429,18 +328,18 @@ func (m *Machine) renewLogin(ctx context.Context) error {
 		return err
 	}
 	m.setServers(f.Servers)
-	return m.saveLogin(f)
+	return m.disks.SaveLogin(f)
 }
 
 // logInWithCA uses the CA in a local metaserver's folder to create a join token, and exchanges the token for a client
 // certificate. This way the certificate appears in the audit log like any other.
-func (m *Machine) logInWithCA(ctx context.Context, d *disk) error {
-	f, err := m.metaFolderOf(d).IssueAdmin()
+func (m *Machine) logInWithCA(ctx context.Context, d *disks.Disk) error {
+	f, err := m.disks.MetaFolderOf(d).IssueAdmin()
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "%w", err)
 	}
-	path := d.file(loginFile + ".first")
-	if err := f.SaveSealed(path, d.key()); err != nil {
+	path := d.File(disks.LoginFile + ".first")
+	if err := f.SaveSealed(path, d.Key()); err != nil {
 		return err
 	}
 	defer os.Remove(path)
@@ -453,11 +352,11 @@ func (m *Machine) logInWithCA(ctx context.Context, d *disk) error {
 
 // askLeader calls ask with the admin address of the leader, and a client with the certificate in a file.
 func (m *Machine) askLeader(ctx context.Context, certificate string, ask func(c *admin.Client, address string) error) error {
-	source, err := trust.OpenFiles(m.loginFiles(certificate), nil)
+	source, err := trust.OpenFiles(m.disks.LoginFiles(certificate), nil)
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "the login of this machine: %w", err)
 	}
-	c := admin.NewTLSClient(m.snapshot().Cluster, source)
+	c := admin.NewTLSClient(m.disks.Record().Cluster, source)
 	defer c.Close()
 	var failed error
 	for _, address := range m.adminAddresses() {
@@ -501,13 +400,13 @@ func (m *Machine) awaitToken(ctx context.Context, role trust.Roles) (token strin
 	}
 	t, uses := &sharedToken{}, uint32(1)
 	if role == trust.Block {
-		t, uses = &m.blockToken, uint32(len(m.dataDisks()))
+		t, uses = &m.blockToken, uint32(len(m.disks.DataDisks()))
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.left == 0 || time.Since(t.made) > tokenSharedFor {
 		if err := m.retry(ctx, "a join token", func(ctx context.Context) (err error) {
-			path, _ := m.findLogin()
+			path, _ := m.disks.FindLogin()
 			token, _, err = m.createToken(ctx, path, role, uses, ownTokenTime)
 			return err
 		}); err != nil {
@@ -530,19 +429,19 @@ type sharedToken struct {
 
 // keepLogin renews the machine's client certificate, and keeps it bound to a working blockserver.
 func (m *Machine) keepLogin(ctx context.Context) error {
-	path, saved := m.findLogin()
-	named := m.snapshot().LoginDisk
-	var other *disk
+	path, saved := m.disks.FindLogin()
+	named := m.disks.Record().LoginDisk
+	var other *disks.Disk
 	var node protocol.ID
-	for _, d := range m.disks.all() {
+	for _, d := range m.disks.All() {
 		m.mu.Lock()
 		s := m.blocks[d]
 		m.mu.Unlock()
 		switch {
-		case s == nil || s.Node() == 0 || d.stalled() > hungAfter:
-		case d.id == named && saved.ShouldRenew(time.Now()):
+		case s == nil || s.Node() == 0 || d.Stalled() > disks.HungAfter:
+		case d.ID == named && saved.ShouldRenew(time.Now()):
 			return m.renewLogin(ctx)
-		case d.id == named:
+		case d.ID == named:
 			return nil
 		case other == nil:
 			other, node = d, s.Identity()
@@ -556,4 +455,15 @@ func (m *Machine) keepLogin(ctx context.Context) error {
 		return err
 	}
 	return m.logInWith(ctx, token, other, node.String())
+}
+
+// refusePlainDisks returns the error for a new machine that has an unencrypted disk although its cluster requires
+// encryption. It removes the disks' marker files, because a disk initialized as unencrypted would stay that way.
+func (m *Machine) refusePlainDisks() error {
+	next := "start"
+	if !m.disks.Unmark() {
+		next = "empty the folders, and start"
+	}
+	return refuse("this cluster requires encryption: %s with --root-key-file or --root-key-command; `ashlar root-key new FILE` makes a key. "+
+		"If the system encrypts the disks, add --disks-are-encrypted instead", next)
 }

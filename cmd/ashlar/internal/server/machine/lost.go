@@ -11,6 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -30,7 +32,7 @@ import (
 type recovery struct {
 	disks, machines []string
 	// survivor is the disk whose metaserver starts a new Raft group; nil if no new group is needed.
-	survivor *disk
+	survivor *disks.Disk
 	// acceptLoss and replacesRunning are as Config.AcceptLoss and Config.ReplaceRunningCluster.
 	acceptLoss, replacesRunning bool
 	// silent has the other nodes that do not respond, and backup is the newest on the rest. Only a command sets them.
@@ -49,14 +51,14 @@ func (m *Machine) planRecovery() error {
 	r.acceptLoss, r.replacesRunning = m.cfg.AcceptLoss, m.cfg.ReplaceRunningCluster
 	for _, name := range m.cfg.Lost {
 		switch {
-		case find(m.record.Disks, name) != nil:
+		case disks.FindEntry(m.disks.Record().Disks, name) != nil:
 			r.disks = append(r.disks, name)
-		case find(m.record.Lost, name) != nil || slices.Contains(m.record.LostMachines, name):
-		case m.record.Cluster.IsZero() && len(m.cfg.Join)+len(m.cfg.Peers) > 0:
+		case disks.FindEntry(m.disks.Record().Lost, name) != nil || slices.Contains(m.disks.Record().LostMachines, name):
+		case m.disks.Record().Cluster.IsZero() && len(m.cfg.Join)+len(m.cfg.Peers) > 0:
 			m.ignoreLost(name, "this machine is new")
-		case m.record.Cluster.IsZero():
+		case m.disks.Record().Cluster.IsZero():
 			return refuse("--lost %s: these disks belong to no cluster; name the disks that are left of it", name)
-		case name == m.record.Name:
+		case name == m.disks.Record().Name:
 			m.ignoreLost(name, "it names this machine")
 		default:
 			r.machines = append(r.machines, name)
@@ -78,33 +80,33 @@ func (m *Machine) planRecovery() error {
 func (m *Machine) ignoreLost(name, reason string) {
 	m.log.Warn("--lost is ignored", "name", name, "reason", reason)
 	m.recovery.machines = slices.DeleteFunc(m.recovery.machines, func(other string) bool { return other == name })
-	m.record.LostMachines = append(m.record.LostMachines, name)
+	m.disks.Amend(func(r *disks.Record) { r.LostMachines = append(r.LostMachines, name) })
 }
 
 // chooseSurvivor sets recovery.survivor, the disk whose metaserver starts a new Raft group if the quorum is lost. It
 // returns the number of voters, or 0 if it did not read the membership.
 func (m *Machine) chooseSurvivor() (int, error) {
 	r := &m.recovery
-	var missing []entry
-	for _, e := range m.record.Disks {
+	var missing []disks.Entry
+	for _, e := range m.disks.Record().Disks {
 		if m.troubles[part{disk: e.ID}] != nil {
 			missing = append(missing, e)
 		}
 	}
 	// An earlier startup may have declared a disk lost while the Raft group still had a leader, without completing the
 	// removal of its metaserver.
-	unremoved := slices.DeleteFunc(slices.Clone(m.record.Lost), func(e entry) bool { return e.Meta.ID == "" || !slices.Contains(m.cfg.Lost, e.ID) })
+	unremoved := slices.DeleteFunc(slices.Clone(m.disks.Record().Lost), func(e disks.Entry) bool { return e.Meta.ID == "" || !slices.Contains(m.cfg.Lost, e.ID) })
 	if len(missing)+len(unremoved)+len(r.machines) == 0 {
 		return 0, nil
 	}
 	survivor, voters := m.findSurvivor()
-	awaited := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return slices.Contains(r.disks, e.ID) })
+	awaited := slices.DeleteFunc(slices.Clone(missing), func(e disks.Entry) bool { return slices.Contains(r.disks, e.ID) })
 	switch {
 	case survivor == nil:
 		return 0, m.checkWithoutMetadata(missing, awaited)
 	case !takesQuorum(slices.Concat(missing, unremoved), voters) && len(r.machines) == 0:
 	case len(awaited) == 0:
-		if damage := survivor.refuseDamagedTable(); damage != nil {
+		if damage := survivor.RefuseDamagedTable(); damage != nil {
 			return 0, refuse("nothing was done: %s, so no new Raft group can begin from it. Start without --lost, and run `ashlar doctor`",
 				protocol.AsError(damage).Detail)
 		}
@@ -112,36 +114,36 @@ func (m *Machine) chooseSurvivor() (int, error) {
 	case m.mayStartForReads(survivor, voters):
 	case len(r.disks)+len(r.machines) == 0:
 		// The disk may appear, or `ashlar disk forget` may give it up.
-		m.log.Error("this server waits, because the metadata has no quorum without " + describeDisks(missing) + "." + m.explainMissingWitness(voters))
+		m.log.Error("this server waits, because the metadata has no quorum without " + disks.Describe(missing) + "." + m.explainMissingWitness(voters))
 	default:
 		return 0, refuse("the metadata has no quorum without %s.%s Mount and name the disks that you have, start without --lost, and run `ashlar doctor`",
-			describeDisks(missing), m.explainMissingWitness(voters))
+			disks.Describe(missing), m.explainMissingWitness(voters))
 	}
 	return len(voters), nil
 }
 
 // checkWithoutMetadata refuses to replace a cluster's only metaserver, or to declare it lost. It is called if no
 // present disk has a metaserver. awaited are the missing disks that are not declared lost.
-func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
-	hasMeta := func(e entry) bool { return e.Meta != metaEntry{} }
-	if m.record.Cluster.IsZero() {
+func (m *Machine) checkWithoutMetadata(missing, awaited []disks.Entry) error {
+	hasMeta := func(e disks.Entry) bool { return e.Meta != disks.MetaEntry{} }
+	if m.disks.Record().Cluster.IsZero() {
 		if slices.ContainsFunc(awaited, hasMeta) {
 			return refuse("a cluster was created on a disk that is missing, so a second one is not created. Mount and name %s. If it is lost permanently, this starts a new cluster:\n\n  %s\n",
-				describeDisks(awaited), m.lostCommand(idsOf(missing), nil, false))
+				disks.Describe(awaited), m.lostCommand(disks.ListIDs(missing), nil, false))
 		}
 		return nil
 	}
-	givenUp := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return !hasMeta(e) || find(awaited, e.ID) != nil })
-	gone := metadataDisks(missing, nil)
+	givenUp := slices.DeleteFunc(slices.Clone(missing), func(e disks.Entry) bool { return !hasMeta(e) || disks.FindEntry(awaited, e.ID) != nil })
+	gone := disks.ListMetadataDisks(missing, nil)
 	switch {
 	case len(m.otherMetaservers())+len(m.cfg.Join) > 0 || m.cfg.AcceptLoss:
 	case slices.ContainsFunc(gone, hasMeta):
 		if m.cfg.Restore.From == "" {
-			return refuse("all metadata is on %s, which is missing; mount it, and name it with --metadata-dir", describeDisks(gone))
+			return refuse("all metadata is on %s, which is missing; mount it, and name it with --metadata-dir", disks.Describe(gone))
 		}
 	case len(givenUp) > 0:
 		return refuse("--lost would give up all metadata that this machine knows of, on %s. Mount it if you can. "+
-			"If it is lost permanently, restore the metadata from a backup, and add --join; or add --accept-loss", describeDisks(givenUp))
+			"If it is lost permanently, restore the metadata from a backup, and add --join; or add --accept-loss", disks.Describe(givenUp))
 	}
 	return nil
 }
@@ -149,10 +151,10 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 // otherMetaservers returns the client addresses of other machines' metaservers, as saved with this machine's client
 // certificate.
 func (m *Machine) otherMetaservers() []string {
-	_, saved := m.findLogin()
+	_, saved := m.disks.FindLogin()
 	others := saved.Servers.Client
-	for n := range maxMetaNumber {
-		own := net.JoinHostPort(m.formerHost, strconv.Itoa(m.cfg.BasePort+clientPorts+n))
+	for n := range ports.MaxMetaNumber {
+		own := net.JoinHostPort(m.disks.FormerHost(), strconv.Itoa(m.cfg.BasePort+ports.Client+n))
 		others = slices.DeleteFunc(others, func(address string) bool { return address == own })
 	}
 	return others
@@ -160,35 +162,35 @@ func (m *Machine) otherMetaservers() []string {
 
 // findSurvivor returns a disk with a metaserver, preferably a Raft voter, and the voters in that metaserver's
 // configuration. It returns one whose table has failed its check only if there is no other.
-func (m *Machine) findSurvivor() (survivor *disk, voters []string) {
-	intact := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return d.refuseDamagedTable() != nil })
+func (m *Machine) findSurvivor() (survivor *disks.Disk, voters []string) {
+	intact := slices.DeleteFunc(slices.Clone(m.disks.All()), func(d *disks.Disk) bool { return d.RefuseDamagedTable() != nil })
 	if survivor, voters = m.findSurvivorAmong(intact); survivor != nil {
 		return survivor, voters
 	}
-	return m.findSurvivorAmong(m.disks.all())
+	return m.findSurvivorAmong(m.disks.All())
 }
 
-func (m *Machine) findSurvivorAmong(disks []*disk) (survivor *disk, voters []string) {
-	for _, d := range disks {
-		if !hasMetaFolder(d) {
+func (m *Machine) findSurvivorAmong(candidates []*disks.Disk) (survivor *disks.Disk, voters []string) {
+	for _, d := range candidates {
+		if !d.HasMetaFolder() {
 			continue
 		}
-		group, err := m.metaFolderOf(d).ReadGroup()
+		group, err := m.disks.MetaFolderOf(d).ReadGroup()
 		if err != nil {
 			continue // the start of the metaserver says why
 		}
-		if survivor = d; slices.Contains(votersOf(group.Members), group.Self) {
-			return d, votersOf(group.Members)
+		if survivor = d; slices.Contains(disks.ListVoters(group.Members), group.Self) {
+			return d, disks.ListVoters(group.Members)
 		}
-		voters = votersOf(group.Members)
+		voters = disks.ListVoters(group.Members)
 	}
 	return survivor, voters
 }
 
 // takesQuorum reports whether the voters have no majority without these disks.
-func takesQuorum(gone []entry, voters []string) bool {
+func takesQuorum(gone []disks.Entry, voters []string) bool {
 	left := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
-		return slices.ContainsFunc(gone, func(e entry) bool { return e.Meta.ID == id })
+		return slices.ContainsFunc(gone, func(e disks.Entry) bool { return e.Meta.ID == id })
 	})
 	return len(voters) > 0 && len(left) <= len(voters)/2
 }
@@ -218,9 +220,9 @@ func (m *Machine) beginGroup(ctx context.Context, r recovery) error {
 	_ = m.retry(starting, "the blockservers", func(context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		for _, d := range m.disks.all() {
-			if m.record.disk(d.id).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.id) == nil && !slices.Contains(r.disks, d.id) {
-				return protocol.Errorf(protocol.Unavailable, "the blockserver of %s has not started", d.path)
+		for _, d := range m.disks.All() {
+			if m.disks.Record().Entry(d.ID).Node != 0 && m.blocks[d] == nil && m.troubleOf(d.ID) == nil && !slices.Contains(r.disks, d.ID) {
+				return protocol.Errorf(protocol.Unavailable, "the blockserver of %s has not started", d.Path)
 			}
 		}
 		return nil
@@ -235,15 +237,6 @@ func (m *Machine) beginGroup(ctx context.Context, r recovery) error {
 	return err
 }
 
-func (r *record) giveUp(id string) {
-	if find(r.Disks, id) == nil {
-		return
-	}
-	r.Lost = append(r.Lost, *find(r.Disks, id))
-	r.Lost = r.Lost[max(0, len(r.Lost)-maxLost):]
-	r.Disks = slices.DeleteFunc(r.Disks, func(e entry) bool { return e.ID == id })
-}
-
 // removeLost removes the nodes and metaservers of lost disks and machines from the cluster.
 func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) error {
 	m.removing.Lock()
@@ -252,13 +245,13 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 		return err
 	}
 	for _, name := range m.recovery.machines {
-		if slices.Contains(m.snapshot().LostMachines, name) {
+		if slices.Contains(m.disks.Record().LostMachines, name) {
 			continue
 		}
 		if err := m.removeMachine(ctx, status, name); err != nil {
 			return err
 		}
-		if err := m.update(func(r *record) { r.LostMachines = append(r.LostMachines, name) }); err != nil {
+		if err := m.disks.Update(func(r *disks.Record) { r.LostMachines = append(r.LostMachines, name) }); err != nil {
 			return err
 		}
 	}
@@ -266,8 +259,8 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 }
 
 func (m *Machine) removeLostDisks(ctx context.Context, status *pb.ClusterStatus) error {
-	for _, e := range m.snapshot().Lost {
-		if e.Node == 0 && e.Meta == (metaEntry{}) {
+	for _, e := range m.disks.Record().Lost {
+		if e.Node == 0 && e.Meta == (disks.MetaEntry{}) {
 			continue
 		}
 		if n := m.findLiveNode(status, m.nodesOf(status, e)); n != nil {
@@ -279,7 +272,9 @@ func (m *Machine) removeLostDisks(ctx context.Context, status *pb.ClusterStatus)
 		} else {
 			m.log.Info("a lost disk has left the cluster", "disk", e.ID, "node", e.Node)
 		}
-		if err := m.update(func(r *record) { find(r.Lost, e.ID).Node, find(r.Lost, e.ID).Meta = 0, metaEntry{} }); err != nil {
+		if err := m.disks.Update(func(r *disks.Record) {
+			disks.FindEntry(r.Lost, e.ID).Node, disks.FindEntry(r.Lost, e.ID).Meta = 0, disks.MetaEntry{}
+		}); err != nil {
 			return err
 		}
 	}
@@ -288,15 +283,15 @@ func (m *Machine) removeLostDisks(ctx context.Context, status *pb.ClusterStatus)
 
 // nodesOf returns the number of a disk's node, if that node is still a cluster member. The recorded number alone is not
 // proof: after a restore from a backup, it may belong to another machine's node.
-func (m *Machine) nodesOf(status *pb.ClusterStatus, e entry) []uint32 {
+func (m *Machine) nodesOf(status *pb.ClusterStatus, e disks.Entry) []uint32 {
 	if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return m.isNodeOf(e, n) }) {
 		return []uint32{e.Node}
 	}
 	return nil
 }
 
-func (m *Machine) isNodeOf(e entry, n *pb.BlockNode) bool {
-	return n.GetNode() == e.Node && (n.GetZone() == m.Name() || n.GetAddress() == m.cfg.address(blockPort(e.Slot)))
+func (m *Machine) isNodeOf(e disks.Entry, n *pb.BlockNode) bool {
+	return n.GetNode() == e.Node && (n.GetZone() == m.Name() || n.GetAddress() == m.cfg.address(ports.Block(e.Slot)))
 }
 
 func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, name string) error {
@@ -330,16 +325,16 @@ func (m *Machine) remove(ctx context.Context, status *pb.ClusterStatus, nodes []
 // removeInBreakGlassMode removes a lost node although object lock forbids it. Break-glass mode requires access to a
 // metaserver's folder, so on a machine without a metaserver it returns the original error, refused.
 func (m *Machine) removeInBreakGlassMode(ctx context.Context, node uint32, refused error) error {
-	d := m.findMetaFolder()
+	d := m.disks.FindMetaFolder()
 	if d == nil {
 		return refused
 	}
-	certificate, err := m.metaFolderOf(d).Certificate()
+	certificate, err := m.disks.MetaFolderOf(d).Certificate()
 	if err != nil {
 		return errors.Join(refused, err)
 	}
 	cfg := m.cfg.Client
-	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.snapshot().Cluster, certificate
+	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.disks.Record().Cluster, certificate
 	own, err := client.Open(ctx, cfg)
 	if err != nil {
 		return errors.Join(refused, err)
@@ -367,19 +362,4 @@ func (m *Machine) lostCommand(disks, machines []string, mayLose bool) string {
 		line += " --accept-loss"
 	}
 	return line
-}
-
-func describeDisks(disks []entry) string {
-	var all []string
-	for _, e := range disks {
-		all = append(all, "disk "+e.ID+" ("+e.Path+")")
-	}
-	return strings.Join(all, " and ")
-}
-
-func idsOf(disks []entry) (ids []string) {
-	for _, e := range disks {
-		ids = append(ids, e.ID)
-	}
-	return ids
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -15,12 +17,12 @@ func openTwoDisks(t *testing.T, cluster protocol.ID) *Machine {
 	if err := durablefile.CheckServerSystem(); err != nil {
 		t.Skip(err)
 	}
-	m, err := Open(Config{Disks: []store.Dir{{Path: t.TempDir()}, {Path: t.TempDir()}}, BasePort: DefaultBasePort, Format: true})
+	m, err := Open(Config{Disks: []store.Dir{{Path: t.TempDir()}, {Path: t.TempDir()}}, BasePort: ports.DefaultBase, Format: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(m.Close)
-	if err := m.update(func(r *record) { r.Cluster, r.Disks[0].Meta = cluster, metaEntry{Number: 1, ID: "m1"} }); err != nil {
+	if err := m.disks.Update(func(r *disks.Record) { r.Cluster, r.Disks[0].Meta = cluster, disks.MetaEntry{Number: 1, ID: "m1"} }); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -39,9 +41,9 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 	} {
 		m := openTwoDisks(t, c.cluster)
 		m.Close()
-		cfg := Config{Disks: m.cfg.Disks[1:], BasePort: DefaultBasePort, AcceptLoss: c.accepted}
+		cfg := Config{Disks: m.cfg.Disks[1:], BasePort: ports.DefaultBase, AcceptLoss: c.accepted}
 		if c.lost {
-			cfg.Lost = []string{m.disks.all()[0].id}
+			cfg.Lost = []string{m.disks.All()[0].ID}
 		}
 		again, err := Open(cfg)
 		if err == nil {
@@ -55,7 +57,7 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 
 func TestTheOnlyMetaserverIsKeptIfItWasASpare(t *testing.T) {
 	m := openTwoDisks(t, protocol.ID{1})
-	err := m.checkWithoutMetadata([]entry{{ID: "spare", Meta: metaEntry{ID: "m4"}}}, nil)
+	err := m.checkWithoutMetadata([]disks.Entry{{ID: "spare", Meta: disks.MetaEntry{ID: "m4"}}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "all metadata") {
 		t.Errorf("the error is %v", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,9 +13,13 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -40,29 +43,23 @@ const (
 // Machine is the disks of one machine, and the servers on them. It is safe for concurrent use.
 type Machine struct {
 	// These fields are constant after Open, except that recovery.survivor is updated if its metaserver moves to another
-	// disk. formerHost is the host that the machine advertised in its previous run.
-	cfg        Config
-	log        *slog.Logger
-	formerHost string
-	opened     time.Time
-	recovery   recovery
-	replica    replica.Config
-	// usesMetadataDisks means that metaservers belong on dedicated metadata disks instead of data disks.
-	usesMetadataDisks bool
+	// disk.
+	cfg      Config
+	log      *slog.Logger
+	opened   time.Time
+	recovery recovery
+	replica  replica.Config
 	// ignoredRestore is the file of a restore that is meant for another peer, or "".
 	ignoredRestore string
 
-	disks diskList
-	// named are the folders of the command line. Open uses them and survey, and then keepDisks.
-	named  []folder
-	survey *survey
-	// repaired describes the small files that Open has replaced (repair.go).
-	repaired []string
+	disks *disks.Set
+	// roles has the *diskRoles of each disk.
+	roles sync.Map
 	// probes has a *hung.Guard for the id of each disk that Facts has looked at.
 	probes sync.Map
 
 	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
-	// lost servers are removed from the cluster. They are locked in this order, and before saving.
+	// lost servers are removed from the cluster. They are locked in this order. Disks are added and released only under changing.
 	givingUp, changing, removing sync.Mutex
 	// keptByLock is a node of the predecessor that only object lock keeps in the cluster, or 0. changing guards it.
 	keptByLock uint32
@@ -70,12 +67,6 @@ type Machine struct {
 	givesUpMachines atomic.Bool
 	// supervising is closed when the start has handed all roles to their supervisors.
 	supervising chan struct{}
-
-	// saving is held while the machine record or the client certificate file is written.
-	saving    sync.Mutex
-	forgetful sync.Once
-	// shared is the certificate file content last passed to Config.ShareLogin.
-	shared []byte
 
 	// maintenance lets concurrent health checks share their requests to the leader.
 	maintenance singleflight.Group
@@ -86,13 +77,12 @@ type Machine struct {
 	// local lists the running blockservers, so that the machine's client can call them in-process.
 	local direct.Table
 
-	mu     sync.Mutex
-	record record
+	mu sync.Mutex
 	// servers are the addresses of the metaservers, as far as they are known.
 	servers join.Servers
 	// metas has the disks whose metaserver is supervised. The value is nil while it does not run.
-	metas  map[*disk]*metaserver.Server
-	blocks map[*disk]*blockserver.Server
+	metas  map[*disks.Disk]*metaserver.Server
+	blocks map[*disks.Disk]*blockserver.Server
 	// troubles holds the current error of each failed disk or server.
 	troubles map[part]error
 	// readOnly has the disks that were read-only at their last check, and the servers that run read-only (readonly.go).
@@ -134,7 +124,7 @@ func (c *crew) stop() {
 func newMachine(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, log: cfg.Logger, opened: time.Now(), replica: replica.OnOneMachine(),
-		metas: map[*disk]*metaserver.Server{}, blocks: map[*disk]*blockserver.Server{}, troubles: map[part]error{},
+		metas: map[*disks.Disk]*metaserver.Server{}, blocks: map[*disks.Disk]*blockserver.Server{}, troubles: map[part]error{},
 		supervising: make(chan struct{}),
 		connected:   make(chan struct{}), ready: make(chan struct{}), readOnly: map[part]bool{},
 	}
@@ -145,16 +135,10 @@ func newMachine(cfg Config) *Machine {
 }
 
 // Close unlocks the disks. Run must have returned.
-func (m *Machine) Close() {
-	var closing sync.WaitGroup
-	for _, d := range m.disks.all() {
-		closing.Go(d.close)
-	}
-	closing.Wait()
-}
+func (m *Machine) Close() { m.disks.Close() }
 
 // Name returns the name of the machine. It may change when the machine joins a cluster.
-func (m *Machine) Name() string { return m.snapshot().Name }
+func (m *Machine) Name() string { return m.disks.Record().Name }
 
 // Host returns the host that other machines dial; "" on loopback.
 func (m *Machine) Host() string {
@@ -166,27 +150,29 @@ func (m *Machine) Host() string {
 
 // Folders returns the paths of the disks in use that respond.
 func (m *Machine) Folders() (paths []string) {
-	for _, d := range m.disks.all() {
-		if d.responds() {
-			paths = append(paths, d.path)
+	for _, d := range m.disks.All() {
+		if d.Responds() {
+			paths = append(paths, d.Path)
 		}
 	}
 	return paths
 }
 
 // HTTPSFile returns a place on a disk for the gateway's certificate.
-func (m *Machine) HTTPSFile() string { return m.disks.all()[0].file(httpsFile) }
+func (m *Machine) HTTPSFile() string { return m.disks.All()[0].File(disks.HTTPSFile) }
 
 // GrowthFile returns a path on a disk for the samples of the console's capacity forecast.
-func (m *Machine) GrowthFile() string { return m.disks.all()[0].file(GrowthFileName) }
+func (m *Machine) GrowthFile() string { return m.disks.All()[0].File(disks.GrowthFile) }
 
 // IsNew reports whether the machine has neither founded nor joined a cluster yet.
-func (m *Machine) IsNew() bool { return m.snapshot().Cluster.IsZero() && m.findMetaFolder() == nil }
+func (m *Machine) IsNew() bool {
+	return m.disks.Record().Cluster.IsZero() && m.disks.FindMetaFolder() == nil
+}
 
 // Run runs the servers until ctx is done or the machine cannot continue, and then stops them.
 func (m *Machine) Run(parent context.Context) error {
-	m.cfg.newStart().save(m.cfg.Memory, m.snapshot().Machine)
-	m.warnOfOtherOwner()
+	m.cfg.newStart().Save(m.cfg.Memory, m.disks.Record().Machine)
+	m.disks.WarnOfOtherOwner()
 	becomeMember := func() {}
 	if len(m.cfg.Peers) > 0 {
 		port, err := m.meetPeers(parent)
@@ -196,7 +182,7 @@ func (m *Machine) Run(parent context.Context) error {
 			return err
 		}
 		defer port.Close()
-		becomeMember = func() { port.SetMember(m.snapshot().Cluster, m.invitePeer) }
+		becomeMember = func() { port.SetMember(m.disks.Record().Cluster, m.invitePeer) }
 	}
 	ctx, fail := context.WithCancelCause(parent)
 	m.fail = fail
@@ -210,7 +196,7 @@ func (m *Machine) Run(parent context.Context) error {
 	fail(err)
 	m.steady.Store(false)
 	m.stop()
-	awaitAtMost(diskTimeout, m.replica.Witness.Save)
+	disks.AwaitAtMost(disks.Timeout, m.replica.Witness.Save)
 	if parent.Err() != nil {
 		return nil
 	}
@@ -231,19 +217,19 @@ func (m *Machine) stop() {
 }
 
 func (m *Machine) awaitStop(stop func()) {
-	if !awaitAtMost(closeTimeout+diskTimeout, stop) {
+	if !disks.AwaitAtMost(closeTimeout+disks.Timeout, stop) {
 		m.log.Warn("a server has not stopped in time, because its disk is slow or hangs; its next start recovers as after a crash")
 	}
 }
 
 func (m *Machine) start(ctx context.Context) error {
 	m.loadServers()
-	_ = m.spreadLogin(m.addresses()) // commands need it most when the cluster is down; a new machine has none yet
+	_ = m.disks.SpreadLogin(m.addresses()) // commands need it most when the cluster is down; a new machine has none yet
 	var err error
 	switch {
 	case m.cfg.Restore.From != "":
 		err = m.restoreCluster(ctx)
-	case !m.snapshot().Cluster.IsZero():
+	case !m.disks.Record().Cluster.IsZero():
 	case len(m.cfg.Join) > 0 && m.IsNew():
 		err = m.joinCluster(ctx)
 	case m.ignoredRestore != "":
@@ -255,7 +241,7 @@ func (m *Machine) start(ctx context.Context) error {
 		return err
 	}
 	// The blockservers start first, because a metadata recovery queries them.
-	for _, d := range m.dataDisks() {
+	for _, d := range m.disks.DataDisks() {
 		m.keepBlockserver(d)
 	}
 	if err := m.moveMetaservers(ctx); err != nil {
@@ -286,44 +272,23 @@ func (m *Machine) AwaitClient(ctx context.Context) (*client.Client, error) {
 	}
 }
 
-func (m *Machine) snapshot() record {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.record.clone()
-}
-
-func (m *Machine) entry(d *disk) entry {
-	r := m.snapshot()
-	return *r.disk(d.id)
-}
-
 // addresses returns where metaservers may be, those of this machine first.
 func (m *Machine) addresses() (all join.Servers) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, d := range m.disks.all() {
+	for _, d := range m.disks.All() {
 		if s := m.metas[d]; s != nil {
 			all.Client, all.Admin = append(all.Client, s.ClientAddr()), append(all.Admin, s.AdminAddr())
-		} else if n := m.record.disk(d.id).Meta.Number; n > 0 {
-			all.Client, all.Admin = append(all.Client, m.cfg.address(clientPorts+n-1)), append(all.Admin, m.cfg.address(adminPorts+n-1))
+		} else if n := m.disks.Record().Entry(d.ID).Meta.Number; n > 0 {
+			all.Client, all.Admin = append(all.Client, m.cfg.address(ports.Client+n-1)), append(all.Admin, m.cfg.address(ports.Admin+n-1))
 		}
 	}
-	return join.Servers{Client: union(all.Client, m.servers.Client), Admin: union(all.Admin, m.servers.Admin)}
+	return join.Servers{Client: union.Of(all.Client, m.servers.Client), Admin: union.Of(all.Admin, m.servers.Admin)}
 }
 
 // adminAddresses returns the known admin addresses of the metaservers, plus those that Config.Join and Config.Peers suggest.
 func (m *Machine) adminAddresses() []string {
-	return union(m.addresses().Admin, m.cfg.joinAddresses(), m.guessMovedPeers())
-}
-
-// union returns the strings in their order, without empty and repeated ones.
-func union(lists ...[]string) (all []string) {
-	for _, s := range slices.Concat(lists...) {
-		if s != "" && !slices.Contains(all, s) {
-			all = append(all, s)
-		}
-	}
-	return all
+	return union.Of(m.addresses().Admin, m.cfg.joinAddresses(), m.guessMovedPeers())
 }
 
 // retry calls try until it succeeds, fails for a reason that waiting does not fix, or ctx is done.
@@ -353,3 +318,6 @@ func isPassing(err error) bool {
 	}
 	return errors.Is(err, context.DeadlineExceeded)
 }
+
+// HTTPSKey returns the key that encrypts the private key in HTTPSFile; nil on an unencrypted disk.
+func (m *Machine) HTTPSKey() *atrest.Key { return m.disks.KeyFor(m.HTTPSFile()) }

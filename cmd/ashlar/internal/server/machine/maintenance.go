@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -38,7 +39,7 @@ func (m *Machine) askMayStop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r := m.snapshot()
+	r := m.disks.Record()
 	if !hasQuorumWithout(status.GetMembers(), r.Disks) {
 		return errMayNotStop("the metadata has no quorum without this machine", "`ashlar member list` shows the voters")
 	}
@@ -57,14 +58,14 @@ func (m *Machine) askMayStop(ctx context.Context) error {
 }
 
 // hasQuorumWithout reports whether a majority of the voters responds, apart from those on these disks.
-func hasQuorumWithout(members []*pb.MetaMember, disks []entry) bool {
+func hasQuorumWithout(members []*pb.MetaMember, own []disks.Entry) bool {
 	voters, left := 0, 0
 	for _, member := range members {
 		if !member.GetVoter() {
 			continue
 		}
 		voters++
-		if !member.GetSilent() && !slices.ContainsFunc(disks, func(e entry) bool { return e.Meta.ID == member.GetId() }) {
+		if !member.GetSilent() && !slices.ContainsFunc(own, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() }) {
 			left++
 		}
 	}

@@ -7,17 +7,15 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"reflect"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -30,194 +28,78 @@ func Open(cfg Config) (*Machine, error) {
 	if err := errors.Join(durablefile.CheckServerSystem(), cfg.check()); err != nil {
 		return nil, err
 	}
-	return openWith(cfg, newSurvey(surveyTimeout))
+	return openWith(cfg, disks.NewSurvey(disks.SurveyTimeout))
 }
 
-func openWith(cfg Config, s *survey) (*Machine, error) {
+func openWith(cfg Config, survey *disks.Survey) (*Machine, error) {
 	for {
 		m := newMachine(cfg)
-		m.survey = s
+		m.ignoreRestoreOfPeer()
+		m.disks = disks.NewSet(m.cfg.diskConfig(), survey)
 		err := m.open()
 		if err == nil {
 			return m, nil
 		}
 		m.Close()
-		if len(s.late) == 0 || errors.Is(err, errInUse) {
+		if !survey.HasLate() || errors.Is(err, disks.ErrInUse) {
 			return nil, err
 		}
-		s.awaitLate(cfg.Logger, err)
-	}
-}
-
-// closeUnused unlocks d, unless the machine uses it.
-func (m *Machine) closeUnused(d *disk) {
-	if !slices.Contains(m.disks.all(), d) {
-		d.close()
+		survey.AwaitLate(cfg.Logger, err)
 	}
 }
 
 func (m *Machine) open() error {
-	m.ignoreRestoreOfPeer()
-	folders, locked, err := m.inspectAndLock()
-	m.named = folders
-	defer func() {
-		for _, d := range locked {
-			m.closeUnused(d)
-		}
-	}()
+	folders, err := m.disks.InspectNamed()
 	if err != nil {
 		return err
 	}
-	p, err := makePlan(folders, recall(m.cfg.Memory), m.cfg.Format, m.cfg.Lost)
+	err = repair.Markers(m.disks, folders)
 	if err != nil {
 		return err
 	}
-	for _, why := range p.skipped {
-		m.log.Warn("a folder is not used", "reason", why)
-	}
-	if p.record == nil {
-		p.record = &record{Machine: draw.ID(), Name: m.cfg.defaultName()}
-	}
-	if err := m.checkLateFolders(p); err != nil {
+	p, err := m.disks.Open(folders)
+	if err != nil {
 		return err
 	}
-	m.record, m.formerHost = *p.record, p.record.Host
 	m.openWitness()
-	for _, f := range p.known {
-		if err := locked[f.path].whyLocked; err != nil {
-			return err
-		}
-		m.useDisk(locked[f.path])
-	}
-	m.sortDisks()
-	if err := m.checkMetadataDirs(p); err != nil {
+	err = repair.AtStart(m.disks, repair.StartOptions{BasePort: m.cfg.BasePort, Witness: m.replica.Witness, ReplacesRunning: m.cfg.ReplaceRunningCluster})
+	if err != nil {
 		return err
 	}
-	if err := m.finishMove(); err != nil {
-		return err
-	}
-	for _, d := range m.disks.all() {
-		if err := m.refuseOldCopy(d); err != nil {
-			return err
-		}
-	}
-	if err := m.repairAtStart(); err != nil {
-		return err
-	}
-	*p.record = m.snapshot()
-	for _, e := range p.missing() {
+	for _, e := range m.disks.Missing() {
 		m.troubles[part{disk: e.ID}] = protocol.Errorf(protocol.Disk, "it is missing")
 	}
-	if err := m.checkStart(); err != nil {
+	err = m.checkStart()
+	if err != nil {
 		return err
 	}
-	if err := m.checkRootKeyPlace(p.fresh); err != nil {
+	err = m.disks.Prepare(p)
+	if err != nil {
 		return err
 	}
-	if err := m.rotateRootKey(p.missing()); err != nil {
-		return err
-	}
-	m.updateKeyFiles()
-	if len(p.known) == 0 {
-		m.warnOfMissingVolumes(p.fresh)
-	}
-	for _, f := range p.fresh {
-		if err := m.addDisk(f); err != nil {
-			return err
-		}
-	}
-	m.sortDisks()
-	m.usesMetadataDisks = m.hasMetadataDisks()
 	m.warnOfSingleMetadataDisk()
-	m.warnOfSharedFileSystems()
 	m.warnOfVolatileWitness()
-	return m.save(true, func(r *record) {
+	return m.disks.Rewrite(func(r *disks.Record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
 		r.Host = m.cfg.Advertise
 		r.LostMachines = slices.DeleteFunc(r.LostMachines, func(name string) bool { return !slices.Contains(m.cfg.Lost, name) })
-		for _, f := range p.known {
-			r.noteFound(f)
+		for _, f := range p.Known {
+			r.NoteFound(f)
 		}
 	})
 }
 
-// sortDisks puts the disks that may be erased or retired last, because the first disk stores the HTTPS key and the
-// client certificate in use.
-func (m *Machine) sortDisks() {
-	rank := func(d *disk) int {
-		switch {
-		case d.metadataOnly:
-			return 2 * maxDisks
-		case m.isOutdated(d):
-			return maxDisks + m.entry(d).Slot
-		}
-		return m.entry(d).Slot
-	}
-	m.disks.set(slices.SortedStableFunc(slices.Values(m.disks.all()), func(a, b *disk) int { return rank(a) - rank(b) }))
-}
-
 // checkStart refuses a command line that conflicts with the machine record stored on the disks.
 func (m *Machine) checkStart() error {
-	if former := m.record.Host; m.cfg.Listen == "" && !m.record.Cluster.IsZero() && !hostport.IsLoopback(former) {
+	if former := m.disks.Record().Host; m.cfg.Listen == "" && !m.disks.Record().Cluster.IsZero() && !hostport.IsLoopback(former) {
 		return refuse("other machines know this one as %s, and without --listen they could not reach it; add --listen %s, or --listen %s for this machine only",
-			former, former, loopback)
+			former, former, ports.Loopback)
 	}
 	if err := cmp.Or(m.checkJoin(), m.refuseRestoreOfRunning(), m.checkRestore()); err != nil {
 		return err
 	}
 	return m.planRecovery()
-}
-
-func (m *Machine) warnOfSharedFileSystems() {
-	first := map[uint64]string{}
-	var shared []string
-	for _, d := range m.disks.all() {
-		device, err := mount.Device(d.path)
-		if err != nil {
-			continue
-		}
-		if other, seen := first[device]; seen {
-			shared = union(shared, []string{other, d.path})
-		} else {
-			first[device] = d.path
-		}
-	}
-	if len(shared) > 0 {
-		m.log.Warn("folders on one file system count as separate disks, but they fail together", "folders", strings.Join(shared, " "))
-	}
-}
-
-// update changes the machine record, and writes it to all working disks. It fails if no write succeeds.
-func (m *Machine) update(change func(*record)) error { return m.save(false, change) }
-
-func (m *Machine) save(always bool, change func(*record)) error {
-	m.saving.Lock()
-	defer m.saving.Unlock()
-	before := m.snapshot()
-	r := before.clone()
-	change(&r)
-	changed := !reflect.DeepEqual(r, before)
-	if changed {
-		r.Revision++
-	} else if !always {
-		return nil
-	}
-	// Ignore write errors if the record is unchanged: a machine must start even if its disks are full. It must also
-	// start on a read-only disk that is mounted elsewhere now.
-	if err := m.onEachDisk(func(d *disk) error { return d.writeMarker(r) }); err != nil && changed && (!always || !durable.IsReadOnly(err)) {
-		return err
-	}
-	m.mu.Lock()
-	m.record = r
-	m.mu.Unlock()
-	if err := r.remember(m.cfg.Memory); err != nil {
-		m.forgetful.Do(func() {
-			m.log.Warn("the list of disks is kept only on the disks; if all are unmounted at a start, only "+
-				mount.Table+" and other machines prevent a new cluster", "error", err)
-		})
-	}
-	return nil
 }
 
 // refuseWiped refuses to bootstrap a cluster at an address that another cluster's servers connect to. They connect to
@@ -227,7 +109,7 @@ func (m *Machine) refuseWiped(ctx context.Context) error {
 		return nil
 	}
 	// The file makes the refusal persistent: at a later start, the other servers may be unreachable.
-	note := m.disks.all()[0].file(calledFile)
+	note := m.disks.All()[0].File(disks.CalledFile)
 	caller, err := os.ReadFile(note)
 	if errors.Is(err, fs.ErrNotExist) {
 		var found string
@@ -246,16 +128,16 @@ func (m *Machine) refuseWiped(ctx context.Context) error {
 }
 
 func (m *Machine) awaitCaller(ctx context.Context) (string, error) {
-	var ports []int
-	for slot := range maxMetaservers {
-		ports = append(ports, raftPorts+slot)
+	var offsets []int
+	for slot := range ports.MaxMetaservers {
+		offsets = append(offsets, ports.Raft+slot)
 	}
-	for _, d := range m.dataDisks() {
-		ports = append(ports, blockPort(m.entry(d).Slot))
+	for _, d := range m.disks.DataDisks() {
+		offsets = append(offsets, ports.Block(m.disks.Entry(d).Slot))
 	}
-	callers := make([]string, len(ports))
+	callers := make([]string, len(offsets))
 	var listening errgroup.Group
-	for i, port := range ports {
+	for i, port := range offsets {
 		listening.Go(func() error {
 			ln, err := net.Listen("tcp", m.cfg.listenAddress(port))
 			if err != nil {

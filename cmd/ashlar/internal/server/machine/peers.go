@@ -11,7 +11,9 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -21,7 +23,7 @@ func (c *Config) peerConfig() (cfg peers.Config, err error) {
 	cfg = peers.Config{Secret: c.ClusterSecret, Logger: c.Logger}
 	all := make([]string, 1+len(c.Peers))
 	for i, named := range slices.Concat([]string{c.Advertise}, c.Peers) {
-		if all[i], err = peers.Address(named, c.BasePort+peerPort); err != nil {
+		if all[i], err = peers.Address(named, c.BasePort+ports.Peer); err != nil {
 			return cfg, refuse("--peers: %s", protocol.AsError(err).Detail)
 		}
 	}
@@ -55,7 +57,7 @@ func (m *Machine) meetPeers(ctx context.Context) (*peers.Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", m.cfg.listenAddress(peerPort))
+	listener, err := net.Listen("tcp", m.cfg.listenAddress(ports.Peer))
 	if err != nil {
 		return nil, err
 	}
@@ -91,17 +93,17 @@ func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
 	if m.isRemovingMachines() {
 		return peers.Invitation{}, busy
 	}
-	login, _ := m.findLogin()
+	login, _ := m.disks.FindLogin()
 	token, leader, err := m.createToken(ctx, login, trust.Admin, 1, ownTokenTime)
 	if err == nil && m.isRemovingMachines() { // it may have waited for the quorum that the removal brings
 		return peers.Invitation{}, busy
 	}
-	return peers.Invitation{Admin: union([]string{leader}, m.addresses().Admin), Token: token}, err
+	return peers.Invitation{Admin: union.Of([]string{leader}, m.addresses().Admin), Token: token}, err
 }
 
 // isRemovingMachines reports whether machines that a command or Config.Lost has named have yet to leave the cluster.
 func (m *Machine) isRemovingMachines() bool {
-	done := m.snapshot().LostMachines
+	done := m.disks.Record().LostMachines
 	return m.givesUpMachines.Load() || slices.ContainsFunc(m.recovery.machines, func(name string) bool { return !slices.Contains(done, name) })
 }
 
@@ -119,12 +121,12 @@ func (m *Machine) guessMovedPeers() (all []string) {
 		}
 	}
 	for _, peer := range cfg.Peers {
-		host, port := splitAddress(peer)
+		host, port := ports.SplitAddress(peer)
 		if len(known) == 0 || slices.Contains(known, host) {
 			return nil
 		}
-		for slot := 0; slot < maxMetaservers && peer != cfg.Self; slot++ {
-			all = append(all, net.JoinHostPort(host, strconv.Itoa(port-peerPort+adminPorts+slot)))
+		for slot := 0; slot < ports.MaxMetaservers && peer != cfg.Self; slot++ {
+			all = append(all, net.JoinHostPort(host, strconv.Itoa(port-ports.Peer+ports.Admin+slot)))
 		}
 	}
 	return all

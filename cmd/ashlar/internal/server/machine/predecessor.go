@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -16,45 +18,34 @@ import (
 
 // acceptsSuccessor reports whether an empty disk may take the folder of e, although e was not given up. Without a
 // leader the machine may need e for its quorum, and the folder stays free for it.
-func (m *Machine) acceptsSuccessor(e entry) bool {
-	isUsed := slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.id == e.ID || d.path == e.Path })
+func (m *Machine) acceptsSuccessor(e disks.Entry) bool {
+	isUsed := slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.ID == e.ID || d.Path == e.Path })
 	return len(m.cfg.Peers) > 0 && m.hasSeenLeader.Load() && !e.MetadataOnly && !isUsed
-}
-
-// noteFound records where a known disk is. If it has returned to the folder of its successor, they change roles.
-func (r *record) noteFound(f folder) {
-	found := r.disk(f.marker.Disk)
-	for i, e := range r.Disks {
-		if found.HasSuccessor && found.Path == f.path && e.Path == f.path {
-			r.Disks[i].HasSuccessor, r.IsFilling = true, true
-		}
-	}
-	found.Path, found.Mount, found.HasSuccessor = f.path, f.mount, false
 }
 
 // resumeSuccession restores HasSuccessor and IsFilling, which release 0.5 drops when it writes the record. The caller
 // holds m.changing.
 func (m *Machine) resumeSuccession(status *pb.ClusterStatus) error {
-	r := m.snapshot()
+	r := m.disks.Record()
 	for _, e := range r.Disks {
 		// Only a successor has both the folder and the address of a missing disk.
-		isSuccessor := func(other entry) bool {
-			return other.Path == e.Path && m.findDisk(other.ID) != nil && slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
-				return n.GetNode() == e.Node && n.GetAddress() == m.cfg.address(blockPort(other.Slot))
+		isSuccessor := func(other disks.Entry) bool {
+			return other.Path == e.Path && m.disks.Find(other.ID) != nil && slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
+				return n.GetNode() == e.Node && n.GetAddress() == m.cfg.address(ports.Block(other.Slot))
 			})
 		}
-		if len(m.cfg.Peers) > 0 && !e.HasSuccessor && !e.Replaced && m.findDisk(e.ID) == nil && slices.ContainsFunc(r.Disks, isSuccessor) {
-			return m.update(func(r *record) { r.disk(e.ID).HasSuccessor, r.IsFilling = true, true })
+		if len(m.cfg.Peers) > 0 && !e.HasSuccessor && !e.Replaced && m.disks.Find(e.ID) == nil && slices.ContainsFunc(r.Disks, isSuccessor) {
+			return m.disks.Update(func(r *disks.Record) { r.Entry(e.ID).HasSuccessor, r.IsFilling = true, true })
 		}
 	}
 	isFormer := func(n *pb.BlockNode) bool {
-		isOlder := !slices.ContainsFunc(r.Disks, func(e entry) bool { return !e.MetadataOnly && e.Node <= n.GetNode() })
+		isOlder := !slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return !e.MetadataOnly && e.Node <= n.GetNode() })
 		return isOlder && m.isHere(n) && n.GetNode() != m.keptByLock
 	}
 	if r.IsFilling || m.isAlone(status) || !slices.ContainsFunc(status.GetNodes(), isFormer) {
 		return nil
 	}
-	return m.update(func(r *record) { r.IsFilling = true })
+	return m.disks.Update(func(r *disks.Record) { r.IsFilling = true })
 }
 
 // retirePredecessor takes the next step in removing the predecessor. The machine's own roles must have started, and the
@@ -103,17 +94,17 @@ func (m *Machine) removeIfRebuilt(ctx context.Context, status *pb.ClusterStatus,
 }
 
 // listSucceeded returns the missing disks that have a successor.
-func (m *Machine) listSucceeded() []entry {
-	return slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return !e.HasSuccessor || m.findDisk(e.ID) != nil })
+func (m *Machine) listSucceeded() []disks.Entry {
+	return slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return !e.HasSuccessor || m.disks.Find(e.ID) != nil })
 }
 
 // findPredecessor returns the silent servers of disks with a successor, and those that have this machine's name and
 // ports, and are older than all its disks. A newer node may be on a disk that the record does not list, because it was
 // read from an outdated disk.
 func (m *Machine) findPredecessor(status *pb.ClusterStatus) (nodes []uint32, members []string) {
-	r, succeeded := m.snapshot(), m.listSucceeded()
+	r, succeeded := m.disks.Record(), m.listSucceeded()
 	all := nodesIn(status, r.Name)
-	present := slices.DeleteFunc(r.Disks, func(e entry) bool { return find(succeeded, e.ID) != nil })
+	present := slices.DeleteFunc(r.Disks, func(e disks.Entry) bool { return disks.FindEntry(succeeded, e.ID) != nil })
 	var own []uint32
 	for _, e := range present {
 		isUp := func(n *pb.BlockNode) bool { return n.GetNode() == e.Node && n.GetState() == pb.NodeState_NODE_STATE_UP }
@@ -126,13 +117,13 @@ func (m *Machine) findPredecessor(status *pb.ClusterStatus) (nodes []uint32, mem
 		}
 	}
 	for _, n := range all {
-		isOlder := len(own) > 0 && n.GetNode() < slices.Min(own) && m.hasAddress(n.GetAddress(), maxDisks, blockPort)
-		if !n.GetReachable() && (isOlder || slices.ContainsFunc(succeeded, func(e entry) bool { return e.Node == n.GetNode() })) {
+		isOlder := len(own) > 0 && n.GetNode() < slices.Min(own) && m.hasAddress(n.GetAddress(), disks.Max, ports.Block)
+		if !n.GetReachable() && (isOlder || slices.ContainsFunc(succeeded, func(e disks.Entry) bool { return e.Node == n.GetNode() })) {
 			nodes = append(nodes, n.GetNode())
 		}
 	}
 	for _, member := range status.GetMembers() {
-		isOwn := slices.ContainsFunc(present, func(e entry) bool { return e.Meta.ID == member.GetId() })
+		isOwn := slices.ContainsFunc(present, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() })
 		if len(nodes) > 0 && member.GetSilent() && !isOwn && m.isMemberHere(member) {
 			members = append(members, member.GetId())
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/lostlines"
 )
 
@@ -56,6 +57,6 @@ func (h quietHandler) WithGroup(name string) slog.Handler {
 	return h
 }
 
-func (m *Machine) roleLogger(d *disk) *slog.Logger {
-	return slog.New(quietHandler{Handler: m.log.Handler(), steady: &m.steady, said: &sync.Map{}}).With("disk", d.id)
+func (m *Machine) roleLogger(d *disks.Disk) *slog.Logger {
+	return slog.New(quietHandler{Handler: m.log.Handler(), steady: &m.steady, said: &sync.Map{}}).With("disk", d.ID)
 }

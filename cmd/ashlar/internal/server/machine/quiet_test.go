@@ -4,18 +4,20 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/lostlines"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 )
 
 type lossyHandler struct{ slog.Handler }
 
-func (lossyHandler) Lost() uint64                         { return 7 }
+func (lossyHandler) Lost() uint64 { return 7 }
+
 func (h lossyHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 
 func TestRolesSeeLostLinesUnderSystemd(t *testing.T) {
 	m := &Machine{log: new(systemd.Service).Logger(slog.New(lossyHandler{slog.DiscardHandler}))}
-	if lost := lostlines.Count(m.roleLogger(&disk{id: "a"}).Handler()); lost != 7 {
+	if lost := lostlines.Count(m.roleLogger(&disks.Disk{ID: "a"}).Handler()); lost != 7 {
 		t.Errorf("a role sees %d lost lines, not 7", lost)
 	}
 }

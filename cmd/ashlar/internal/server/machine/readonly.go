@@ -2,40 +2,26 @@ package machine
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// witnessSuffix ends the name of the witness's file, which is beside the machine record in Config.Memory.
-const witnessSuffix = ".position"
-
 // openWitness lets this machine's metaservers serve reads without a leader (docs/internals/reads.md).
 func (m *Machine) openWitness() {
-	m.replica.Witness = readonly.OpenWitness(m.witnessFile(), m.describeMember)
-}
-
-// witnessFile returns "" if the witness has no place outside the disks.
-func (m *Machine) witnessFile() string {
-	path := filepath.Join(m.cfg.Memory, m.record.Machine.String()+witnessSuffix)
-	// A file in a disk's folder would be as old as that disk.
-	if m.cfg.Memory == "" || slices.ContainsFunc(m.record.Disks, func(e entry) bool { return isWithin(path, e.Path) }) {
-		return ""
-	}
-	return path
+	m.replica.Witness = readonly.OpenWitness(m.disks.WitnessFile(), m.describeMember)
 }
 
 // warnOfVolatileWitness tells the operator of two disks, while both work, that a restart would lose the witness.
 func (m *Machine) warnOfVolatileWitness() {
-	voting := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool { return e.MetadataOnly != m.usesMetadataDisks })
+	voting := slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return e.MetadataOnly != m.disks.UsesMetadataDisks() })
 	if len(voting) != 2 || len(m.cfg.Join)+len(m.cfg.Peers)+len(m.otherMetaservers()) > 0 {
 		return
 	}
-	isVolatile := func(path string) bool { return folder{path: path}.isVolatile() }
-	if m.witnessFile() == "" || isVolatile(m.cfg.Memory) && !isVolatile(m.disks.all()[0].path) {
+	if m.disks.WitnessFile() == "" || disks.IsVolatile(m.cfg.Memory) && !disks.IsVolatile(m.disks.All()[0].Path) {
 		m.log.Warn("if one of the two disks fails, reads go on only until this server restarts, because it has no persistent configuration folder "+
 			"outside the disks; set XDG_CONFIG_HOME to one, in a container to a third volume", "folder", m.cfg.Memory)
 	}
@@ -52,7 +38,7 @@ func (m *Machine) explainMissingWitness(voters []string) string {
 func (m *Machine) describeMember(id string) (isLocal bool, fault string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, e := range m.record.Disks {
+	for _, e := range m.disks.Record().Disks {
 		if e.Meta.ID != id {
 			continue
 		}
@@ -65,8 +51,8 @@ func (m *Machine) describeMember(id string) (isLocal bool, fault string) {
 }
 
 // mayStartForReads reports whether a start without a quorum can serve reads from the metaserver on survivor.
-func (m *Machine) mayStartForReads(survivor *disk, voters []string) bool {
-	return len(voters) == 2 && slices.Contains(voters, m.entry(survivor).Meta.ID) &&
+func (m *Machine) mayStartForReads(survivor *disks.Disk, voters []string) bool {
+	return len(voters) == 2 && slices.Contains(voters, m.disks.Entry(survivor).Meta.ID) &&
 		len(m.recovery.disks)+len(m.recovery.machines) == 0 && m.replica.Witness.KnowsLog()
 }
 
@@ -96,7 +82,7 @@ func (m *Machine) noteOtherMachines(status *pb.ClusterStatus) {
 	for _, member := range status.GetMembers() {
 		switch {
 		case !member.GetVoter():
-		case member.GetMachine() == m.record.Name:
+		case member.GetMachine() == m.disks.Record().Name:
 			here++
 		default:
 			elsewhere++
@@ -147,54 +133,54 @@ func (m *Machine) adviseOnReadOnlyRole() string {
 
 // needsReadOnly reports whether a role must run read-only on d, because no other disk or machine does its work. Otherwise
 // a read-only disk counts as failed, and stays closed, so that it can be unmounted.
-func (m *Machine) needsReadOnly(d *disk, role string) bool {
-	isReadOnly := readonly.IsFile(d.file(lockFile))
+func (m *Machine) needsReadOnly(d *disks.Disk, role string) bool {
+	isReadOnly := readonly.IsFile(d.File(disks.LockFile))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.readOnly[part{disk: d.id}] = isReadOnly
-	return isReadOnly && !m.others.serve(role) && !slices.ContainsFunc(m.record.Disks, func(e entry) bool {
+	m.readOnly[part{disk: d.ID}] = isReadOnly
+	return isReadOnly && !m.others.serve(role) && !slices.ContainsFunc(m.disks.Record().Disks, func(e disks.Entry) bool {
 		hasRole := role == roleBlock && !e.MetadataOnly || role == roleMeta && e.Meta.Number != 0
-		return e.ID != d.id && hasRole && m.troubleOf(e.ID) == nil && !m.readOnly[part{disk: e.ID}]
+		return e.ID != d.ID && hasRole && m.troubleOf(e.ID) == nil && !m.readOnly[part{disk: e.ID}]
 	})
 }
 
-func (m *Machine) runsReadOnly(d *disk, role string) bool {
+func (m *Machine) runsReadOnly(d *disks.Disk, role string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.readOnly[part{d.id, role}]
+	return m.readOnly[part{d.ID, role}]
 }
 
-func (m *Machine) setReadOnly(d *disk, role string, isReadOnly bool) {
+func (m *Machine) setReadOnly(d *disks.Disk, role string, isReadOnly bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.readOnly[part{d.id, role}] = isReadOnly
+	m.readOnly[part{d.ID, role}] = isReadOnly
 }
 
 // runOrServeReads calls run, and calls it again at once whenever needsReadOnly changes.
-func (m *Machine) runOrServeReads(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) error {
+func (m *Machine) runOrServeReads(ctx context.Context, d *disks.Disk, role string, run func(context.Context, *disks.Disk) error) error {
 	defer m.setReadOnly(d, role, false)
 	for {
 		isReadOnly := m.needsReadOnly(d, role)
 		m.setReadOnly(d, role, isReadOnly)
 		if isReadOnly {
-			m.log.Error("a disk is read-only, so its "+role+" can serve only reads. "+m.adviseOnReadOnlyRole(), "disk", d.id, "folder", d.path)
+			m.log.Error("a disk is read-only, so its "+role+" can serve only reads. "+m.adviseOnReadOnlyRole(), "disk", d.ID, "folder", d.Path)
 		}
-		running, restart := context.WithCancel(ctx)
+		attempt, restart := context.WithCancel(ctx)
 		// Nobody waits for this goroutine, because the disk may hang.
 		go func() {
-			for sleep.For(running, checkEvery) {
+			for sleep.For(attempt, checkEvery) {
 				if m.needsReadOnly(d, role) != isReadOnly {
 					restart()
 				}
 			}
 		}()
-		err := run(running, d)
-		hasChanged := running.Err() != nil || err != nil && m.needsReadOnly(d, role) != isReadOnly
+		err := run(attempt, d)
+		hasChanged := attempt.Err() != nil || err != nil && m.needsReadOnly(d, role) != isReadOnly
 		restart()
 		if ctx.Err() != nil || !hasChanged {
 			return err
 		}
-		if err := d.check(); err != nil {
+		if err := d.Check(); err != nil {
 			return err
 		}
 	}

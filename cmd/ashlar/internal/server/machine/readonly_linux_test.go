@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -36,7 +37,7 @@ func TestAVolatileWitnessIsReported(t *testing.T) {
 		t.Skip(err)
 	}
 	defer os.RemoveAll(memory)
-	expect("in memory", configWithDisks(t, 2), memory, !folder{path: t.TempDir()}.isVolatile())
+	expect("in memory", configWithDisks(t, 2), memory, !disks.IsVolatile(t.TempDir()))
 }
 
 func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
@@ -58,7 +59,7 @@ func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
 	expect("the leader still counts", &pb.ClusterStatus{Members: three, UnreadableBlocks: 1, AtRiskAtMost: true}, true, true)
 	expect("a last copy", &pb.ClusterStatus{Members: three, UnreadableBlocks: 1}, true, false)
 
-	id := m.disks.all()[0].id
+	id := m.disks.All()[0].ID
 	m.readOnly[part{disk: id}] = true
 	m.fail = func(err error) { t.Errorf("the server ends: %v", err) }
 	m.noteTrouble(part{id, roleBlock}, syscall.EROFS)

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/leaving"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -27,7 +29,7 @@ const (
 func (m *Machine) keepUp(ctx context.Context) {
 	var led, said time.Time
 	timeout := startTimeout
-	if m.snapshot().OwesKey {
+	if m.disks.Record().OwesKey {
 		timeout = firstStartTimeout
 	}
 	for {
@@ -45,7 +47,7 @@ func (m *Machine) keepUp(ctx context.Context) {
 			started, err = m.adapt(ctx, status)
 		}
 		if !isClosed(m.ready) && (started && err == nil || !led.IsZero() && time.Since(led) > timeout) {
-			m.watching.Go(m.noteOrigins)
+			m.watching.Go(m.disks.NoteOrigins)
 			close(m.ready)
 		}
 		if err != nil && !isPassing(err) && ctx.Err() == nil && time.Since(said) > remindEvery {
@@ -82,8 +84,8 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	defer cancel()
 	var servers join.Servers
 	for _, member := range status.GetMembers() {
-		servers.Client = union(servers.Client, []string{member.GetClientAddress()})
-		servers.Admin = union(servers.Admin, []string{member.GetAdminAddress()})
+		servers.Client = union.Of(servers.Client, []string{member.GetClientAddress()})
+		servers.Admin = union.Of(servers.Admin, []string{member.GetAdminAddress()})
 	}
 	m.setServers(servers)
 	if slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader) {
@@ -95,13 +97,13 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	if !m.hasWorkingDisk() {
 		return started, nil // nothing can be saved until a disk works again
 	}
-	return started, errors.Join(err, m.keepLogin(ctx), m.spreadLogin(m.addresses()), m.renewRecoverySlots(status))
+	return started, errors.Join(err, m.keepLogin(ctx), m.disks.SpreadLogin(m.addresses()), m.disks.RenewRecoverySlots(status))
 }
 
 func (m *Machine) hasWorkingDisk() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return m.troubleOf(d.id) == nil || m.blocks[d] != nil || m.metas[d] != nil })
+	return slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return m.troubleOf(d.ID) == nil || m.blocks[d] != nil || m.metas[d] != nil })
 }
 
 // adaptRoles starts and retires the machine's servers, unless a command is changing them.
@@ -136,22 +138,22 @@ func (m *Machine) addMetaserver(ctx context.Context, status *pb.ClusterStatus) (
 	if err != nil {
 		return false, err
 	}
-	r := m.snapshot()
+	r := m.disks.Record()
 	wanted := m.countWanted(status)
-	var spare *disk
+	var spare *disks.Disk
 	m.mu.Lock()
 	count, starting := len(m.metas), false
-	for _, d := range m.disks.all() {
+	for _, d := range m.disks.All() {
 		s, has := m.metas[d]
 		switch {
-		case has && slices.Contains(replaceable, d.id):
+		case has && slices.Contains(replaceable, d.ID):
 			count--
-		case m.troubleOf(d.id) != nil, r.hasHangingMetaserver(d.path):
+		case m.troubleOf(d.ID) != nil, r.HasHangingMetaserver(d.Path):
 		case has:
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that should run several metaservers is the only one with voters, so wait until each is a voter.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
-		case r.disk(d.id).Meta.Number != 0, spare == nil && r.hasRoomForMetaserver(replaceable, level) && m.takesMetaserver(d):
+		case r.Entry(d.ID).Meta.Number != 0, spare == nil && r.HasRoomForMetaserver(replaceable, level) && m.disks.TakesMetaserver(d):
 			spare = d
 		}
 	}
@@ -159,7 +161,7 @@ func (m *Machine) addMetaserver(ctx context.Context, status *pb.ClusterStatus) (
 	if starting || count >= wanted || spare == nil || isSpareJoining(ctx, admin.New(m.client), members) {
 		return !starting, nil
 	}
-	if err := m.assignMetaNumber(spare); err != nil {
+	if err := m.disks.AssignMetaNumber(spare); err != nil {
 		return false, err
 	}
 	m.keepMetaserver(spare, nil)
@@ -168,8 +170,8 @@ func (m *Machine) addMetaserver(ctx context.Context, status *pb.ClusterStatus) (
 
 // countWanted returns how many metaservers this machine should run.
 func (m *Machine) countWanted(status *pb.ClusterStatus) int {
-	r, drained := m.snapshot(), leaving.Find(status)
-	keepsBlocks := func(e entry) bool {
+	r, drained := m.disks.Record(), leaving.Find(status)
+	keepsBlocks := func(e disks.Entry) bool {
 		isKept := func(n *pb.BlockNode) bool {
 			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_DRAINED
 		}
@@ -185,10 +187,10 @@ func (m *Machine) countWanted(status *pb.ClusterStatus) int {
 func (m *Machine) haveBlockserversStarted(status *pb.ClusterStatus) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, d := range m.dataDisks() {
+	for _, d := range m.disks.DataDisks() {
 		s := m.blocks[d]
 		isKnown := func(n *pb.BlockNode) bool { return n.GetNode() == uint32(s.Node()) }
-		if m.troubleOf(d.id) == nil && !d.isReplaced.Load() && (s == nil || !slices.ContainsFunc(status.GetNodes(), isKnown)) {
+		if m.troubleOf(d.ID) == nil && !d.IsReplaced() && (s == nil || !slices.ContainsFunc(status.GetNodes(), isKnown)) {
 			return false
 		}
 	}

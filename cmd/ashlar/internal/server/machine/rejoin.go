@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/hex"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -17,31 +19,31 @@ import (
 
 // mayRenewNode reports whether the removed node of d has not run in this process. It is true only once. A
 // machine whose cluster is not among its peers may be a restored copy, which must not join the original.
-func (m *Machine) mayRenewNode(d *disk) bool {
-	return len(m.cfg.Peers) > 0 && len(m.guessMovedPeers()) == 0 && !d.hadNode.Swap(true)
+func (m *Machine) mayRenewNode(d *disks.Disk) bool {
+	return len(m.cfg.Peers) > 0 && len(m.guessMovedPeers()) == 0 && !m.rolesOf(d).hadNode.Swap(true)
 }
 
 // renewNode makes d a disk without a node. It keeps the old blocks: the node may have been removed with a last copy.
-func (m *Machine) renewNode(d *disk) error {
+func (m *Machine) renewNode(d *disks.Disk) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	return d.use(func() error {
+	return d.Use(func() error {
 		// The record comes first. After a crash, the old folder is refused again.
-		err := m.update(func(r *record) {
-			if r.LoginDisk == d.id {
+		err := m.disks.Update(func(r *disks.Record) {
+			if r.LoginDisk == d.ID {
 				r.LoginDisk = ""
 			}
-			r.disk(d.id).Node, r.IsFilling = 0, true
+			r.Entry(d.ID).Node, r.IsFilling = 0, true
 		})
 		if err != nil {
 			return err
 		}
-		aside := d.file(blocksFolder + ".removed-" + hex.EncodeToString(draw.Bytes(diskIDSize)))
-		if err := durablefile.Rename(d.file(blocksFolder), aside); err != nil {
+		aside := d.File(disks.BlocksFolder + ".removed-" + hex.EncodeToString(draw.Bytes(disks.IDSize)))
+		if err := durablefile.Rename(d.File(disks.BlocksFolder), aside); err != nil {
 			return protocol.Errorf(protocol.Disk, "set the blocks of a removed node aside: %w", err)
 		}
 		m.log.Warn("the node of this disk was removed, so the disk joins as a new one. Unless that node was drained, its old folder takes space. "+
-			healAdvice(aside)+"; then delete it", "disk", d.id, "folder", aside)
+			disks.HealAdvice(aside)+"; then delete it", "disk", d.ID, "folder", aside)
 		return nil
 	})
 }
@@ -57,6 +59,6 @@ func (m *Machine) logInByPeer(ctx context.Context) error {
 		return err
 	}
 	known := m.addresses()
-	m.setServers(join.Servers{Client: known.Client, Admin: union(invitation.Admin, known.Admin)})
+	m.setServers(join.Servers{Client: known.Client, Admin: union.Of(invitation.Admin, known.Admin)})
 	return m.logInWith(ctx, invitation.Token, nil, "")
 }

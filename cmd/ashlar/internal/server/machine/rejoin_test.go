@@ -4,7 +4,7 @@ import "testing"
 
 func TestARestoredCopyDoesNotJoinItsOriginal(t *testing.T) {
 	m, _ := openPeer(t)
-	d := m.disks.all()[0]
+	d := m.disks.All()[0]
 	m.servers.Admin = []string{"127.0.0.9:7430"}
 	if m.mayRenewNode(d) {
 		t.Error("a disk may join a cluster that is not among its peers")
@@ -18,10 +18,10 @@ func TestARestoredCopyDoesNotJoinItsOriginal(t *testing.T) {
 func TestAKeptDiskIsNotReleasedBeforeItRejoins(t *testing.T) {
 	m, status := openPeer(t)
 	status.Nodes = status.Nodes[:2]
-	kept := m.disks.all()[1]
+	kept := m.disks.All()[1]
 	for _, hasRun := range []bool{false, true} {
-		kept.hadNode.Store(hasRun)
-		if got := m.mayRelease(m.entry(kept), status); got != hasRun {
+		m.rolesOf(kept).hadNode.Store(hasRun)
+		if got := m.mayRelease(m.disks.Entry(kept), status); got != hasRun {
 			t.Errorf("its node has run: %t; it may be released: %t", hasRun, got)
 		}
 	}

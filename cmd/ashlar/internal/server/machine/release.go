@@ -8,32 +8,28 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // releaseTimeout bounds the wait for the roles of a disk that may hang.
-const releaseTimeout = closeTimeout + diskTimeout
-
-// findDisks returns those of these disks that this process uses.
-func (m *Machine) findDisks(ids []string) []*disk {
-	return slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !slices.Contains(ids, d.id) })
-}
+const releaseTimeout = closeTimeout + disks.Timeout
 
 // pauseRoles stops roles of some disks. resume starts each again once it has stopped, unless it was started or its disk
 // was released meanwhile. The caller holds m.changing for both.
-func (m *Machine) pauseRoles(disks []*disk, roles ...string) (resume func()) {
+func (m *Machine) pauseRoles(paused []*disks.Disk, roles ...string) (resume func()) {
 	var stopping sync.WaitGroup
 	var restarts []func()
-	pause := func(d *disk, s *supervisor, start func()) {
+	pause := func(d *disks.Disk, s *supervisor, start func()) {
 		run := s.last.Load()
 		if !s.isActive() {
 			return
 		}
 		stopping.Go(s.stop)
 		restart := func() {
-			if s.last.Load() == run && !d.isReplaced.Load() && m.blockservers.life.Err() == nil {
+			if s.last.Load() == run && !d.IsReplaced() && m.blockservers.life.Err() == nil {
 				start()
 			}
 		}
@@ -50,15 +46,15 @@ func (m *Machine) pauseRoles(disks []*disk, roles ...string) (resume func()) {
 			}()
 		})
 	}
-	for _, d := range disks {
+	for _, d := range paused {
 		if slices.Contains(roles, roleBlock) {
-			pause(d, &d.blockserver, func() { m.keepBlockserver(d) })
+			pause(d, &m.rolesOf(d).blockserver, func() { m.keepBlockserver(d) })
 		}
 		if slices.Contains(roles, roleMeta) {
-			pause(d, &d.metaserver, func() { m.keepMetaserver(d, nil) })
+			pause(d, &m.rolesOf(d).metaserver, func() { m.keepMetaserver(d, nil) })
 		}
 	}
-	awaitAtMost(releaseTimeout, stopping.Wait)
+	disks.AwaitAtMost(releaseTimeout, stopping.Wait)
 	return func() {
 		for _, restart := range restarts {
 			restart()
@@ -69,31 +65,15 @@ func (m *Machine) pauseRoles(disks []*disk, roles ...string) (resume func()) {
 // releaseDisks records that disks are lost, stops their roles and closes their files. The caller holds m.changing,
 // unless the machine is starting.
 func (m *Machine) releaseDisks(ids []string) error {
-	before, disks := m.disks.all(), m.findDisks(ids)
-	// A disk whose marker lists itself as lost would look damaged, so the record goes only to the others.
-	m.disks.set(slices.DeleteFunc(slices.Clone(before), func(d *disk) bool { return slices.Contains(disks, d) }))
-	err := m.update(func(r *record) {
-		for _, d := range disks {
-			r.hanging = append(r.hanging, *r.disk(d.id))
-		}
-		for _, id := range ids {
-			// Its copies must be rebuilt, unless a successor or a drain has done that.
-			if e := find(r.Disks, id); e != nil && !e.HasSuccessor && !e.Replaced {
-				r.IsFilling = true
-			}
-			r.giveUp(id)
-		}
-	})
+	released, err := m.disks.Release(ids)
 	if err != nil {
-		m.disks.set(before)
 		return err
 	}
 	var closing sync.WaitGroup
-	for _, d := range disks {
-		d.isReplaced.Store(true)
+	for _, d := range released {
 		closing.Go(func() { m.closeReleased(d) })
 	}
-	awaitAtMost(releaseTimeout, closing.Wait)
+	disks.AwaitAtMost(releaseTimeout, closing.Wait)
 	for _, id := range ids {
 		m.forgetRoles(id)
 	}
@@ -101,24 +81,14 @@ func (m *Machine) releaseDisks(ids []string) error {
 }
 
 // closeReleased returns when nothing of this process uses d or its ports any more.
-func (m *Machine) closeReleased(d *disk) {
+func (m *Machine) closeReleased(d *disks.Disk) {
 	var stopping sync.WaitGroup
-	stopping.Go(d.blockserver.stop)
-	stopping.Go(d.metaserver.stop)
+	stopping.Go(m.rolesOf(d).blockserver.stop)
+	stopping.Go(m.rolesOf(d).metaserver.stop)
 	stopping.Wait()
-	_ = d.writes.Do(noTimeout, func() error { d.close(); return nil })
-	m.forgetRoles(d.id)
-	m.saving.Lock()
-	defer m.saving.Unlock()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.record.hanging = slices.DeleteFunc(slices.Clone(m.record.hanging), func(e entry) bool { return e.ID == d.id })
-}
-
-// hasHangingMetaserver reports whether the metaserver of a lost disk at path may still wake up. It opens and deletes
-// files by their paths, so no other one may use that folder until then.
-func (r *record) hasHangingMetaserver(path string) bool {
-	return slices.ContainsFunc(r.hanging, func(e entry) bool { return e.Path == path && e.Meta.Number != 0 })
+	d.CloseAfterWrites()
+	m.forgetRoles(d.ID)
+	m.disks.ForgetHanging(d)
 }
 
 // forgetRoles removes a released disk from what the machine counts and reports.
@@ -129,14 +99,14 @@ func (m *Machine) forgetRoles(id string) {
 		delete(m.troubles, part{id, role})
 		delete(m.readOnly, part{id, role})
 	}
-	maps.DeleteFunc(m.metas, func(d *disk, _ *metaserver.Server) bool { return d.id == id })
-	maps.DeleteFunc(m.blocks, func(d *disk, _ *blockserver.Server) bool { return d.id == id })
+	maps.DeleteFunc(m.metas, func(d *disks.Disk, _ *metaserver.Server) bool { return d.ID == id })
+	maps.DeleteFunc(m.blocks, func(d *disks.Disk, _ *blockserver.Server) bool { return d.ID == id })
 }
 
 // releaseRemoved releases a disk whose node an operator has removed, and reports whether it has tried to. The caller
 // holds m.changing.
 func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) (hasTried bool, err error) {
-	absent := slices.DeleteFunc(m.snapshot().Disks, func(e entry) bool {
+	absent := slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool {
 		isMember := func(n *pb.BlockNode) bool {
 			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
 		}
@@ -147,7 +117,7 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 	}
 	// Absence is no proof: restored metadata may be older than the node.
 	all, err := admin.New(m.client).Nodes(ctx, false, true)
-	at := slices.IndexFunc(absent, func(e entry) bool {
+	at := slices.IndexFunc(absent, func(e disks.Entry) bool {
 		return slices.ContainsFunc(all, func(n *pb.NodeInfo) bool {
 			return m.isNodeOf(e, n.GetNode()) && n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED
 		})
@@ -168,21 +138,21 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 }
 
 // mayRelease reports whether the machine can do without the disk of a removed node.
-func (m *Machine) mayRelease(e entry, status *pb.ClusterStatus) bool {
-	d := m.findDisk(e.ID)
+func (m *Machine) mayRelease(e disks.Entry, status *pb.ClusterStatus) bool {
+	d := m.disks.Find(e.ID)
 	switch {
 	case d == nil || !m.isIntact(d):
 		return true
-	case m.isOutdated(d):
+	case m.disks.IsOutdated(d):
 		return false // it is left to releasePlainDisks
-	case len(m.cfg.Peers) > 0 && !d.hadNode.Load():
+	case len(m.cfg.Peers) > 0 && !m.rolesOf(d).hadNode.Load():
 		return false // it is left to renewNode
 	}
 	// A disk that works keeps its vote while another one is missing, and while no other disk could take it.
-	hasOther := slices.ContainsFunc(m.dataDisks(), func(other *disk) bool {
+	hasOther := slices.ContainsFunc(m.disks.DataDisks(), func(other *disks.Disk) bool {
 		// A machine with peers that leaves as a whole keeps its disks, to join with them again (rejoin.go).
 		isKept := func(n *pb.BlockNode) bool {
-			return m.isNodeOf(m.entry(other), n) && (len(m.cfg.Peers) == 0 || n.GetState() != pb.NodeState_NODE_STATE_DRAINED)
+			return m.isNodeOf(m.disks.Entry(other), n) && (len(m.cfg.Peers) == 0 || n.GetState() != pb.NodeState_NODE_STATE_DRAINED)
 		}
 		return other != d && m.isIntact(other) && slices.ContainsFunc(status.GetNodes(), isKept)
 	})
@@ -191,9 +161,9 @@ func (m *Machine) mayRelease(e entry, status *pb.ClusterStatus) bool {
 }
 
 // isIntact reports whether nothing is wrong with d, except that its node may have been removed.
-func (m *Machine) isIntact(d *disk) bool {
+func (m *Machine) isIntact(d *disks.Disk) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	block := m.troubles[part{d.id, roleBlock}]
-	return m.troubles[part{disk: d.id}] == nil && m.troubles[part{d.id, roleMeta}] == nil && (block == nil || protocol.KindOf(block) == protocol.Removed)
+	block := m.troubles[part{d.ID, roleBlock}]
+	return m.troubles[part{disk: d.ID}] == nil && m.troubles[part{d.ID, roleMeta}] == nil && (block == nil || protocol.KindOf(block) == protocol.Removed)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -30,12 +31,12 @@ func (m *Machine) awaitVersion(ctx context.Context) (current protocol.Version) {
 // clearMetaFolder disposes of the folder of a removed metaserver, whose metadata is at the log version held. It deletes
 // the folder only if the cluster's current log version includes all of those changes. After a forced quorum or a
 // restore, or if the leader runs on an old copy of its disk, the folder may have the newest metadata.
-func clearMetaFolder(d *disk, server string, held, current protocol.Version, log *slog.Logger) error {
+func clearMetaFolder(d *disks.Disk, server string, held, current protocol.Version, log *slog.Logger) error {
 	if held.Generation == 0 || held.Generation == current.Generation && !current.Less(held) {
-		log.Info("the cluster does not need this metaserver any more, so its folder is deleted", "disk", d.id)
-		return metaserver.Discard(d.file(metaFolder))
+		log.Info("the cluster does not need this metaserver any more, so its folder is deleted", "disk", d.ID)
+		return metaserver.Discard(d.File(disks.MetaFolder))
 	}
-	aside, err := metaserver.SetAside(d.file(metaFolder), server)
+	aside, err := metaserver.SetAside(d.File(disks.MetaFolder), server)
 	if err == nil {
 		log.Warn("the cluster has continued without this metaserver. Its folder may have writes that the cluster lacks; delete it if nothing is missing",
 			"folder", aside, "version", held, "cluster_version", current)

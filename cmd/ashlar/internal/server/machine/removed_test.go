@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -25,13 +26,13 @@ func TestBetterMetadataIsNotDeleted(t *testing.T) {
 		{"the leader runs on an old copy", at(1, 7), at(1, 6), 1},
 		{"the cluster does not tell", at(1, 7), at(0, 0), 1},
 	} {
-		d := &disk{path: t.TempDir()}
-		if err := os.MkdirAll(filepath.Join(d.file(metaFolder), "replica"), 0o700); err != nil {
+		d := &disks.Disk{Path: t.TempDir()}
+		if err := os.MkdirAll(filepath.Join(d.File(disks.MetaFolder), "replica"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		err := clearMetaFolder(d, "id", c.held, c.present, slog.New(slog.DiscardHandler))
-		left, _ := filepath.Glob(filepath.Join(d.path, "*", "replica"))
-		if err != nil || len(left) != c.kept || !metaserver.IsEmpty(d.file(metaFolder)) {
+		left, _ := filepath.Glob(filepath.Join(d.Path, "*", "replica"))
+		if err != nil || len(left) != c.kept || !metaserver.IsEmpty(d.File(disks.MetaFolder)) {
 			t.Errorf("%s: %v is left; %v", c.name, left, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/metaserver"
 )
@@ -25,19 +26,19 @@ type Restore struct {
 // checkRestore refuses a metadata restore that would be ignored, would run without the cluster's data disks, or would
 // reuse a recovery generation (a counter that each restore must raise).
 func (m *Machine) checkRestore() error {
-	r, wanted := m.snapshot(), m.cfg.Restore
+	r, wanted := m.disks.Record(), m.cfg.Restore
 	if wanted.From == "" {
 		return nil
 	}
-	switch d := m.findMetaFolder(); {
+	switch d := m.disks.FindMetaFolder(); {
 	case m.IsNew():
 		return refuse("--restore-from needs the disks of a machine of the cluster, because a backup has no blocks; these folders are new")
 	case d != nil && (r.Restored == 0 || r.Restored != wanted.Generation):
 		return refuse("%s has metadata, which a restore does not overwrite. To test a backup, run `ashlar cluster drill`. `ashlar rebuild --data` repairs damaged metadata. To go back to the backup anyway, move the folder %s away on each disk of each machine",
-			d.file(metaFolder), metaFolder)
+			d.File(disks.MetaFolder), disks.MetaFolder)
 	case d == nil && r.RestoreEnded != 0 && wanted.Generation <= r.RestoreEnded:
 		return refuse("this machine has restored a backup into generation %d already, and now has no folder %s; a second restore could start a second cluster beside the one that runs. "+
-			"Start without --restore-from, --restore-generation and --recovery-key-file. If all metadata is lost again, restore with the higher generation that `ashlar rebuild` prints", r.RestoreEnded, metaFolder)
+			"Start without --restore-from, --restore-generation and --recovery-key-file. If all metadata is lost again, restore with the higher generation that `ashlar rebuild` prints", r.RestoreEnded, disks.MetaFolder)
 	}
 	return nil
 }
@@ -46,24 +47,24 @@ func (m *Machine) checkRestore() error {
 // interrupted restore.
 func (m *Machine) restoreCluster(ctx context.Context) error {
 	wanted := m.cfg.Restore
-	d, before := m.findMetaFolder(), m.snapshot()
-	if d != nil && m.snapshot().RestoreEnded == wanted.Generation {
+	d, before := m.disks.FindMetaFolder(), m.disks.Record()
+	if d != nil && m.disks.Record().RestoreEnded == wanted.Generation {
 		return nil
 	}
 	if d == nil {
-		d = m.diskForFirstMetaserver()
-		if err := m.update(func(r *record) {
+		d = m.disks.ChooseForFirstMetaserver()
+		if err := m.disks.Update(func(r *disks.Record) {
 			r.Restored = wanted.Generation
 			for i := range r.Disks {
-				r.Disks[i].Meta = metaEntry{}
+				r.Disks[i].Meta = disks.MetaEntry{}
 			}
 		}); err != nil {
 			return err
 		}
-	} else if slices.ContainsFunc(m.disks.all(), func(other *disk) bool { return other != d && hasMetaFolder(other) }) {
+	} else if slices.ContainsFunc(m.disks.All(), func(other *disks.Disk) bool { return other != d && other.HasMetaFolder() }) {
 		return nil // others have joined, so the restore has ended
 	}
-	if err := m.assignMetaNumber(d); err != nil {
+	if err := m.disks.AssignMetaNumber(d); err != nil {
 		return err
 	}
 	s, err := m.startMetaserver(ctx, d, func(cfg *metaserver.Config) {
@@ -72,7 +73,7 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 		cfg.ReplaceRunningCluster = m.cfg.ReplaceRunningCluster
 	})
 	if errors.Is(err, running.ErrHasLeader) {
-		return cmp.Or(m.update(func(r *record) { r.Restored, r.Disks = before.Restored, before.Disks }), err)
+		return cmp.Or(m.disks.Update(func(r *disks.Record) { r.Restored, r.Disks = before.Restored, before.Disks }), err)
 	}
 	if err != nil {
 		return err
@@ -83,11 +84,11 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 
 // recordRestoreEnd notes that the last restore is complete, if a metaserver of this machine has formed its group.
 func (m *Machine) recordRestoreEnd() error {
-	if r := m.snapshot(); r.RestoreEnded == r.Restored {
+	if r := m.disks.Record(); r.RestoreEnded == r.Restored {
 		return nil
 	}
-	if !slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return metaserver.IsFormed(d.file(metaFolder)) }) {
+	if !slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return metaserver.IsFormed(d.File(disks.MetaFolder)) }) {
 		return nil
 	}
-	return m.update(func(r *record) { r.RestoreEnded = r.Restored })
+	return m.disks.Update(func(r *disks.Record) { r.RestoreEnded = r.Restored })
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -32,17 +34,17 @@ func TestARestoreRunsOnce(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
-		dir := m.disks.all()[0].file(metaFolder)
+		dir := m.disks.All()[0].File(disks.MetaFolder)
 		identity := fmt.Appendf(nil, `{"format":1,"cluster":"%s","server":"%s","restored":true,"formed":%t}`, protocol.ID{1}, protocol.ID{2}, c.formed)
 		must(os.Mkdir(dir, 0o700))
 		must(os.WriteFile(filepath.Join(dir, "ashlar-meta.json"), identity, 0o600))
-		must(m.update(func(r *record) { r.Restored = 5 }))
+		must(m.disks.Update(func(r *disks.Record) { r.Restored = 5 }))
 		must(m.recordRestoreEnd())
 		m.Close()
 		if c.folderGone {
 			must(os.RemoveAll(dir))
 		}
-		again, err := Open(Config{Disks: m.cfg.Disks, BasePort: DefaultBasePort, Restore: Restore{From: "backup", Generation: c.generation}})
+		again, err := Open(Config{Disks: m.cfg.Disks, BasePort: ports.DefaultBase, Restore: Restore{From: "backup", Generation: c.generation}})
 		if err == nil {
 			again.Close()
 		}

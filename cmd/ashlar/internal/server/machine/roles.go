@@ -15,6 +15,8 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
@@ -40,18 +42,18 @@ const (
 
 // keepRunning runs a blockserver or metaserver on a disk until ctx is done or run returns nil. It restarts the server
 // after a failure, because the disk may have free space again or have been remounted.
-func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) {
+func (m *Machine) keepRunning(ctx context.Context, d *disks.Disk, role string, run func(context.Context, *disks.Disk) error) {
 	for pause := firstRestart; ; pause = min(2*pause, lastRestart) {
 		began := time.Now()
-		err := d.use(func() error {
+		err := d.Use(func() error {
 			err := m.runOrServeReads(ctx, d, role, run)
 			if err != nil && ctx.Err() == nil {
-				d.hasFailed.Store(true)
+				d.NoteFailure()
 			}
 			return err
 		})
 		// The removal of an unencrypted disk's node is expected, not a failure; releasePlainDisks reports it.
-		if ctx.Err() != nil || d.isReplaced.Load() || m.isOutdated(d) && role == roleBlock && protocol.KindOf(err) == protocol.Removed {
+		if ctx.Err() != nil || d.IsReplaced() || m.disks.IsOutdated(d) && role == roleBlock && protocol.KindOf(err) == protocol.Removed {
 			return
 		}
 		if role == roleBlock && protocol.KindOf(err) == protocol.Removed && m.mayRenewNode(d) {
@@ -64,10 +66,10 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 			return
 		}
 		if role == roleBlock && protocol.KindOf(err) == protocol.Removed {
-			err = protocol.Errorf(protocol.Removed, "%s. %s", protocol.AsError(err).Detail, healAdvice(d.path))
+			err = protocol.Errorf(protocol.Removed, "%s. %s", protocol.AsError(err).Detail, disks.HealAdvice(d.Path))
 		}
 		m.recountOtherVoters(ctx)
-		m.noteTrouble(part{d.id, role}, err)
+		m.noteTrouble(part{d.ID, role}, err)
 		if time.Since(began) > lastRestart {
 			pause = firstRestart
 		} else if protocol.KindOf(err) == protocol.Full || errors.Is(err, syscall.ENOSPC) || metadamage.Of(err) != nil {
@@ -81,10 +83,10 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 
 // awaitRestart waits for pause, or until the disk is back from being unmounted or read-only. It returns false if ctx is
 // done.
-func awaitRestart(ctx context.Context, d *disk, pause time.Duration) bool {
+func awaitRestart(ctx context.Context, d *disks.Disk, pause time.Duration) bool {
 	wasAway := false
 	for end := time.Now().Add(pause); time.Now().Before(end); {
-		if !d.isWritable() {
+		if !d.IsWritable() {
 			wasAway = true
 		} else if wasAway {
 			break
@@ -117,7 +119,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // watch returns when a server or its disk has failed, or ctx is done. It calls check now and
 // then, and when ready is closed.
-func watch(ctx context.Context, d *disk, wait func() error, ready <-chan struct{}, check func() error) error {
+func watch(ctx context.Context, d *disks.Disk, wait func() error, ready <-chan struct{}, check func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- wait() }()
 	tick := time.NewTicker(checkEvery)
@@ -132,7 +134,7 @@ func watch(ctx context.Context, d *disk, wait func() error, ready <-chan struct{
 			ready = nil
 		case <-tick.C:
 		}
-		if err := d.findFailure(d.check); err != nil {
+		if err := d.FindFailure(d.Check); err != nil {
 			return err
 		}
 		if err := check(); err != nil {
@@ -141,21 +143,21 @@ func watch(ctx context.Context, d *disk, wait func() error, ready <-chan struct{
 	}
 }
 
-func (m *Machine) closeServer(d *disk, role string, close func(context.Context) error) {
+func (m *Machine) closeServer(d *disks.Disk, role string, close func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := close(ctx); err != nil {
-		m.log.Warn("a "+role+" has not stopped cleanly; its next start recovers as after a crash", "disk", d.id, "error", err)
+		m.log.Warn("a "+role+" has not stopped cleanly; its next start recovers as after a crash", "disk", d.ID, "error", err)
 	}
 }
 
 var errOtherCA = errors.New("the blockserver's certificate is from a CA that the cluster no longer uses")
 
-func (m *Machine) keepBlockserver(d *disk) {
-	d.blockserver.start(&m.blockservers, func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
+func (m *Machine) keepBlockserver(d *disks.Disk) {
+	m.rolesOf(d).blockserver.start(&m.blockservers, func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
 }
 
-func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
+func (m *Machine) runBlockserver(ctx context.Context, d *disks.Disk) error {
 	err := m.runBlockserverOnce(ctx, d)
 	if errors.Is(err, errOtherCA) {
 		err = m.runBlockserverOnce(ctx, d)
@@ -165,15 +167,15 @@ func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
 
 // hasOtherCA reports whether the machine's client certificate is newer than that of d's blockserver, and from a
 // different CA. A restore without the recovery key creates a new CA.
-func (m *Machine) hasOtherCA(d *disk) bool {
-	_, login := m.findLogin()
-	own, err := hung.Call(&d.reads, diskTimeout, func() (join.Saved, error) {
-		return join.Load(filepath.Join(d.file(blocksFolder), join.FileName))
+func (m *Machine) hasOtherCA(d *disks.Disk) bool {
+	_, login := m.disks.FindLogin()
+	own, err := hung.Call(&d.Reads, disks.Timeout, func() (join.Saved, error) {
+		return join.Load(filepath.Join(d.File(disks.BlocksFolder), join.FileName))
 	})
 	return err == nil && login.Authority != own.Authority && login.From.After(own.From)
 }
 
-func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
+func (m *Machine) runBlockserverOnce(ctx context.Context, d *disks.Disk) error {
 	s, err := m.startBlockserver(ctx, d)
 	if err != nil {
 		return err
@@ -184,22 +186,22 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disk) error {
 	m.tellBlockservers()
 	return watch(ctx, d, s.Wait, s.Ready(), func() error {
 		if m.runsReadOnly(d, roleBlock) {
-			m.noteTrouble(part{d.id, roleBlock}, nil)
+			m.noteTrouble(part{d.ID, roleBlock}, nil)
 			return nil
 		}
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
-		if err := d.findFailure(func() error { d.probeIfStalled(s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
+		if err := d.FindFailure(func() error { probeIfStalled(d, s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
 			return err
 		}
-		d.hadNode.Store(true)
-		m.noteTrouble(part{d.id, roleBlock}, nil)
-		return m.update(func(r *record) { r.disk(d.id).Node = uint32(s.Node()) })
+		m.rolesOf(d).hadNode.Store(true)
+		m.noteTrouble(part{d.ID, roleBlock}, nil)
+		return m.disks.Update(func(r *disks.Record) { r.Entry(d.ID).Node = uint32(s.Node()) })
 	})
 }
 
-func (m *Machine) setBlockserver(d *disk, s *blockserver.Server) {
+func (m *Machine) setBlockserver(d *disks.Disk, s *blockserver.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.blocks[d] = s
@@ -207,11 +209,11 @@ func (m *Machine) setBlockserver(d *disk, s *blockserver.Server) {
 
 // gatewayMetrics returns Config.GatewayMetrics if d has the first running blockserver, and else nil. That blockserver
 // serves the gateway's metrics, which thus have TLS, and need no port or scrape target of their own.
-func (m *Machine) gatewayMetrics(d *disk) prometheus.Gatherer {
+func (m *Machine) gatewayMetrics(d *disks.Disk) prometheus.Gatherer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	disks := m.disks.all()
-	if first := slices.IndexFunc(disks, func(d *disk) bool { return m.blocks[d] != nil && d.stalled() < hungAfter }); first < 0 || disks[first] != d {
+	all := m.disks.All()
+	if first := slices.IndexFunc(all, func(d *disks.Disk) bool { return m.blocks[d] != nil && d.Stalled() < disks.HungAfter }); first < 0 || all[first] != d {
 		return nil
 	}
 	return m.cfg.GatewayMetrics
@@ -232,21 +234,21 @@ func (m *Machine) tellBlockservers() {
 
 // startBlockserver gives the server a join token only if it cannot use its certificate: it has
 // none yet, the machine has another address now, or the cluster another CA.
-func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.Server, error) {
-	e, dir := m.entry(d), d.file(blocksFolder)
+func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockserver.Server, error) {
+	e, dir := m.disks.Entry(d), d.File(disks.BlocksFolder)
 	if _, err := os.Stat(dir); e.Node != 0 && err != nil {
 		return nil, protocol.Errorf(protocol.Disk, "the blocks of node %d are gone: %w", e.Node, err)
 	}
 	start := func(token string) (*blockserver.Server, error) {
 		return blockserver.Start(ctx, blockserver.Config{
-			Listen: m.cfg.listenAddress(blockPort(e.Slot)), Advertise: m.cfg.address(blockPort(e.Slot)), Zone: m.Name(),
-			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.roleKeys(d), OuterFolder: d.folder, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
+			Listen: m.cfg.listenAddress(ports.Block(e.Slot)), Advertise: m.cfg.address(ports.Block(e.Slot)), Zone: m.Name(),
+			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.disks.RoleKeys(d), OuterFolder: d.Encryption, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			// Metadata disks have no blockserver, so the first data disk's blockserver reports on their behalf that it
 			// may host a metaserver.
-			NoMetaserver:  m.usesMetadataDisks && slices.Index(m.dataDisks(), d) != 0,
+			NoMetaserver:  m.disks.UsesMetadataDisks() && slices.Index(m.disks.DataDisks(), d) != 0,
 			ReadOnly:      m.runsReadOnly(d, roleBlock),
-			MayLackBlocks: d.isLiveCopy.Load(),
-			Data:          []store.Dir{{Path: dir, Capacity: d.capacity}},
+			MayLackBlocks: d.IsLiveCopy.Load(),
+			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity}},
 			MaxMemory:     m.cfg.NodeMemory,
 			SharedMemory:  m.cfg.BlockMemory,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
@@ -264,43 +266,20 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 	return start(token)
 }
 
-// findMetaFolder returns the first disk on which a metaserver has begun; nil if there is none.
-func (m *Machine) findMetaFolder() *disk {
-	for _, r := range readDisks(m.disks.all(), func(d *disk) (*disk, error) {
-		if !hasMetaFolder(d) {
-			return nil, fs.ErrNotExist
-		}
-		return d, nil
-	}) {
-		if r.Err == nil {
-			return r.Value
-		}
-	}
-	return nil
-}
-
-// holdsMetaserver is like hasMetaFolder, but goes by the machine record if the disk does not respond.
-func (m *Machine) holdsMetaserver(d *disk) bool {
-	has, err := hung.Call(&d.reads, diskTimeout, func() (bool, error) { return hasMetaFolder(d), nil })
-	return has || err != nil && m.entry(d).Meta != metaEntry{}
-}
-
-func hasMetaFolder(d *disk) bool { return !metaserver.IsEmpty(d.file(metaFolder)) }
-
 // foundCluster starts the first metaserver of a new cluster.
 func (m *Machine) foundCluster(ctx context.Context) error {
 	// A first start may have failed on a disk that cannot hold metadata.
 	if err := m.moveMetaservers(ctx); err != nil {
 		return err
 	}
-	d := m.findMetaFolder()
+	d := m.disks.FindMetaFolder()
 	if d == nil {
 		if err := m.refuseWiped(ctx); err != nil {
 			return err
 		}
-		d = m.diskForFirstMetaserver()
+		d = m.disks.ChooseForFirstMetaserver()
 	}
-	if err := m.assignMetaNumber(d); err != nil {
+	if err := m.disks.AssignMetaNumber(d); err != nil {
 		return err
 	}
 	s, err := m.startMetaserver(ctx, d, func(cfg *metaserver.Config) { cfg.Bootstrap, cfg.Join = true, nil })
@@ -308,7 +287,7 @@ func (m *Machine) foundCluster(ctx context.Context) error {
 		return err
 	}
 	// Record the cluster id only now that the metaserver has created the cluster.
-	err = m.update(func(r *record) {
+	err = m.disks.Update(func(r *disks.Record) {
 		r.Cluster, r.OwesKey, r.OwesInvitation, r.IsFilling = s.Cluster(), true, !hostport.IsLoopback(r.Host), false
 	})
 	m.keepMetaserver(d, s)
@@ -317,18 +296,18 @@ func (m *Machine) foundCluster(ctx context.Context) error {
 
 // startMetaservers runs the metaservers that the disks have.
 func (m *Machine) startMetaservers(ctx context.Context) error {
-	present := slices.DeleteFunc(slices.Clone(m.disks.all()), func(d *disk) bool { return !m.holdsMetaserver(d) })
-	err := m.update(func(r *record) {
-		for _, d := range m.disks.all() {
+	present := slices.DeleteFunc(slices.Clone(m.disks.All()), func(d *disks.Disk) bool { return !m.disks.HoldsMetaserver(d) })
+	err := m.disks.Update(func(r *disks.Record) {
+		for _, d := range m.disks.All() {
 			// A metaserver whose folder was deleted stays in the machine record, because the Raft quorum may still
 			// depend on its vote.
-			if e := r.disk(d.id); !slices.Contains(present, d) && e.Meta.ID == "" {
-				e.Meta = metaEntry{}
+			if e := r.Entry(d.ID); !slices.Contains(present, d) && e.Meta.ID == "" {
+				e.Meta = disks.MetaEntry{}
 			}
 		}
 	})
 	for _, d := range present {
-		err = errors.Join(err, m.assignMetaNumber(d))
+		err = errors.Join(err, m.disks.AssignMetaNumber(d))
 	}
 	if err != nil {
 		return err
@@ -341,30 +320,18 @@ func (m *Machine) startMetaservers(ctx context.Context) error {
 	return m.recoverMetadata(ctx)
 }
 
-func (m *Machine) hasMetaserver(d *disk) bool {
+func (m *Machine) hasMetaserver(d *disks.Disk) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, has := m.metas[d]
 	return has
 }
 
-func (m *Machine) assignMetaNumber(d *disk) error {
-	err := m.update(func(r *record) {
-		if e := r.disk(d.id); e.Meta.Number == 0 {
-			e.Meta.Number = r.freeMetaNumber()
-		}
-	})
-	if err == nil && m.entry(d).Meta.Number == 0 {
-		return refuse("%s would be metaserver %d of this machine, and there are ports for %d", d.file(metaFolder), maxMetaNumber+1, maxMetaNumber)
-	}
-	return err
-}
-
 // keepMetaserver supervises the metaserver of a disk until it is retired. s is nil unless it runs already.
-func (m *Machine) keepMetaserver(d *disk, s *metaserver.Server) {
+func (m *Machine) keepMetaserver(d *disks.Disk, s *metaserver.Server) {
 	m.setMetaserver(d, s)
-	d.metaserver.start(&m.metaservers, func(ctx context.Context) {
-		m.keepRunning(ctx, d, roleMeta, func(ctx context.Context, d *disk) error {
+	m.rolesOf(d).metaserver.start(&m.metaservers, func(ctx context.Context) {
+		m.keepRunning(ctx, d, roleMeta, func(ctx context.Context, d *disks.Disk) error {
 			running := s
 			s = nil
 			return m.runOrRebuildMetaserver(ctx, d, running)
@@ -378,14 +345,14 @@ func (m *Machine) keepMetaserver(d *disk, s *metaserver.Server) {
 	})
 }
 
-func (m *Machine) setMetaserver(d *disk, s *metaserver.Server) {
+func (m *Machine) setMetaserver(d *disks.Disk, s *metaserver.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.metas[d] = s
 }
 
-func (m *Machine) runMetaserver(ctx context.Context, d *disk, s *metaserver.Server) (err error) {
-	damage := d.refuseDamagedTable()
+func (m *Machine) runMetaserver(ctx context.Context, d *disks.Disk, s *metaserver.Server) (err error) {
+	damage := d.RefuseDamagedTable()
 	if s == nil {
 		if damage != nil {
 			return damage
@@ -397,7 +364,7 @@ func (m *Machine) runMetaserver(ctx context.Context, d *disk, s *metaserver.Serv
 		m.setMetaserver(d, s)
 		m.tellBlockservers()
 		err = watch(ctx, d, s.Wait, s.Ready(), func() error {
-			m.noteTrouble(part{d.id, roleMeta}, nil)
+			m.noteTrouble(part{d.ID, roleMeta}, nil)
 			return nil
 		})
 		if errors.Is(err, metaserver.ErrRemoved) {
@@ -409,20 +376,20 @@ func (m *Machine) runMetaserver(ctx context.Context, d *disk, s *metaserver.Serv
 	if !errors.Is(err, metaserver.ErrRemoved) {
 		return err
 	}
-	server, present := m.entry(d).Meta.ID, m.awaitVersion(ctx)
+	server, present := m.disks.Entry(d).Meta.ID, m.awaitVersion(ctx)
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := m.update(func(r *record) { r.disk(d.id).Meta = metaEntry{} }); err != nil {
+	if err := m.disks.Update(func(r *disks.Record) { r.Entry(d.ID).Meta = disks.MetaEntry{} }); err != nil {
 		return err
 	}
 	return clearMetaFolder(d, server, held, present, m.log)
 }
 
 // startMember starts a metaserver of a cluster that exists. It needs a join token until it has the CA.
-func (m *Machine) startMember(ctx context.Context, d *disk) (*metaserver.Server, error) {
+func (m *Machine) startMember(ctx context.Context, d *disks.Disk) (*metaserver.Server, error) {
 	var token string
-	if _, err := m.metaFolderOf(d).IssueAdmin(); errors.Is(err, fs.ErrNotExist) {
+	if _, err := m.disks.MetaFolderOf(d).IssueAdmin(); errors.Is(err, fs.ErrNotExist) {
 		if token, err = m.awaitToken(ctx, trust.Meta); err != nil {
 			return nil, err
 		}
@@ -430,13 +397,13 @@ func (m *Machine) startMember(ctx context.Context, d *disk) (*metaserver.Server,
 	return m.startMetaserver(ctx, d, func(cfg *metaserver.Config) { cfg.Token = token })
 }
 
-func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*metaserver.Config)) (*metaserver.Server, error) {
-	n, log := m.entry(d).Meta.Number-1, m.roleLogger(d)
+func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust func(*metaserver.Config)) (*metaserver.Server, error) {
+	n, log := m.disks.Entry(d).Meta.Number-1, m.roleLogger(d)
 	cfg := metaserver.Config{
-		Dir: d.file(metaFolder), Machine: m.Name(), Join: m.adminAddresses(), Keys: m.roleKeys(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
-		ClientListen: m.cfg.listenAddress(clientPorts + n), ClientAdvertise: m.cfg.address(clientPorts + n),
-		RaftListen: m.cfg.listenAddress(raftPorts + n), RaftAdvertise: m.cfg.address(raftPorts + n),
-		AdminListen: m.cfg.listenAddress(adminPorts + n), AdminAdvertise: m.cfg.address(adminPorts + n),
+		Dir: d.File(disks.MetaFolder), Machine: m.Name(), Join: m.adminAddresses(), Keys: m.disks.RoleKeys(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
+		ClientListen: m.cfg.listenAddress(ports.Client + n), ClientAdvertise: m.cfg.address(ports.Client + n),
+		RaftListen: m.cfg.listenAddress(ports.Raft + n), RaftAdvertise: m.cfg.address(ports.Raft + n),
+		AdminListen: m.cfg.listenAddress(ports.Admin + n), AdminAdvertise: m.cfg.address(ports.Admin + n),
 		MinIOAccess:  m.cfg.MinIOAccess,
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
@@ -450,10 +417,10 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*met
 	if err != nil {
 		return nil, err
 	}
-	if cluster := m.snapshot().Cluster; !cluster.IsZero() && cluster != s.Cluster() {
+	if cluster := m.disks.Record().Cluster; !cluster.IsZero() && cluster != s.Cluster() {
 		err = refuse("%s is a metaserver of cluster %s, and its disk belongs to cluster %s; move that folder away", cfg.Dir, s.Cluster(), cluster)
 	} else {
-		err = m.update(func(r *record) { r.disk(d.id).Meta.ID = s.ID() })
+		err = m.disks.Update(func(r *disks.Record) { r.Entry(d.ID).Meta.ID = s.ID() })
 	}
 	if err != nil {
 		m.closeServer(d, roleMeta, s.Close)

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -15,12 +18,12 @@ import (
 // a disk is changed. The new metaserver asks the servers in the backup too.
 func (m *Machine) refuseRestoreOfRunning() error {
 	wanted := m.cfg.Restore
-	hasBegun := m.record.Restored != 0 && m.record.Restored == wanted.Generation && m.findMetaFolder() != nil
-	if wanted.From == "" || hasBegun || m.cfg.ReplaceRunningCluster || m.record.Cluster.IsZero() {
+	hasBegun := m.disks.Record().Restored != 0 && m.disks.Record().Restored == wanted.Generation && m.disks.FindMetaFolder() != nil
+	if wanted.From == "" || hasBegun || m.cfg.ReplaceRunningCluster || m.disks.Record().Cluster.IsZero() {
 		return nil
 	}
-	_, saved := m.findLogin()
-	return running.Check(context.Background(), m.record.Cluster, union(saved.Servers.Admin, m.formerAdminAddresses(), m.cfg.joinAddresses()))
+	_, saved := m.disks.FindLogin()
+	return running.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), m.cfg.joinAddresses()))
 }
 
 // refuseLostOnCopy refuses --lost if these disks are a copy of a machine whose metaservers still run at its former
@@ -29,15 +32,15 @@ func (m *Machine) refuseLostOnCopy() error {
 	if len(m.recovery.disks)+len(m.recovery.machines) == 0 || m.cfg.ReplaceRunningCluster {
 		return nil
 	}
-	return running.Check(context.Background(), m.record.Cluster, m.formerAdminAddresses())
+	return running.Check(context.Background(), m.disks.Record().Cluster, m.formerAdminAddresses())
 }
 
 // formerAdminAddresses returns the admin addresses that this machine's metaservers had on its previous host. It is
 // empty if the host has not changed.
 func (m *Machine) formerAdminAddresses() (all []string) {
-	for _, e := range m.record.Disks {
-		if e.Meta.Number > 0 && m.formerHost != "" && m.formerHost != m.cfg.Advertise {
-			all = append(all, net.JoinHostPort(m.formerHost, strconv.Itoa(m.cfg.BasePort+adminPorts+e.Meta.Number-1)))
+	for _, e := range m.disks.Record().Disks {
+		if e.Meta.Number > 0 && m.disks.FormerHost() != "" && m.disks.FormerHost() != m.cfg.Advertise {
+			all = append(all, net.JoinHostPort(m.disks.FormerHost(), strconv.Itoa(m.cfg.BasePort+ports.Admin+e.Meta.Number-1)))
 		}
 	}
 	return all
@@ -46,9 +49,9 @@ func (m *Machine) formerAdminAddresses() (all []string) {
 // findLiveNode returns one of these nodes that responds to the leader; nil if none does. An address of this machine
 // does not count: the leader may not have noticed yet that its blockserver is gone.
 func (m *Machine) findLiveNode(status *pb.ClusterStatus, nodes []uint32) *pb.BlockNode {
-	r := m.snapshot()
+	r := m.disks.Record()
 	for _, n := range status.GetNodes() {
-		isHere := slices.ContainsFunc(slices.Concat(r.Disks, r.Lost), func(e entry) bool { return n.GetAddress() == m.cfg.address(blockPort(e.Slot)) })
+		isHere := slices.ContainsFunc(slices.Concat(r.Disks, r.Lost), func(e disks.Entry) bool { return n.GetAddress() == m.cfg.address(ports.Block(e.Slot)) })
 		if slices.Contains(nodes, n.GetNode()) && n.GetState() != pb.NodeState_NODE_STATE_REMOVED && n.GetReachable() && n.GetAnswered() && !isHere {
 			return n
 		}

@@ -2,66 +2,49 @@ package machine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"syscall"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // A spare disk starts a metaserver in place of one on a failed disk, once the leader calls that one away. The leader
 // then moves the vote. The failed disk may return at any time, so its metaserver keeps its ports while this process
-// runs, and the spare may need a number above maxMetaservers.
-
-// maxMetaNumber is how many metaservers a machine has ports for.
-const maxMetaNumber = raftPorts - clientPorts
-
-// extraFolderLevel is the feature level from which a machine may have more than maxMetaservers metaserver folders.
-// Release 0.5 refuses to start with them, and the folder of a failed disk often returns with a reboot.
-const extraFolderLevel = 6
-
-// MarshalJSON omits numbers above maxMetaservers, which earlier releases refuse, and those of retired metaservers. So
-// the next start gives a spare the ports of its predecessor.
-func (e metaEntry) MarshalJSON() ([]byte, error) {
-	if e.Number > maxMetaservers || e.isRetired {
-		e.Number = 0
-	}
-	type stored metaEntry
-	return json.Marshal(stored(e))
-}
+// runs, and the spare may need a number above MaxMetaservers.
 
 // findReplaceable returns the ids of the failed, full or missing disks whose metaservers could not be created, are
 // away, or have left the Raft group. It records the last as retired.
-func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err error) {
+func (m *Machine) findReplaceable(members []*pb.MetaMember) (ids []string, err error) {
 	var retired []string
 	m.mu.Lock()
-	for _, e := range m.record.Disks {
+	for _, e := range m.disks.Record().Disks {
 		at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID })
 		if at >= 0 {
 			m.noteAwayForSpace(e, members[at])
 		}
 		isFull := m.isAwayForSpace(e)
 		if e.Meta.ID == "" && isDiskError(m.troubles[part{e.ID, roleMeta}]) {
-			disks = append(disks, e.ID)
+			ids = append(ids, e.ID)
 		}
 		if e.Meta.ID == "" || m.troubleOf(e.ID) == nil && !isFull || at >= 0 && !members[at].GetAway() {
 			continue
 		}
-		disks = append(disks, e.ID)
-		if at < 0 && !e.Meta.isRetired {
+		ids = append(ids, e.ID)
+		if at < 0 && !e.Meta.IsRetired {
 			retired = append(retired, e.Meta.ID)
 		}
 	}
 	m.mu.Unlock()
 	if len(retired) == 0 {
-		return disks, nil
+		return ids, nil
 	}
-	return disks, m.update(func(r *record) {
+	return ids, m.disks.Update(func(r *disks.Record) {
 		for i, e := range r.Disks {
 			if slices.Contains(retired, e.Meta.ID) {
-				r.Disks[i].Meta.isRetired = true
+				r.Disks[i].Meta.IsRetired = true
 			}
 		}
 	})
@@ -69,41 +52,29 @@ func (m *Machine) findReplaceable(members []*pb.MetaMember) (disks []string, err
 
 // noteAwayForSpace remembers whether member, the metaserver of e, is away because its disk is full. That cannot be seen
 // any more once it has left the Raft group. The caller holds m.mu.
-func (m *Machine) noteAwayForSpace(e entry, member *pb.MetaMember) {
-	d := m.findDisk(e.ID)
+func (m *Machine) noteAwayForSpace(e disks.Entry, member *pb.MetaMember) {
+	d := m.disks.Find(e.ID)
 	if d == nil {
 		return
 	}
-	d.awayWhenFull = ""
+	m.rolesOf(d).awayWhenFull = ""
 	if s := m.metas[d]; member.GetAway() && s != nil && s.IsShortOfSpace() {
-		d.awayWhenFull = e.Meta.ID
+		m.rolesOf(d).awayWhenFull = e.Meta.ID
 	}
 }
 
 // isAwayForSpace reports whether the metaserver of e is away because its disk is full. It keeps running then, so the disk
 // has not failed. The caller holds m.mu.
-func (m *Machine) isAwayForSpace(e entry) bool {
-	d := m.findDisk(e.ID)
+func (m *Machine) isAwayForSpace(e disks.Entry) bool {
+	d := m.disks.Find(e.ID)
 	_, isSupervised := m.metas[d]
-	return isSupervised && e.Meta.ID != "" && d.awayWhenFull == e.Meta.ID
+	return isSupervised && e.Meta.ID != "" && m.rolesOf(d).awayWhenFull == e.Meta.ID
 }
 
 // isDiskError reports whether another disk may succeed where one has failed with err.
 func isDiskError(err error) bool {
 	return err != nil && (protocol.KindOf(err) == protocol.Disk ||
 		errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO))
-}
-
-// hasRoomForMetaserver reports whether fewer than maxMetaservers disks have one. From extraFolderLevel on, the
-// replaceable disks do not count.
-func (r *record) hasRoomForMetaserver(replaceable []string, level uint32) bool {
-	count := 0
-	for _, e := range r.Disks {
-		if level < extraFolderLevel && e.Meta != (metaEntry{}) || e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID) {
-			count++
-		}
-	}
-	return count < maxMetaservers && r.freeMetaNumber() != 0
 }
 
 type memberLister interface {

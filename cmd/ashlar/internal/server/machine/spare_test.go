@@ -2,51 +2,13 @@ package machine
 
 import (
 	"context"
-	"path/filepath"
 	"syscall"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-func TestASpareGetsThePortsOfItsPredecessorAtTheNextStart(t *testing.T) {
-	r := record{Machine: protocol.ID{1}, Name: "a", Disks: []entry{
-		{ID: "one", Meta: metaEntry{Number: 1, ID: "m1"}},
-		{ID: "failed", Meta: metaEntry{Number: 2, ID: "m2"}},
-		{ID: "three", Meta: metaEntry{Number: 3, ID: "m3"}},
-		{ID: "spare"},
-	}}
-	if r.hasRoomForMetaserver(nil, 6) || !r.hasRoomForMetaserver([]string{"failed"}, 6) {
-		t.Fatal("a fourth metaserver must start only in place of a failed one")
-	}
-	r.Disks[3].Meta = metaEntry{Number: r.freeMetaNumber(), ID: "m4"}
-	r.Disks[1].Meta.isRetired = true
-	path := filepath.Join(t.TempDir(), markerFile)
-	if err := r.write(path, "one"); err != nil {
-		t.Fatal(err)
-	}
-	read, err := readMarker(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if read.Disks[3].Meta != (metaEntry{ID: "m4"}) || read.freeMetaNumber() != 2 {
-		t.Errorf("the marker has %+v", read.Disks)
-	}
-}
-
-func TestNoFourthMetaserverFolderBeforeFinalization(t *testing.T) {
-	for _, failed := range []metaEntry{{Number: 2, ID: "m2"}, {ID: "retired"}} {
-		r := record{Disks: []entry{{ID: "one", Meta: metaEntry{Number: 1, ID: "m1"}}, {ID: "failed", Meta: failed}, {ID: "spare"}}}
-		if !r.hasRoomForMetaserver([]string{"failed"}, 5) {
-			t.Errorf("beside %+v, a third folder is refused", failed)
-		}
-		r.Disks = append(r.Disks, entry{ID: "three", Meta: metaEntry{Number: 3, ID: "m3"}})
-		if r.hasRoomForMetaserver([]string{"failed"}, 5) {
-			t.Errorf("beside %+v, a fourth folder is allowed", failed)
-		}
-	}
-}
 
 func TestWhichMetaserversASpareReplaces(t *testing.T) {
 	present, away := []*pb.MetaMember{{Id: "m1"}}, []*pb.MetaMember{{Id: "m1", Away: true}}
@@ -66,9 +28,10 @@ func TestWhichMetaserversASpareReplaces(t *testing.T) {
 		"a spare without leader": {trouble: protocol.Errorf(protocol.Unavailable, "no leader")},
 	} {
 		m := openTwoDisks(t, protocol.ID{1})
-		d := m.disks.all()[0]
-		find(m.record.Disks, d.id).Meta.ID, d.awayWhenFull = c.id, c.awayWhenFull
-		m.metas[d], m.troubles[part{d.id, roleMeta}] = nil, c.trouble
+		d := m.disks.All()[0]
+		m.disks.Amend(func(r *disks.Record) { r.Entry(d.ID).Meta.ID = c.id })
+		m.rolesOf(d).awayWhenFull = c.awayWhenFull
+		m.metas[d], m.troubles[part{d.ID, roleMeta}] = nil, c.trouble
 		if got, err := m.findReplaceable(c.members); err != nil || (len(got) == 1) != c.want {
 			t.Errorf("%s: the replaceable disks are %v: %v", name, got, err)
 		}

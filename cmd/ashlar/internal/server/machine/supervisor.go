@@ -3,6 +3,8 @@ package machine
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 )
 
 // supervisor is the goroutine that keeps one role of one disk running. It can be stopped apart from its crew, and
@@ -36,4 +38,19 @@ func (s *supervisor) stop() {
 func (s *supervisor) isActive() bool {
 	run := s.last.Load()
 	return run != nil && !isClosed(run.ended)
+}
+
+// diskRoles is what the machine keeps about the roles of one disk.
+type diskRoles struct {
+	blockserver, metaserver supervisor
+	// hadNode means that a node has run on the disk in this process, or was renewed (rejoin.go).
+	hadNode atomic.Bool
+	// awayWhenFull is the id of the disk's metaserver if that is away for lack of space, or was when it left the Raft
+	// group. Machine.mu guards it.
+	awayWhenFull string
+}
+
+func (m *Machine) rolesOf(d *disks.Disk) *diskRoles {
+	roles, _ := m.roles.LoadOrStore(d, new(diskRoles))
+	return roles.(*diskRoles)
 }

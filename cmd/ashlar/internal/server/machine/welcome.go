@@ -2,13 +2,13 @@ package machine
 
 import (
 	"context"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/metaserver"
 	metaadmin "github.com/ashlar/ashlar/metaserver/api/admin"
@@ -50,18 +50,18 @@ type Welcome struct {
 // process ends before show has succeeded, the next start makes new ones. Call it after AwaitClient.
 func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome) error) error {
 	defer m.steady.Store(true)
-	r := m.snapshot()
+	r := m.disks.Record()
 	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey}
-	for _, d := range m.disks.all() {
+	for _, d := range m.disks.All() {
 		switch {
-		case d.isReplaced.Load():
-		case d.metadataOnly:
-			w.MetadataDirs = append(w.MetadataDirs, d.path)
+		case d.IsReplaced():
+		case d.MetadataOnly:
+			w.MetadataDirs = append(w.MetadataDirs, d.Path)
 		default:
-			w.Disks = append(w.Disks, d.path)
+			w.Disks = append(w.Disks, d.Path)
 		}
-		if d.folder != nil {
-			w.RootKey, w.HasNewEncryptedDisk = m.cfg.Keys.Root.Name(), w.HasNewEncryptedDisk || d.isNew || w.First
+		if d.IsEncrypted() {
+			w.RootKey, w.HasNewEncryptedDisk = m.cfg.Keys.Root.Name(), w.HasNewEncryptedDisk || d.IsNew || w.First
 		}
 	}
 	err := m.retry(ctx, "the first keys", func(ctx context.Context) (err error) {
@@ -80,14 +80,14 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 	if err != nil {
 		return err
 	}
-	if w.RecoveryKey == "" && m.lacksRecoveryKey() {
+	if w.RecoveryKey == "" && m.disks.LacksRecoveryKey() {
 		m.log.Warn("no recovery key opens the disks, so their data is lost with the root key; run `ashlar cluster recovery-key` now")
 	}
 	if err := show(w); err != nil {
 		m.log.Warn("the addresses and keys could not be printed; the next start prints them", "error", err)
 		return nil
 	}
-	return m.update(func(r *record) { r.OwesKey, r.OwesInvitation = false, false })
+	return m.disks.Update(func(r *disks.Record) { r.OwesKey, r.OwesInvitation = false, false })
 }
 
 func (m *Machine) createKey(ctx context.Context) (id, secret string, err error) {
@@ -100,7 +100,7 @@ func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	login, _ := m.findLogin()
+	login, _ := m.disks.FindLogin()
 	if err := m.askLeader(ctx, login, func(c *metaadmin.Client, address string) error { return c.PutRecoveryKey(ctx, address, key.Public()) }); err != nil {
 		return "", err
 	}
@@ -110,25 +110,16 @@ func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
 // Invite returns the values of Config.Join and Config.Token with which the given number of machines can join. Unless
 // key is zero, the token also expires when that access key does. Call it after AwaitClient.
 func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, valid time.Duration) (address, token string, err error) {
-	login, _ := m.findLogin()
+	login, _ := m.disks.FindLogin()
 	token, address, err = m.createTokenFor(ctx, login, key, trust.Admin, machines, valid)
-	return ShortAddress(address), token, err
+	return ports.Shorten(address), token, err
 }
 
 // IsClusterEncrypted reports whether a machine that joins should have a root key. Call it after AwaitClient.
 func (m *Machine) IsClusterEncrypted(ctx context.Context) bool {
-	if slices.ContainsFunc(m.disks.all(), func(d *disk) bool { return d.folder != nil }) {
+	if slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.IsEncrypted() }) {
 		return true
 	}
 	status, err := m.client.Status(ctx)
 	return err == nil && status.GetEncryptionRequired()
-}
-
-// ShortAddress returns an admin address without its port, if that is one that a machine tries anyway.
-func ShortAddress(address string) string {
-	host, port, _ := net.SplitHostPort(address)
-	if n, _ := strconv.Atoi(port); n >= DefaultBasePort+adminPorts && n < DefaultBasePort+adminPorts+maxMetaservers {
-		return host
-	}
-	return address
 }

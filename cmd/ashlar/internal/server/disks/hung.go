@@ -1,0 +1,93 @@
+package disks
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"os"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// Timeout is how long the machine waits for one disk if it can continue with the others.
+	Timeout = 3 * time.Second
+	// noTimeout is the limit of a call that no other disk can serve.
+	noTimeout time.Duration = math.MaxInt64
+)
+
+// HungAfter is when a disk without a response counts as failed. It is longer than a disk takes to spin up.
+const HungAfter = 20 * time.Second
+
+// ReadEach calls read for each disk, in parallel. Once a call has succeeded, it does not wait for disks that hang.
+func ReadEach[T any](disks []*Disk, read func(*Disk) (T, error)) []hung.Result[T] {
+	var guards []*hung.Guard
+	for _, d := range disks {
+		guards = append(guards, &d.Reads)
+	}
+	return hung.Each(guards, Timeout, func(i int) (T, error) { return read(disks[i]) })
+}
+
+// WriteEach calls write for each disk that is still mounted at its folder, in parallel. It fails if no call succeeds.
+// Once one has, it does not wait for disks that hang, so write may outlast it.
+func (s *Set) WriteEach(write func(*Disk) error) (failed error) {
+	disks := s.All()
+	var guards []*hung.Guard
+	for _, d := range disks {
+		guards = append(guards, &d.Writes)
+	}
+	for _, r := range hung.Each(guards, Timeout, func(i int) (struct{}, error) {
+		return struct{}{}, disks[i].Use(func() error { return write(disks[i]) })
+	}) {
+		if r.Err == nil {
+			return nil
+		}
+		failed = cmp.Or(failed, r.Err)
+	}
+	return failed
+}
+
+// write calls fn after the machine's earlier writes to the disk, if that is still mounted at its folder.
+func (d *Disk) write(limit time.Duration, fn func() error) error {
+	return d.Writes.Do(limit, func() error { return d.Use(fn) })
+}
+
+// Stalled returns how long the disk has left an operation of the machine without a response.
+func (d *Disk) Stalled() time.Duration { return max(d.Reads.Busy(), d.Writes.Busy(), d.Checks.Busy()) }
+
+// Responds reports whether no operation has waited for the disk for as long as Timeout.
+func (d *Disk) Responds() bool { return d.Stalled() < Timeout }
+
+// FindFailure returns the error of check. A hung disk has not failed: its roles could not close their files, and they
+// continue by themselves when it responds.
+func (d *Disk) FindFailure(check func() error) error {
+	if err := d.Checks.Do(Timeout, check); !IsHung(err) {
+		return err
+	}
+	return nil
+}
+
+// IsHung reports whether err means that a disk has not responded in time.
+func IsHung(err error) bool { return errors.Is(err, hung.ErrNoResponse) }
+
+// NewHungError returns the error for a disk at path that does not respond.
+func NewHungError(path string) error {
+	return protocol.Errorf(protocol.Disk, "%s: %w; check its connection and the kernel's log", path, hung.ErrNoResponse)
+}
+
+// AwaitAtMost runs fn, and reports whether it has returned within limit.
+func AwaitAtMost(limit time.Duration, fn func()) bool {
+	return new(hung.Guard).Do(limit, func() error { fn(); return nil }) == nil
+}
+
+// Probe makes RefreshMarker write to the disk. The page cache may serve all reads of a disk that hangs, but periodic
+// writes would keep an idle one from spinning down. So a disk is probed only if one of its roles stalls.
+func (d *Disk) Probe() { d.revision.Store(0) }
+
+// Touch reaches the device past the page cache. It changes only the folder's access time.
+func (d *Disk) Touch() error {
+	return errors.Join(os.Chtimes(d.Path, time.Now(), time.Time{}), durablefile.SyncDir(d.Path))
+}

@@ -1,0 +1,177 @@
+package disks
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A disk is encrypted from its first start or never. It has its own folder key for the machine's secrets: the login,
+// the private key for joining, and the key of the HTTPS certificate. Its blockserver and its metaserver have separate
+// folder keys. The roles on an unencrypted disk get no root key, so none reports itself as encrypted while the disk
+// holds a plaintext login.
+
+// openKey unwraps the disk's encryption key, and checks that it is the key named in the marker file m. It writes
+// nothing.
+func (d *Disk) openKey(m *marker, keys atrest.Keys) (err error) {
+	if d.Encryption, err = atrest.OpenFolder(atrest.Dir(d.Path), keys); err != nil {
+		return err
+	}
+	return d.Encryption.CheckID(d.Path, m.KeyID)
+}
+
+// Key returns the key that encrypts the machine's secrets on this disk; nil if the disk is unencrypted.
+func (d *Disk) Key() *atrest.Key { return d.Encryption.Key() }
+
+// RoleKeys returns the encryption keys for the servers on d, without the old root key. The machine has already
+// rewrapped their folder keys, and only the machine can tell whether the old key is still needed.
+func (s *Set) RoleKeys(d *Disk) atrest.Keys {
+	if !d.IsEncrypted() {
+		return atrest.Keys{}
+	}
+	return atrest.Keys{Root: s.cfg.Keys.Root}
+}
+
+// MetaFolderOf returns the metaserver folder on d. It passes the old root key too, so the folder also opens before a
+// key rotation.
+func (s *Set) MetaFolderOf(d *Disk) metaserver.Folder {
+	return metaserver.Folder{Dir: d.File(MetaFolder), Keys: s.cfg.Keys}
+}
+
+// KeyFor returns the key of the disk whose top-level folder contains path.
+func (s *Set) KeyFor(path string) *atrest.Key {
+	if at := slices.IndexFunc(s.All(), func(d *Disk) bool { return d.Path == filepath.Dir(path) }); at >= 0 {
+		return s.All()[at].Key()
+	}
+	return nil
+}
+
+// checkRootKeyPlace refuses to encrypt new disks with a root key that is stored on one of them, or on an unencrypted
+// disk, which the operator will erase. It never blocks disks that already have data.
+func (s *Set) checkRootKeyPlace(fresh []Folder) error {
+	var apart []string
+	for _, f := range fresh {
+		apart = append(apart, f.Path)
+	}
+	for _, d := range s.All() {
+		if !d.IsEncrypted() && len(fresh) > 0 {
+			apart = append(apart, d.Path)
+		} else if err := s.cfg.Keys.Root.CheckApart(d.Path); err != nil {
+			s.log.Warn("the root key does not protect a disk", "error", err)
+		}
+	}
+	return s.cfg.Keys.Root.CheckApart(apart...)
+}
+
+// updateKeyFiles repairs damaged key files. Failures are only logged, because a full disk must not stop the machine.
+func (s *Set) updateKeyFiles() {
+	for _, d := range s.All() {
+		switch err := d.Writes.Do(Timeout, d.Encryption.Update); {
+		case err != nil:
+			s.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.ID, "error", err)
+		case !d.IsEncrypted() && s.cfg.Keys.Root != nil && !s.cfg.DisksAreEncrypted:
+			s.log.Warn("a disk was made without a root key and stays unencrypted; `ashlar cluster encrypt` replaces it by a new disk",
+				"disk", d.ID, "folder", d.Path)
+		}
+	}
+}
+
+// rotateRootKey rewraps all folder keys with the new root key before any role starts, because a role may fail or not
+// run at all. A write error aborts startup; otherwise the operator might discard the old key too early.
+func (s *Set) rotateRootKey(missing []Entry) error {
+	if s.cfg.Keys.OldRoot == nil {
+		return nil
+	}
+	var left []string
+	for _, e := range missing {
+		if !slices.Contains(s.cfg.Lost, e.ID) {
+			left = append(left, "the missing disk "+e.ID+" of "+protocol.Quote(e.Path))
+		}
+	}
+	for _, d := range s.All() {
+		more, err := s.rewrapKeys(d)
+		if err != nil {
+			return err
+		}
+		left = append(left, more...)
+	}
+	s.cfg.Keys.LogRotation(s.log, left)
+	return nil
+}
+
+// rewrapKeys wraps the folder keys of one disk for the new root key. left describes those that it could not read.
+func (s *Set) rewrapKeys(d *Disk) (left []string, err error) {
+	if !d.IsEncrypted() {
+		return nil, nil
+	}
+	folders := []*atrest.Folder{d.Encryption}
+	metas, err := ListMetaFolders(d.Path)
+	if err != nil {
+		left = append(left, err.Error())
+	}
+	for _, dir := range append(metas, filepath.Join(d.File(BlocksFolder), BlockKeysFolder)) {
+		folder, err := atrest.OpenFolder(atrest.Dir(dir), s.cfg.Keys)
+		if err != nil && !errors.Is(err, atrest.ErrLocked) { // the old key does not open a locked one either
+			left = append(left, protocol.AsError(err).Detail)
+		}
+		folders = append(folders, folder)
+	}
+	for _, folder := range folders {
+		if err := folder.Update(); err != nil {
+			return nil, protocol.Errorf(protocol.Disk,
+				"%s still needs the old root key, because its key files cannot be written; repair that disk or leave it out, and start with both keys again: %w", d.Path, err)
+		}
+	}
+	return left, nil
+}
+
+// ListMetaFolders returns the folder of a disk's metaserver, and the preserved folders of former ones, which may have
+// the newest metadata.
+func ListMetaFolders(disk string) (dirs []string, err error) {
+	names, err := os.ReadDir(disk)
+	for _, e := range names {
+		if e.Name() == MetaFolder || e.IsDir() && strings.HasPrefix(e.Name(), MetaFolder+".") {
+			dirs = append(dirs, filepath.Join(disk, e.Name()))
+		}
+	}
+	return dirs, err
+}
+
+// LacksRecoveryKey reports whether disks are encrypted, and no recovery key opens any of them.
+func (s *Set) LacksRecoveryKey() bool {
+	return slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.IsEncrypted() }) &&
+		!slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.Encryption.Recovery() != nil })
+}
+
+// RenewRecoverySlots wraps each disk's key for the cluster's current recovery key. status must come from the leader.
+func (s *Set) RenewRecoverySlots(status *pb.ClusterStatus) (err error) {
+	for _, d := range slices.Backward(s.All()) { // metadata disks first, because only blockservers report the result
+		if !d.IsEncrypted() {
+			continue
+		}
+		failed := d.Writes.Do(Timeout, func() (err error) {
+			// A disk that is not mounted is reported by its roles.
+			_ = d.Use(func() error { err = d.Encryption.SetRecovery(status.GetRecoveryPublicKey()); return nil })
+			return err
+		})
+		if !IsHung(failed) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// IsPlain reports whether a cluster that requires encryption refuses d.
+func (s *Set) IsPlain(d *Disk) bool { return !d.IsEncrypted() && !s.cfg.DisksAreEncrypted }
+
+// IsOutdated reports whether d is unencrypted while the machine has an encrypted data disk.
+func (s *Set) IsOutdated(d *Disk) bool {
+	return s.IsPlain(d) && slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.IsEncrypted() && !d.MetadataOnly })
+}

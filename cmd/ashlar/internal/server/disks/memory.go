@@ -1,0 +1,66 @@
+package disks
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/durablefile"
+)
+
+// Remembered is an extra copy of a machine record, kept outside the disks in the directory Config.Memory.
+type Remembered struct {
+	File string
+	Record
+}
+
+// Recall reads the extra copies of machine records in dir. They only serve additional safety checks, so unreadable ones
+// are ignored.
+func Recall(dir string) (all []Remembered) {
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		path := filepath.Join(dir, f.Name())
+		if m, err := readMarker(path); err == nil && filepath.Ext(path) == ".json" {
+			all = append(all, Remembered{path, m.Record})
+		}
+	}
+	return all
+}
+
+// remember saves r in dir, and deletes the records of machines whose folders now all belong to r.
+func (r Record) remember(dir string) error {
+	if dir == "" || r.Cluster.IsZero() {
+		return nil
+	}
+	if err := durablefile.MakeDir(dir); err != nil {
+		return err
+	}
+	for _, old := range Recall(dir) {
+		isElsewhere := func(e Entry) bool { return r.FormerDisk(e.Path) == nil }
+		if old.Machine != r.Machine && !slices.ContainsFunc(old.Disks, isElsewhere) {
+			if err := os.Remove(old.File); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return r.write(filepath.Join(dir, r.Machine.String()+".json"), "")
+}
+
+func (r Record) write(path, disk string) error {
+	return marker{Format: plainFormat, Disk: disk, Record: r}.save(path)
+}
+
+// witnessSuffix ends the name of the witness's file, which is beside the machine record in Config.Memory.
+const witnessSuffix = ".position"
+
+// WitnessFile returns "" if the witness has no place outside the disks.
+func (s *Set) WitnessFile() string {
+	path := filepath.Join(s.cfg.Memory, s.record.Machine.String()+witnessSuffix)
+	// A file in a disk's folder would be as old as that disk.
+	if s.cfg.Memory == "" || slices.ContainsFunc(s.record.Disks, func(e Entry) bool { return isWithin(path, e.Path) }) {
+		return ""
+	}
+	return path
+}

@@ -1,0 +1,56 @@
+package disks
+
+import "slices"
+
+// Release records that disks are lost, and returns those of them that were in use. Their ports stay reserved until the
+// caller has stopped their roles, and has called ForgetHanging.
+func (s *Set) Release(ids []string) ([]*Disk, error) {
+	before, released := s.All(), s.FindAll(ids)
+	// A disk whose marker lists itself as lost would look damaged, so the record goes only to the others.
+	s.setList(slices.DeleteFunc(slices.Clone(before), func(d *Disk) bool { return slices.Contains(released, d) }))
+	err := s.Update(func(r *Record) {
+		for _, d := range released {
+			r.hanging = append(r.hanging, *r.Entry(d.ID))
+		}
+		for _, id := range ids {
+			// Its copies must be rebuilt, unless a successor or a drain has done that.
+			if e := FindEntry(r.Disks, id); e != nil && !e.HasSuccessor && !e.Replaced {
+				r.IsFilling = true
+			}
+			r.GiveUp(id)
+		}
+	})
+	if err != nil {
+		s.setList(before)
+		return nil, err
+	}
+	for _, d := range released {
+		d.isReplaced.Store(true)
+	}
+	return released, nil
+}
+
+// ForgetHanging frees the ports and the folder of a released disk.
+func (s *Set) ForgetHanging(d *Disk) {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.Amend(func(r *Record) {
+		r.hanging = slices.DeleteFunc(slices.Clone(r.hanging), func(e Entry) bool { return e.ID == d.ID })
+	})
+}
+
+// Retire records that other disks have replaced d. From then on, the set begins no write to it, and no start expects it.
+func (s *Set) Retire(d *Disk) error {
+	err := s.Update(func(r *Record) {
+		r.Entry(d.ID).Replaced = true
+		// This gives the login a new private key, which is never written to the retired disk.
+		r.LoginDisk = ""
+	})
+	if err != nil {
+		return err
+	}
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	d.isReplaced.Store(true)
+	return nil
+}

@@ -1,0 +1,227 @@
+package installation
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// leastFree is the free space, in bytes, below which a stopped server's disk counts as full.
+	leastFree = 1 << 20
+	// rebuildMargin is the space, in bytes, that a rebuild needs beyond the size of the metadata.
+	rebuildMargin = 64 << 20
+	// maxOwnerChecks bounds the files of each role whose owner is checked.
+	maxOwnerChecks = 200
+)
+
+// Installation is a server that has run on this machine, or is set up to.
+type Installation struct {
+	// memory is zero if only the folders are known.
+	memory disks.Remembered
+	start  Start
+	// guards has a *hung.Guard for each path.
+	guards sync.Map
+}
+
+// List returns the servers that have left a record in these folders (Config.Memory). The first record of
+// a machine counts. It touches no disk.
+func List(memories ...string) (all []*Installation) {
+	for _, dir := range memories {
+		for _, m := range disks.Recall(dir) {
+			if !slices.ContainsFunc(all, func(in *Installation) bool { return in.memory.Machine == m.Machine }) {
+				all = append(all, &Installation{memory: m, start: readStart(m)})
+			}
+		}
+	}
+	return all
+}
+
+// Find returns the server with these folders. It touches no disk.
+func Find(folders []string, memories ...string) *Installation {
+	folders = MakeAbsolute(folders)
+	for _, in := range List(memories...) {
+		if slices.ContainsFunc(in.Folders(), func(path string) bool { return slices.Contains(folders, path) }) {
+			in.start.Folders = union.Of(folders, in.start.Folders)
+			return in
+		}
+	}
+	return &Installation{start: Start{Folders: folders}}
+}
+
+// OfStart returns the server that s starts. memory is its folder for the extra copy of the record.
+func OfStart(s Start, memory string) *Installation {
+	in := Find(s.Folders, memory)
+	in.start = s
+	return in
+}
+
+// Folders returns the folders of the last start, or else those of the record.
+func (in *Installation) Folders() (paths []string) {
+	if len(in.start.Folders) > 0 {
+		return in.start.Folders
+	}
+	for _, e := range in.memory.Disks {
+		paths = append(paths, e.Path)
+	}
+	return paths
+}
+
+// Recall returns what is known without a look at the disks.
+func (in *Installation) Recall() diagnosis.Machine {
+	facts := Describe(in.memory.Record, in.start)
+	facts.LastError, facts.IsClone = in.start.Error, in.start.IsClone
+	return facts
+}
+
+// Inspect describes the server from its folders, for a process other than the server. It changes no content. It does
+// not wait for a disk that hangs, but the process cannot end until that responds.
+func (in *Installation) Inspect(ctx context.Context) diagnosis.Machine {
+	facts, _ := in.inspect(ctx, true)
+	if !facts.IsRunning {
+		facts.Damage = in.findDamage(ctx, facts)
+	}
+	return facts
+}
+
+// InspectStarting is Inspect for the server itself, until Open has returned.
+func (in *Installation) InspectStarting(ctx context.Context) diagnosis.Machine {
+	facts, _ := in.inspect(ctx, false)
+	facts.IsRunning = true
+	return facts
+}
+
+// InspectFailed is Inspect for the server itself, after Close. It keeps the error for `ashlar doctor`. The result is
+// zero if the folders have no store yet, or another server runs on them.
+func InspectFailed(ctx context.Context, s Start, memory string, cause error) diagnosis.Machine {
+	in := OfStart(s, memory)
+	in.start.setError(cause)
+	facts, id := in.inspect(ctx, true)
+	if errors.Is(cause, disks.ErrInUse) || facts.IsRunning || facts.Cluster.IsZero() {
+		return diagnosis.Machine{}
+	}
+	in.start.Save(memory, id)
+	return facts
+}
+
+func (in *Installation) inspect(ctx context.Context, checksLocks bool) (diagnosis.Machine, protocol.ID) {
+	s := in.start
+	r, hasMoved := in.findRecord()
+	facts := Describe(r, s)
+	facts.LastError, facts.IsClone = s.Error, s.IsClone
+	if s.IsDamaged {
+		facts.Damage = []string{s.Error}
+	}
+	results := make([]hung.Result[stoppedSight], len(r.Disks))
+	var looking sync.WaitGroup
+	for i, e := range r.Disks {
+		// The paths in the record of a copy lead to the original.
+		if hasMoved && !slices.Contains(in.Folders(), e.Path) {
+			facts.Disks[i].IsUnnamed = true
+			results[i].Err = protocol.Errorf(protocol.Disk, "%w: it is in none of the folders that were named", diagnosis.ErrMissing)
+			continue
+		}
+		looking.Go(func() {
+			results[i].Value, results[i].Err = hung.Call(in.guard(e.Path), disks.SurveyTimeout, func() (stoppedSight, error) { return s.lookAt(e, checksLocks) })
+		})
+	}
+	facts.CheckListen(ctx, s.Listen)
+	looking.Wait()
+	for i, result := range results {
+		d, seen := &facts.Disks[i], result.Value
+		if disks.IsHung(result.Err) {
+			result.Err = disks.NewHungError(d.Path)
+		}
+		d.HasMetadata, d.LacksSpace = seen.HasMetadata, seen.lacksSpace
+		// Without a record, an empty folder may never have had a disk.
+		if d.ID != "" || !errors.Is(result.Err, diagnosis.ErrMissing) {
+			d.SetError(result.Err)
+		}
+		if d.Fault == diagnosis.Denied {
+			facts.User = seen.user.String()
+			if os.Geteuid() != 0 && os.Geteuid() != seen.user.UID {
+				d.Fault = diagnosis.Hidden
+			}
+		}
+		facts.IsRunning = facts.IsRunning || seen.isLocked
+		facts.IsClockBehind = facts.IsClockBehind || time.Now().Before(seen.Login.From)
+		facts.Peers = union.Of(facts.Peers, ListPeers(seen.Login.Servers.Client, r.Host, s.BasePort))
+		if d.Fault != diagnosis.Hung && !d.IsUnnamed && facts.Place.Owner == "" && (s.BasePort == 0 || s.UID != 0) {
+			facts.Place = facts.Place.WithFolders(d.Path)
+		}
+	}
+	return facts, r.Machine
+}
+
+func (in *Installation) guard(path string) *hung.Guard {
+	guard, _ := in.guards.LoadOrStore(path, new(hung.Guard))
+	return guard.(*hung.Guard)
+}
+
+// FindRecord returns the newest machine record, with the paths at which its disks are now. If there is none, the result
+// lists the folders without ids.
+func (in *Installation) findRecord() (r disks.Record, hasMoved bool) {
+	paths := in.Folders()
+	folders := make([]disks.Folder, len(paths))
+	var looking sync.WaitGroup
+	for i, path := range paths {
+		looking.Go(func() {
+			// The next look at the folder reports a timeout.
+			folders[i], _ = hung.Call(in.guard(path), disks.SurveyTimeout, func() (disks.Folder, error) { return disks.Inspect(path), nil })
+		})
+	}
+	looking.Wait()
+	newest, _ := disks.FindRecord(folders, nil)
+	switch {
+	case newest != nil:
+		r = *newest
+	case !in.memory.Machine.IsZero():
+		r = in.memory.Clone()
+	default:
+		for _, path := range paths {
+			r.Disks = append(r.Disks, disks.Entry{Path: path})
+		}
+	}
+	for _, f := range folders {
+		if f.Marker != nil {
+			e := r.Entry(f.Marker.Disk)
+			hasMoved = hasMoved || e.Path != f.Path
+			e.Path = f.Path
+		}
+	}
+	return r, hasMoved
+}
+
+// findDamage examines the metadata. If it cannot, as without the root key, the error of the last start must do.
+func (in *Installation) findDamage(ctx context.Context, facts diagnosis.Machine) []string {
+	var s repair.Stopped
+	for _, d := range facts.Disks {
+		if d.Fault == diagnosis.Hung {
+			return facts.Damage
+		}
+		if !d.IsUnnamed {
+			s.Folders = append(s.Folders, d.Path)
+		}
+	}
+	if in.memory.File != "" {
+		s.Memory = filepath.Dir(in.memory.File)
+	}
+	switch e, err := hung.Call(new(hung.Guard), disks.BriefTimeout, func() (repair.Examination, error) { return repair.Examine(ctx, s) }); {
+	case err != nil:
+		return facts.Damage
+	case e.NeedsRebuild:
+		return e.Faults
+	}
+	return nil
+}

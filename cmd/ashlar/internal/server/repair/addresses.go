@@ -1,0 +1,52 @@
+package repair
+
+import (
+	"cmp"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/union"
+)
+
+// otherAdminAddresses is for a machine with metaservers, whose base port may be unknown. Its login lists its own first.
+func (rp *repairer) otherAdminAddresses() (others []string) {
+	_, saved := rp.disks.FindLogin()
+	base := rp.formerBasePort()
+	for _, address := range saved.Servers.Admin {
+		host, port := ports.SplitAddress(address)
+		if n := port - base - ports.Admin; host != rp.disks.FormerHost() || n <= -ports.MaxMetaNumber || n >= ports.MaxMetaNumber {
+			others = append(others, address)
+		}
+	}
+	return others
+}
+
+// formerBasePort returns the base port of the last run, or one of the next few ports.
+func (rp *repairer) formerBasePort() int {
+	_, saved := rp.disks.FindLogin()
+	if len(saved.Servers.Admin) == 0 {
+		return cmp.Or(rp.basePort, ports.DefaultBase)
+	}
+	_, port := ports.SplitAddress(saved.Servers.Admin[0])
+	return port - ports.Admin
+}
+
+// learnPeers adds to the login the other machines' metaservers that a damaged member's table names. The login lacks
+// those that have joined in the last seconds of the previous run.
+func (rp *repairer) learnPeers(x *examined) {
+	for _, c := range x.metas {
+		if c.Damage == nil || !x.hasOtherMachines {
+			continue
+		}
+		_, login := rp.disks.FindLogin()
+		known := login.Servers
+		for _, row := range c.Metaservers {
+			if row.GetMachine() != rp.disks.Record().Name {
+				known.Client = union.Of(known.Client, []string{row.GetClientAddress()})
+				known.Admin = union.Of(known.Admin, []string{row.GetAdminAddress()})
+			}
+		}
+		for _, d := range rp.disks.All() {
+			_ = d.SaveServers(known) // --join names them too
+		}
+	}
+}

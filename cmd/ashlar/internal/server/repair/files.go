@@ -1,0 +1,121 @@
+package repair
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// fileRepair replaces a small file whose content follows from other files, so nothing is lost. Its name is relative to disk.
+type fileRepair struct {
+	disk string
+	store.Repair
+}
+
+func (r fileRepair) path() string { return filepath.Join(r.disk, r.Name) }
+
+func (r fileRepair) String() string {
+	if errors.Is(r.Cause, fs.ErrNotExist) {
+		return r.path() + " is missing"
+	}
+	return r.path() + " is damaged"
+}
+
+// apply keeps the damaged file. A crash leaves the file damaged, missing or repaired.
+func (r fileRepair) apply() (err error) {
+	if disks.Exists(r.path()) {
+		_, err = metadamage.MoveAside(r.path())
+	}
+	if err == nil && !errors.Is(r.Cause, errBadCertificate) {
+		err = disks.ReplaceAsOwner(r.disk, r.path(), r.Content)
+	}
+	if err != nil {
+		return protocol.Errorf(protocol.Disk, "%s, and cannot be replaced: %w", r, err)
+	}
+	return nil
+}
+
+// examineBlocks reads the small files of a disk's blockserver.
+func (rp *repairer) examineBlocks(d *disks.Disk, cluster protocol.ID) (seen protocol.Version, repairs []fileRepair, err error) {
+	keys := rp.keys
+	if !d.IsEncrypted() {
+		keys = atrest.Keys{}
+	}
+	c, err := store.Examine(d.File(disks.BlocksFolder), keys, cluster, certifiedNode(d))
+	if err != nil || !c.Cluster.IsZero() && c.Cluster != cluster {
+		return seen, nil, err
+	}
+	d.IsLiveCopy.Store(!c.IsClean && d.IsCopy())
+	for _, r := range c.Repairs {
+		r.Name = filepath.Join(disks.BlocksFolder, r.Name)
+		repairs = append(repairs, fileRepair{d.Path, r})
+	}
+	return c.HighestSeen, repairs, nil
+}
+
+// errBadCertificate is repaired by moving the file aside. The machine then gets a new certificate.
+var errBadCertificate = errors.New("the certificate does not match its key or its CA")
+
+func (rp *repairer) examineCertificates(d *disks.Disk) (repairs []fileRepair) {
+	check := func(name string, key *atrest.Key) {
+		text, err := os.ReadFile(d.File(name))
+		if err != nil {
+			return
+		}
+		if text, err = key.OpenPEM(name, text); err == nil {
+			_, err = tls.X509KeyPair(text, text)
+		}
+		chain := readChain(d.File(name))
+		if !errors.Is(err, atrest.ErrLocked) && (err != nil || len(chain) < 2 || chain[0].CheckSignatureFrom(chain[1]) != nil || chain[1].CheckSignatureFrom(chain[1]) != nil) {
+			repairs = append(repairs, fileRepair{d.Path, store.Repair{Name: name, Cause: errBadCertificate}})
+		}
+	}
+	check(disks.LoginFile, d.Key())
+	if blocks, err := atrest.OpenFolder(atrest.Dir(filepath.Join(d.File(disks.BlocksFolder), disks.BlockKeysFolder)), rp.keys); err == nil {
+		check(filepath.Join(disks.BlocksFolder, join.FileName), blocks.Key())
+	}
+	return repairs
+}
+
+// certifiedNode returns the identity in the certificate of a disk's blockserver; zero unless the CA of the disk's login
+// has signed it.
+func certifiedNode(d *disks.Disk) (id protocol.ID) {
+	own, login := readChain(filepath.Join(d.File(disks.BlocksFolder), join.FileName)), readChain(d.File(disks.LoginFile))
+	if len(own) > 0 && len(login) > 1 && len(own[0].URIs) > 0 && own[0].CheckSignatureFrom(login[1]) == nil {
+		id, _ = protocol.ParseID(path.Base(own[0].URIs[0].Path))
+	}
+	return id
+}
+
+func readChain(file string) (chain []*x509.Certificate) {
+	text, _ := os.ReadFile(file)
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			chain = append(chain, cert)
+		}
+	}
+	return chain
+}
+
+func (rp *repairer) applyRepair(r fileRepair) error {
+	err := r.apply()
+	if err != nil {
+		rp.log.Error("a file was not repaired", "error", err)
+		return err
+	}
+	rp.repaired = append(rp.repaired, r.String())
+	rp.log.Warn("a file was rebuilt from the other files, and nothing is lost; check the disk", "fault", r.String())
+	return nil
+}

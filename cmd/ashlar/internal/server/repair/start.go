@@ -1,0 +1,104 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// StartOptions is what a repair must know of the server that starts.
+type StartOptions struct {
+	BasePort int
+	Witness  *readonly.Witness
+	// ReplacesRunning lets a rebuilt metaserver start although its cluster still has a leader.
+	ReplacesRunning bool
+}
+
+// AtStart repairs what provably loses nothing, before any role starts on an open set. It refuses to start a single
+// machine whose metadata needs any other rebuild: outdated metadata would count its versions up until it looks current.
+func AtStart(set *disks.Set, start StartOptions) error {
+	rp := newRepairer(set)
+	rp.basePort, rp.witness = start.BasePort, start.Witness
+	return rp.repairAtStart(start.ReplacesRunning)
+}
+
+var errNeedsConsent = errors.New("a rebuild may lose changes")
+
+func (rp *repairer) repairAtStart(replacesRunning bool) error {
+	if _, err := rp.finishRebuild(); err != nil || rp.disks.Config().IsRestore {
+		return err
+	}
+	ctx := context.Background()
+	x := rp.examine(false)
+	for _, r := range x.repairs {
+		_ = rp.applyRepair(r) // the other disks run without this one
+	}
+	x.repairs = nil
+	for _, c := range x.metas {
+		if c.IsRecovering && !replacesRunning {
+			return rp.refuseRebuildOfRunning(ctx)
+		}
+		if c.Damage == nil && x.obstacle == nil && !x.needsRebuild() {
+			_ = c.disk.Writes.Do(disks.Timeout, func() error {
+				return errors.Join(os.Remove(filepath.Join(c.disk.File(disks.MetaFolder), disks.DamageNote)), os.Remove(c.disk.File(lossReport+plannedSuffix)))
+			})
+		}
+	}
+	rp.learnPeers(x)
+	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore.
+	if !x.needsRebuild() || x.hasOtherMachines || len(rp.disks.Config().Lost) > 0 || rp.disks.FindMetaFolder() == nil || x.missesMetadata() {
+		if err := x.noteDamagedTables(); err != nil {
+			rp.log.Error("a damaged metadata table may stay in use", "error", err)
+		}
+		return nil
+	}
+	found := x.describe()
+	faults := strings.Join(found.Faults, "; ")
+	err := errNeedsConsent
+	out := &Rebuilt{Faults: found.Faults}
+	if !found.MayLose {
+		rp.log.Warn("the metadata is being rebuilt from its other files", "faults", faults)
+		err = rp.rebuild(ctx, x, out, func(r *Rebuilt) error {
+			if len(r.Losses) > 0 {
+				return errNeedsConsent
+			}
+			return nil
+		})
+	}
+	switch {
+	case err == nil:
+		rp.log.Warn("the metadata was rebuilt, and nothing is lost; check the disk", "source", out.Chosen.Kind, "version", out.Chosen.Version, "old_folders", out.OldFolders)
+		return nil
+	case errors.Is(err, errNeedsConsent):
+		return metadamage.New(metadamage.History, "",
+			fmt.Errorf("%s. The blocks are not affected. `ashlar rebuild` takes the newest metadata on these disks, and says what that lacks", faults))
+	case protocol.KindOf(err) == protocol.Disk && slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return c.Damage == nil }):
+		rp.log.Error("the metadata was not rebuilt", "error", err)
+		_, err = rp.finishRebuild()
+		return err // the other voter may still serve reads
+	}
+	return protocol.Errorf(protocol.KindOf(err), "%s. The rebuild has failed: %w", faults, err)
+}
+
+// noteDamagedTables keeps the metaservers with a damaged table from starting, so that the others replace them. Such a
+// table may open, and lack rows. A leader on it would hide objects, and delete their blocks.
+func (x *examined) noteDamagedTables() (failed error) {
+	for _, c := range x.metas {
+		if found := metadamage.Of(c.Damage); found == nil || found.Part != metadamage.Table {
+			continue
+		}
+		if err := c.disk.NoteDamagedTable(c.Damage); err != nil {
+			failed = protocol.Errorf(protocol.Disk, "%s, and that cannot be recorded; make the disk writable, and try again: %w", protocol.AsError(c.Damage).Detail, err)
+		}
+	}
+	return failed
+}
