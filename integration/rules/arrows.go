@@ -83,12 +83,13 @@ var rooms = []room{
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/control", []string{"protocol"}},
-	{program + "server/diagnosis", withSDK()},
+	{program + "server/diagnosis", withSDK(program + "server/verdict")},
 	{program + "server/gateway", withSDK()},
 	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},
 	{program + "server/lostlines", nil},
+	{program + "server/verdict", []string{"protocol"}},
 	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 )
@@ -39,17 +40,19 @@ func (j *judge) judgeDisks() {
 		j.explainDisk(d)
 	}
 	dead := filter(faulty, Disk.mayBeDead)
-	isUnnamed := func(d Disk) bool { return d.IsUnnamed }
 	// Faults that are easy to mend come first. Mending them may make a replacement safe.
 	for _, d := range faulty {
 		if !d.mayBeDead() && !(d.isDamaged() && j.needsRebuild()) {
 			j.addDisk(d)
 		}
 	}
-	switch isSimple := len(dead) > 0 && len(dead) == len(faulty) && !slices.ContainsFunc(dead, isUnnamed) && j.hasOtherDataDisk(dead); {
+	isUnnamed := func(d Disk) bool { return d.IsUnnamed }
+	isSimple := len(dead) > 0 && len(dead) == len(faulty) && !slices.ContainsFunc(dead, isUnnamed) && j.hasOtherDataDisk(dead)
+	forgetting := j.askForget(dead...)
+	switch {
 	case isSimple && j.lacksMetadata() && len(j.Peers) == 0:
 		j.addMissingMetadata(dead)
-	case isSimple && len(j.Voters) > 2 && j.takesQuorum(membersOf(dead)):
+	case isSimple && forgetting.Action == verdict.BeginGroup && forgetting.Risks.Has(verdict.MayLoseChanges):
 		j.addLostVotingDisks(dead)
 	default:
 		for _, d := range dead {
@@ -134,26 +137,23 @@ func (j *judge) replaceDisk(d Disk) []advice.Step {
 	}
 	forget := ifLost + "continue without it; this is refused if any object needs it"
 	insert := advice.InsertDisk("mount an empty disk at "+d.Path+", if you have one, and keep the old one", d.Path)
-	hasOther := j.hasOtherDataDisk(filter(j.Disks, func(other Disk) bool { return other.IsFaulty() && !other.isDamaged() || other.Path == d.Path }))
-	switch {
-	case !hasOther && len(j.Peers) == 0, j.countUnreadable() > 0 && !d.MetadataOnly, j.lacksMetadata() && len(j.Peers) == 0:
+	switch v := j.askForget(d); {
+	case j.mayHoldLastCopy(d):
 		return []advice.Step{advice.Read("it may hold the last copy of some data, so do not erase it; if it is failing, " +
 			"clone it to a new disk, for example with ddrescue, and mount that").See("docs/recover/disk.md").Else()}
-	case j.isStopped() && hasOther:
+	case j.isStopped() && j.hasDataDiskBeside(d):
 		return []advice.Step{advice.StartServer(ifLost + "start the server without it, and run `ashlar doctor` again").Else()}
 	case j.isStopped() && j.IsFromLeader():
 		return []advice.Step{
 			advice.Run(forget, "node", "remove", "--machine", j.Name).Else(), insert,
 			advice.Show("join the cluster again, with --format and the flags that this prints", "token", "create", "--machine"),
 		}
-	case j.isStopped():
-		return nil
-	case len(j.Voters) == 2 && j.takesQuorum([]string{d.Member}) && slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata):
+	case v.Action == verdict.BeginGroup && !v.Risks.Has(verdict.MayLoseChanges):
 		forget = ifLost + "continue from the other voter, with all that was acknowledged"
 		if !j.ServesReads {
 			forget += ", unless that one is an older copy"
 		}
-	case !j.hasLeader():
+	case v.Action != verdict.Remove:
 		return nil
 	}
 	return []advice.Step{advice.Run(forget, "disk", "forget", d.Path).Else(), insert}
@@ -164,16 +164,12 @@ func (j *judge) hasOtherDataDisk(these []Disk) bool {
 	return slices.ContainsFunc(j.Disks, func(d Disk) bool { return !d.MetadataOnly && !slices.Contains(these, d) })
 }
 
-// takesQuorum reports whether there is no leader, and the voters have no majority without these members.
-func (j *judge) takesQuorum(gone []string) bool {
-	voters := slices.Clone(j.Voters)
-	for _, m := range j.Status.GetMembers() {
-		if len(j.Voters) == 0 && m.GetVoter() {
-			voters = append(voters, m.GetId())
-		}
-	}
-	left := filter(voters, func(id string) bool { return !slices.Contains(gone, id) })
-	return !j.hasLeader() && len(voters) > 0 && len(left) <= len(voters)/2
+// hasDataDiskBeside reports whether another disk than d can serve its blocks.
+func (j *judge) hasDataDiskBeside(d Disk) bool {
+	return j.hasOtherDataDisk(filter(j.Disks, func(other Disk) bool {
+		lacksBlocks := other.IsFaulty() && !other.isDamaged()
+		return lacksBlocks || other.Path == d.Path
+	}))
 }
 
 // mendAnyDisk returns an alternative for each disk, and the evidence.

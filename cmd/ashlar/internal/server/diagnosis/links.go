@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
@@ -117,11 +118,10 @@ func (j *judge) addLink(l Link) {
 	if l.State == Refused || l.State == Silent {
 		steps = append(steps, checkNetwork(l))
 	}
-	responds := slices.ContainsFunc(j.nodes(), func(n *pb.BlockNode) bool { return n.GetZone() == l.Machine && n.GetReachable() })
 	switch {
 	case j.countUnreadable() > 0:
 		what += "; " + text.Count(j.countUnreadable(), "block") + " cannot be read"
-	case l.mayBeDead() && l.State != Refused && j.IsFromLeader() && !responds:
+	case l.mayBeDead() && l.State != Refused && j.IsFromLeader() && j.askRemove(l.Machine).Action == verdict.Remove:
 		steps = append(steps, advice.Run("if the machine is lost for good, continue without it; this is refused if any object needs it",
 			"node", "remove", "--machine", l.Machine).Else())
 	}
@@ -158,7 +158,7 @@ func (j *judge) addLostMachines(gone []Link) {
 	}
 	slices.Sort(names)
 	steps, evidence := j.reviveAny(gone)
-	if slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata) {
+	if j.askRemove(names...).Action == verdict.BeginGroup {
 		steps = append(steps, continueWithout([]string{"node", "remove", "--machine", strings.Join(names, ",")})...)
 	} else {
 		steps = append(steps, advice.Read("if they are lost for good, run `ashlar doctor` on a machine that has a metaserver").Else())

@@ -21,14 +21,10 @@ func (j *judge) listDamage() []string {
 	if why := j.Status.GetNotServing(); why != "" && j.exists() && len(j.Peers) == 0 {
 		evidence = append(evidence, why)
 	}
-	damaged := filter(j.Disks, func(d Disk) bool {
-		return d.Fault == DamagedMetadata || d.Member != "" && !d.HasMetadata && !d.IsFaulty()
-	})
-	isAlone := len(j.Peers) == 0 && !slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.HasMetadata && d.Fault != DamagedMetadata })
-	if len(evidence) > 0 || !isAlone && !j.takesQuorum(membersOf(damaged)) {
+	if len(evidence) > 0 || !j.acceptsRebuild(nil) {
 		return evidence
 	}
-	for _, d := range damaged {
+	for _, d := range filter(j.Disks, Disk.hasDamagedMetadata) {
 		if d.Error == "" {
 			d.Error = d.name() + " has lost its folder meta"
 		}
@@ -85,15 +81,22 @@ func (j *judge) rebuildWithLoss(text string) []advice.Step {
 // addMissingMetadata is for a single machine whose data disks have outlived all its metaservers.
 func (j *judge) addMissingMetadata(dead []Disk) {
 	steps, evidence := j.mendAnyDisk(dead)
-	steps = slices.Concat(
-		steps,
+	if j.acceptsRebuild(dead) {
+		steps = append(steps, j.rebuildFromBackup(dead)...)
+	} else {
+		steps = append(steps, advice.Read("only if the metadata is lost for good, restore the newest backup").See("docs/recover/restore.md").Else())
+	}
+	j.add(advice.MetadataMissing.New(j.subject(), "the store is down, because all metadata is on "+strings.Join(pathsOf(dead), " and "), steps...), evidence...)
+}
+
+func (j *judge) rebuildFromBackup(dead []Disk) []advice.Step {
+	steps := slices.Concat(
 		[]advice.Step{advice.StopServer("only if the metadata is lost for good, stop the server").Else()},
 		insertDisks(dead),
 		[]advice.Step{advice.RunOnFolders("see what the newest backup on the data disks lacks; with a recovery key, add --recovery-key-file here and below", j.rebuildArguments()...)},
 		[]advice.Step{advice.StartServer("if nothing is lost, start the server")},
 	)
-	steps = appendAlternative(steps, j.rebuildWithLoss("if it reports a loss, accept that, and restore the backup")...)
-	j.add(advice.MetadataMissing.New(j.subject(), "the store is down, because all metadata is on "+strings.Join(pathsOf(dead), " and "), steps...), evidence...)
+	return appendAlternative(steps, j.rebuildWithLoss("if it reports a loss, accept that, and restore the backup")...)
 }
 
 // addNoMetaserver is for a cluster of several machines in which no metaserver is left, as far as this one can see.
