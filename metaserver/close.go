@@ -16,8 +16,16 @@ import (
 const startTimeout = 5 * time.Second
 
 // Run starts a metaserver and closes it when ctx ends, within cfg.ShutdownTimeout. If the
-// server stops by itself before, Run returns the reason.
+// server stops by itself before, Run returns the reason. A server with damaged metadata is rebuilt from the other
+// members if they have a quorum without it; Config.Beside and Config.OnReady are then called again.
 func Run(ctx context.Context, cfg Config) error {
+	if !cfg.mayRebuild() {
+		return runOnce(ctx, cfg)
+	}
+	return runOrRebuild(ctx, cfg)
+}
+
+func runOnce(ctx context.Context, cfg Config) error {
 	s, err := awaitStart(ctx, startTimeout, func() (*Server, error) { return Start(ctx, cfg) })
 	if err != nil && ctx.Err() != nil {
 		return nil // it was asked to end before it had begun

@@ -20,17 +20,7 @@ const (
 	checksumLevel = 6
 	// oldFilesTimeout bounds the check whether damaged files are still there.
 	oldFilesTimeout = 200 * time.Millisecond
-	// replaceMember is the advice for a metaserver that no `ashlar server` supervises.
-	replaceMember = "recovery step replace-member: if the other metaservers have a leader, move this one's folder away and start it with --join and the admin address of another one: " +
-		"it comes back as a new member in its old place (docs/recover/machine.md#replace-a-metaserver). Otherwise keep the folder, and see docs/recover/restore.md"
 )
-
-func (cfg Config) adviseOnDamage(err error) error {
-	if cfg.Machine != "" || metadamage.Of(err) == nil {
-		return err
-	}
-	return &protocol.Error{Kind: protocol.Corrupt, Detail: protocol.AsError(err).Detail + "; " + replaceMember, Err: err}
-}
 
 // markOwnFiles marks an error of one of these kinds as damage of the identity, the key or the CA. Only `ashlar server`
 // knows that the folder is a metaserver's: a person may have named a wrong one.

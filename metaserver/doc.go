@@ -20,6 +20,8 @@
 // leadership over and closes everything in order. After a failed metadata write the server
 // cannot continue, and [Server.Wait] returns the error: only main ends the process.
 //
+// [Run] rebuilds a server whose metadata is damaged from the other members (selfrepair.go).
+//
 // A server with Config.Machine votes only if the leader decides so (package internal/suffrage).
 // [Wanted] says how many such servers a machine should run. One that is no longer needed ends
 // with [ErrRemoved].

@@ -110,7 +110,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	if err != nil {
 		p.close()
-		return nil, cfg.adviseOnDamage(err)
+		return nil, err
 	}
 	if err := s.raiseFormat(featurelevel.Automatic); err != nil {
 		cfg.Logger.Warn("this server announces the feature level of an earlier release until its folder is writable", "error", err)
@@ -179,7 +179,7 @@ func (s *Server) openReplica() error {
 	rc.Cluster = s.identity.Cluster
 	rc.ID = s.identity.Server.String()
 	rc.Logger = s.cfg.Logger
-	rc.OnFatal = func(err error) { s.fail(s.cfg.adviseOnDamage(s.markIfCopy(err))) }
+	rc.OnFatal = func(err error) { s.fail(s.markIfCopy(err)) }
 	rc.OnRepair = s.noteRepair
 	rc.HasJoined = s.identity.Formed
 	rc.Checksums = func() bool { return s.announcedLevel.Load() >= checksumLevel }

@@ -15,9 +15,11 @@ const asideInfix = ".damaged-"
 
 // MoveAside renames a file or folder durably to PATH.damaged-N, where N is one above the highest such number, and returns
 // the new path. It deletes nothing. No server may have path open.
-func MoveAside(path string) (string, error) {
-	numbers, err := asideNumbers(path)
-	aside := asidePath(path, slices.Max(append(numbers, 0))+1)
+func MoveAside(path string) (string, error) { return moveAside(path, path) }
+
+func moveAside(path, name string) (string, error) {
+	numbers, err := asideNumbers(name)
+	aside := asidePath(name, slices.Max(append(numbers, 0))+1)
 	if err == nil {
 		err = durablefile.Rename(filepath.Clean(path), aside)
 	}

@@ -1,5 +1,5 @@
 // Package metadamage has what servers and commands share about a metaserver's damaged files: one error, one way to move
-// the files aside, and the record of repairs.
+// the files aside, the rules of a rebuild from the other metaservers, and the record of repairs.
 //
 // Damaged metadata is not a dead disk. Its files are missing, fail a checksum, or do not belong together, while the disk
 // works and keeps its blocks. A full or read-only disk, a missing permission, a wrong key and a newer format are not

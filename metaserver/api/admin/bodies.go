@@ -44,6 +44,8 @@ type Hello struct {
 	// they are not known.
 	Leader      string `json:"leader"`
 	LeaderAdmin string `json:"leader_admin"`
+	// LeaderClient is the leader's client address. Releases before 0.7 report none.
+	LeaderClient string `json:"leader_client,omitempty"`
 	// Generation is the responding member's recovery generation, which a restore or forced quorum raises. It is 0 if
 	// the member reports none, as in older builds.
 	Generation uint32 `json:"generation"`

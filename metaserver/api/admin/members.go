@@ -20,8 +20,10 @@ func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 	if h.Cluster.IsZero() {
 		return Hello{}, protocol.Errorf(protocol.Unavailable, "metaserver %s belongs to no cluster yet", s.cfg.Self)
 	}
-	if h.LeaderAdmin = s.cfg.Address; leader != s.cfg.Self {
-		h.LeaderAdmin = s.adminAddress(ctx, leader)
+	leaderRow := s.findMemberRow(ctx, leader)
+	h.LeaderAdmin, h.LeaderClient = leaderRow.GetAdminAddress(), leaderRow.GetClientAddress()
+	if leader == s.cfg.Self {
+		h.LeaderAdmin = s.cfg.Address
 	}
 	h.Encrypted = true // A state that cannot be read must not lead to a plain backup file.
 	if row, err := s.clusterRow(ctx); err == nil {
@@ -213,30 +215,18 @@ func (s *server) explainNotLeader(ctx context.Context, err error) error {
 	}
 	e := protocol.Errorf(protocol.NotLeader, "%s: metaserver %s leads", protocol.AsError(err).Detail, leader)
 	if leader != s.cfg.Self {
-		e.Leader = s.adminAddress(ctx, leader)
+		e.Leader = s.findMemberRow(ctx, leader).GetAdminAddress()
 	}
 	return e
 }
 
-// adminAddress returns a member's admin address from this replica's state; empty if the log
-// has none.
-func (s *server) adminAddress(ctx context.Context, id string) string {
-	if id == "" {
-		return ""
-	}
-	v, err := s.cfg.Replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return ""
-	}
-	defer func() { _ = v.Close() }()
-	members, err := state.MetaMembers(v)
-	if err != nil {
-		return ""
-	}
+// findMemberRow returns a member's row in this replica's state; nil if it has none.
+func (s *server) findMemberRow(ctx context.Context, id string) *record.MetaMember {
+	members, _ := s.memberRows(ctx)
 	for _, m := range members {
 		if m.GetId() == id {
-			return m.GetAdminAddress()
+			return m
 		}
 	}
-	return ""
+	return nil
 }

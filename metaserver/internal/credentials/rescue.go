@@ -3,6 +3,7 @@ package credentials
 import (
 	"bytes"
 	"crypto/x509"
+	"os"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/authority"
@@ -10,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// AuthorityCopy duplicates AuthorityFile, because one bad sector must not void all access keys. Only Rescue uses it.
+// AuthorityCopy duplicates AuthorityFile, because one bad sector must not void all access keys.
 const AuthorityCopy = "ashlar-authority-copy.pem"
 
 // CheckAuthority fails unless the file has a usable CA.
@@ -41,6 +42,24 @@ func (f Folder) copyAuthority() {
 	if _, err := parseVerified(text); err == nil && !bytes.Equal(text, copied) {
 		_ = f.write(AuthorityCopy, text)
 	}
+}
+
+// RepairAuthority replaces a damaged AuthorityFile with its copy, and returns the damage; nil if it has replaced nothing.
+// A missing file, or a symbolic link, is the choice of an operator.
+func (f Folder) RepairAuthority() (damage error) {
+	info, err := os.Lstat(f.path(AuthorityFile))
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	damage = f.CheckAuthority(AuthorityFile)
+	if protocol.KindOf(damage) != protocol.Corrupt || f.CheckAuthority(AuthorityCopy) != nil {
+		return nil
+	}
+	text, err := f.read(AuthorityCopy)
+	if err != nil || f.write(AuthorityFile, text) != nil {
+		return nil
+	}
+	return damage
 }
 
 // Rescue gives f the CA that row names, from other folders or from the secrets of a backup, which may be nil. If they
