@@ -12,10 +12,20 @@ import (
 	"github.com/ashlar/ashlar/internal/foreign"
 )
 
+// copyStep is how many bytes are copied between checks for cancellation.
+const copyStep = 16 << 20
+
+// copyTree makes a synced copy of the folder from. to must not exist.
+func copyTree(ctx context.Context, from, to string) error {
+	c := &copier{root: from, copies: map[string]copiedFile{}}
+	return c.copyFolder(ctx, from, to)
+}
+
 // copier copies folders durably. Raft snapshots contain hard links to the database's table files, under the same names.
 // It preserves these links; otherwise the copy would be several times as large.
 type copier struct {
-	root   string
+	root string
+	// copies has the last file of each name.
 	copies map[string]copiedFile
 }
 
@@ -29,28 +39,42 @@ func (c *copier) copyFolder(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(to, 0o700); err != nil {
+	err = os.Mkdir(to, 0o700)
+	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
-		info, err := os.Stat(source)
-		switch earlier, seen := c.copies[e.Name()]; {
-		case err != nil:
-		case info.IsDir():
-			err = c.copyFolder(ctx, source, target)
-		case e.Type()&fs.ModeSymlink != 0 && c.leadsOutside(source): // a secret that is to stay on another disk
-			err = copyLink(source, target)
-		case seen && os.SameFile(info, earlier.original) && os.Link(earlier.path, target) == nil:
-		case info.Mode().IsRegular():
-			c.copies[e.Name()] = copiedFile{info, target}
-			err = copyFile(ctx, source, target)
-		}
+		err = c.copyEntry(ctx, e, filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
 		if err != nil {
 			return err
 		}
 	}
 	return durablefile.SyncDir(to)
+}
+
+func (c *copier) copyEntry(ctx context.Context, e fs.DirEntry, source, target string) error {
+	info, err := os.Stat(source)
+	if err != nil {
+		return err
+	}
+	isLink := e.Type()&fs.ModeSymlink != 0
+	switch {
+	case info.IsDir():
+		return c.copyFolder(ctx, source, target)
+	case isLink && c.leadsOutside(source): // a secret that is to stay on another disk
+		return copyLink(source, target)
+	case !info.Mode().IsRegular():
+		return nil
+	}
+	earlier, isCopied := c.copies[e.Name()]
+	if isCopied && os.SameFile(info, earlier.original) {
+		err = os.Link(earlier.path, target)
+		if err == nil { // some file systems have no hard links
+			return nil
+		}
+	}
+	c.copies[e.Name()] = copiedFile{original: info, path: target}
+	return copyFile(ctx, source, target)
 }
 
 func (c *copier) leadsOutside(link string) bool {
@@ -80,13 +104,19 @@ func copyFile(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	for err == nil {
-		if err = ctx.Err(); err == nil {
-			_, err = io.CopyN(out, in, copyStep)
+	err = copyContent(ctx, in, out)
+	return errors.Join(err, out.Close())
+}
+
+func copyContent(ctx context.Context, in, out *os.File) error {
+	for ctx.Err() == nil {
+		_, err := io.CopyN(out, in, copyStep)
+		if errors.Is(err, io.EOF) {
+			return out.Sync()
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if errors.Is(err, io.EOF) {
-		err = out.Sync()
-	}
-	return errors.Join(err, out.Close())
+	return ctx.Err()
 }

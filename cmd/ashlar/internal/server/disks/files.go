@@ -12,14 +12,20 @@ import (
 
 // The names of the files and subfolders in a disk's top-level folder.
 const (
-	MarkerFile   = "ashlar-server.json"
-	LockFile     = "ashlar-server.lock"
-	CalledFile   = "ashlar-called.txt"
-	LoginFile    = "login.pem"
-	HTTPSFile    = "https.pem"
-	JoinKeyFile  = "join.key"
-	BlocksFolder = "blocks"
-	MetaFolder   = "meta"
+	// MarkerFile has the disk's id and a copy of the record (marker.go).
+	MarkerFile = "ashlar-server.json"
+	// LockFile is locked by the process that uses the disk (lock.go).
+	LockFile = "ashlar-server.lock"
+	// CalledFile names a server that has connected to this machine before it had a cluster.
+	CalledFile = "ashlar-called.txt"
+	// LoginFile has the machine's client certificate, its key, the CA and the metaservers' addresses (login.go).
+	LoginFile = "login.pem"
+	// HTTPSFile has the gateway's certificate and its key.
+	HTTPSFile = "https.pem"
+	// JoinKeyFile has the machine's private key until it has joined.
+	JoinKeyFile = "join.key"
+	// BlocksFolder and MetaFolder belong to the disk's blockserver and metaserver.
+	BlocksFolder, MetaFolder = "blocks", "meta"
 )
 
 // GrowthFile is the file with the samples of the console's capacity forecast. It is a dotfile, so a folder still
@@ -54,4 +60,17 @@ func IsVolatile(path string) bool {
 
 func refuse(format string, args ...any) error {
 	return protocol.Errorf(protocol.InvalidArgument, format, args...)
+}
+
+// ListMetaFolders returns the folder of a disk's metaserver, and the preserved folders of former ones, which may have
+// the newest metadata.
+func ListMetaFolders(disk string) (dirs []string, err error) {
+	entries, err := os.ReadDir(disk)
+	for _, e := range entries {
+		isFormer := e.IsDir() && strings.HasPrefix(e.Name(), MetaFolder+".")
+		if e.Name() == MetaFolder || isFormer {
+			dirs = append(dirs, filepath.Join(disk, e.Name()))
+		}
+	}
+	return dirs, err
 }

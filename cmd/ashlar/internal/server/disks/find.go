@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -19,12 +18,13 @@ import (
 func FindBlockFolders(named []string) (folders, absent []string) {
 	found := map[string]bool{}
 	take := func(path string, m *marker) {
-		if !found[m.Disk] && FindEntry(ListMetadataDisks(m.Disks, nil), m.Disk) == nil {
-			found[m.Disk], folders = true, append(folders, filepath.Join(path, BlocksFolder))
+		if !found[m.Disk] && !m.Entry(m.Disk).MetadataOnly {
+			found[m.Disk] = true
+			folders = append(folders, filepath.Join(path, BlocksFolder))
 		}
 	}
-	newest := map[string]*marker{}
-	var machines []string
+	// records has the newest record of each machine.
+	var records []Record
 	for _, path := range named {
 		m, err := readMarker(filepath.Join(path, MarkerFile))
 		if err != nil {
@@ -32,14 +32,17 @@ func FindBlockFolders(named []string) (folders, absent []string) {
 			continue
 		}
 		take(path, m)
-		id := m.Machine.String()
-		if machines = union.Of(machines, []string{id}); newest[id] == nil || m.Revision > newest[id].Revision {
-			newest[id] = m
+		at := slices.IndexFunc(records, func(r Record) bool { return r.Machine == m.Machine })
+		if at < 0 {
+			records = append(records, m.Record)
+		} else if m.Revision > records[at].Revision {
+			records[at] = m.Record
 		}
 	}
-	for _, id := range machines {
-		for _, e := range newest[id].Disks {
-			if m, err := readMarker(filepath.Join(e.Path, MarkerFile)); err == nil && m.Disk == e.ID {
+	for _, r := range records {
+		for _, e := range r.Disks {
+			m, err := readMarker(filepath.Join(e.Path, MarkerFile))
+			if err == nil && m.Disk == e.ID {
 				take(e.Path, m)
 			} else if !found[e.ID] && !e.MetadataOnly {
 				absent = append(absent, Describe([]Entry{e}))
@@ -52,7 +55,8 @@ func FindBlockFolders(named []string) (folders, absent []string) {
 // HasStore reports whether dir has the marker of a machine's disk, a blockserver or a metaserver. A folder that cannot
 // be read may have one.
 func HasStore(dir string) bool {
-	if _, err := os.Stat(dir); err != nil {
+	_, err := os.Stat(dir)
+	if err != nil {
 		return errors.Is(err, syscall.EIO)
 	}
 	return slices.ContainsFunc(keyedKinds, func(kind keyedKind) bool {
@@ -102,17 +106,21 @@ func WasEmptied(memoryDir, dir string) bool {
 		return false
 	}
 	machines := slices.DeleteFunc(Recall(memoryDir), func(m Remembered) bool { return m.FormerDisk(path) == nil })
-	return len(machines) > 0 && !slices.ContainsFunc(machines, func(m Remembered) bool {
-		return slices.ContainsFunc(m.Disks, func(e Entry) bool { return HasStore(e.Path) })
-	})
+	for _, m := range machines {
+		if slices.ContainsFunc(m.Disks, func(e Entry) bool { return HasStore(e.Path) }) {
+			return false
+		}
+	}
+	return len(machines) > 0
 }
 
 // ClusterOf returns the cluster of the disk in dir, or zero if that is unknown.
-func ClusterOf(dir string) (cluster protocol.ID) {
-	if m, err := readMarker(filepath.Join(dir, MarkerFile)); err == nil {
-		return m.Cluster
+func ClusterOf(dir string) protocol.ID {
+	m, err := readMarker(filepath.Join(dir, MarkerFile))
+	if err != nil {
+		return protocol.ID{}
 	}
-	return cluster
+	return m.Cluster
 }
 
 // RenameDisk renames the folder of a disk, unless a server uses it.

@@ -12,6 +12,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
+// A call to a disk that hangs cannot be interrupted. So the machine's own I/O runs in the guards of that disk, and the
+// caller stops waiting after a time. The call itself goes on, and later calls queue behind it.
+
 const (
 	// Timeout is how long the machine waits for one disk if it can continue with the others.
 	Timeout = 3 * time.Second
@@ -33,21 +36,23 @@ func ReadEach[T any](disks []*Disk, read func(*Disk) (T, error)) []hung.Result[T
 
 // WriteEach calls write for each disk that is still mounted at its folder, in parallel. It fails if no call succeeds.
 // Once one has, it does not wait for disks that hang, so write may outlast it.
-func (s *Set) WriteEach(write func(*Disk) error) (failed error) {
-	disks := s.All()
+func (s *Set) WriteEach(write func(*Disk) error) (first error) {
+	all := s.All()
 	var guards []*hung.Guard
-	for _, d := range disks {
+	for _, d := range all {
 		guards = append(guards, &d.Writes)
 	}
-	for _, r := range hung.Each(guards, Timeout, func(i int) (struct{}, error) {
-		return struct{}{}, disks[i].Use(func() error { return write(disks[i]) })
-	}) {
+	results := hung.Each(guards, Timeout, func(i int) (struct{}, error) {
+		d := all[i]
+		return struct{}{}, d.Use(func() error { return write(d) })
+	})
+	for _, r := range results {
 		if r.Err == nil {
 			return nil
 		}
-		failed = cmp.Or(failed, r.Err)
+		first = cmp.Or(first, r.Err)
 	}
-	return failed
+	return first
 }
 
 // write calls fn after the machine's earlier writes to the disk, if that is still mounted at its folder.
@@ -64,10 +69,11 @@ func (d *Disk) Responds() bool { return d.Stalled() < Timeout }
 // FindFailure returns the error of check. A hung disk has not failed: its roles could not close their files, and they
 // continue by themselves when it responds.
 func (d *Disk) FindFailure(check func() error) error {
-	if err := d.Checks.Do(Timeout, check); !IsHung(err) {
-		return err
+	err := d.Checks.Do(Timeout, check)
+	if IsHung(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // IsHung reports whether err means that a disk has not responded in time.
@@ -80,7 +86,11 @@ func NewHungError(path string) error {
 
 // AwaitAtMost runs fn, and reports whether it has returned within limit.
 func AwaitAtMost(limit time.Duration, fn func()) bool {
-	return new(hung.Guard).Do(limit, func() error { fn(); return nil }) == nil
+	err := new(hung.Guard).Do(limit, func() error {
+		fn()
+		return nil
+	})
+	return err == nil
 }
 
 // Probe makes RefreshMarker write to the disk. The page cache may serve all reads of a disk that hangs, but periodic

@@ -2,14 +2,11 @@ package disks
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -21,7 +18,8 @@ import (
 // openKey unwraps the disk's encryption key, and checks that it is the key named in the marker file m. It writes
 // nothing.
 func (d *Disk) openKey(m *marker, keys atrest.Keys) (err error) {
-	if d.Encryption, err = atrest.OpenFolder(atrest.Dir(d.Path), keys); err != nil {
+	d.Encryption, err = atrest.OpenFolder(atrest.Dir(d.Path), keys)
+	if err != nil {
 		return err
 	}
 	return d.Encryption.CheckID(d.Path, m.KeyID)
@@ -47,10 +45,11 @@ func (s *Set) MetaFolderOf(d *Disk) metaserver.Folder {
 
 // KeyFor returns the key of the disk whose top-level folder contains path.
 func (s *Set) KeyFor(path string) *atrest.Key {
-	if at := slices.IndexFunc(s.All(), func(d *Disk) bool { return d.Path == filepath.Dir(path) }); at >= 0 {
-		return s.All()[at].Key()
+	d := s.findAt(filepath.Dir(path))
+	if d == nil {
+		return nil
 	}
-	return nil
+	return d.Key()
 }
 
 // checkRootKeyPlace refuses to encrypt new disks with a root key that is stored on one of them, or on an unencrypted
@@ -63,7 +62,10 @@ func (s *Set) checkRootKeyPlace(fresh []Folder) error {
 	for _, d := range s.All() {
 		if !d.IsEncrypted() && len(fresh) > 0 {
 			apart = append(apart, d.Path)
-		} else if err := s.cfg.Keys.Root.CheckApart(d.Path); err != nil {
+			continue
+		}
+		err := s.cfg.Keys.Root.CheckApart(d.Path)
+		if err != nil {
 			s.log.Warn("the root key does not protect a disk", "error", err)
 		}
 	}
@@ -73,81 +75,21 @@ func (s *Set) checkRootKeyPlace(fresh []Folder) error {
 // updateKeyFiles repairs damaged key files. Failures are only logged, because a full disk must not stop the machine.
 func (s *Set) updateKeyFiles() {
 	for _, d := range s.All() {
-		switch err := d.Writes.Do(Timeout, d.Encryption.Update); {
+		err := d.Writes.Do(Timeout, d.Encryption.Update)
+		switch {
 		case err != nil:
 			s.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.ID, "error", err)
-		case !d.IsEncrypted() && s.cfg.Keys.Root != nil && !s.cfg.DisksAreEncrypted:
+		case s.IsPlain(d) && s.cfg.Keys.Root != nil:
 			s.log.Warn("a disk was made without a root key and stays unencrypted; `ashlar cluster encrypt` replaces it by a new disk",
 				"disk", d.ID, "folder", d.Path)
 		}
 	}
 }
 
-// rotateRootKey rewraps all folder keys with the new root key before any role starts, because a role may fail or not
-// run at all. A write error aborts startup; otherwise the operator might discard the old key too early.
-func (s *Set) rotateRootKey(missing []Entry) error {
-	if s.cfg.Keys.OldRoot == nil {
-		return nil
-	}
-	var left []string
-	for _, e := range missing {
-		if !slices.Contains(s.cfg.Lost, e.ID) {
-			left = append(left, "the missing disk "+e.ID+" of "+protocol.Quote(e.Path))
-		}
-	}
-	for _, d := range s.All() {
-		more, err := s.rewrapKeys(d)
-		if err != nil {
-			return err
-		}
-		left = append(left, more...)
-	}
-	s.cfg.Keys.LogRotation(s.log, left)
-	return nil
-}
-
-// rewrapKeys wraps the folder keys of one disk for the new root key. left describes those that it could not read.
-func (s *Set) rewrapKeys(d *Disk) (left []string, err error) {
-	if !d.IsEncrypted() {
-		return nil, nil
-	}
-	folders := []*atrest.Folder{d.Encryption}
-	metas, err := ListMetaFolders(d.Path)
-	if err != nil {
-		left = append(left, err.Error())
-	}
-	for _, dir := range append(metas, filepath.Join(d.File(BlocksFolder), BlockKeysFolder)) {
-		folder, err := atrest.OpenFolder(atrest.Dir(dir), s.cfg.Keys)
-		if err != nil && !errors.Is(err, atrest.ErrLocked) { // the old key does not open a locked one either
-			left = append(left, protocol.AsError(err).Detail)
-		}
-		folders = append(folders, folder)
-	}
-	for _, folder := range folders {
-		if err := folder.Update(); err != nil {
-			return nil, protocol.Errorf(protocol.Disk,
-				"%s still needs the old root key, because its key files cannot be written; repair that disk or leave it out, and start with both keys again: %w", d.Path, err)
-		}
-	}
-	return left, nil
-}
-
-// ListMetaFolders returns the folder of a disk's metaserver, and the preserved folders of former ones, which may have
-// the newest metadata.
-func ListMetaFolders(disk string) (dirs []string, err error) {
-	names, err := os.ReadDir(disk)
-	for _, e := range names {
-		if e.Name() == MetaFolder || e.IsDir() && strings.HasPrefix(e.Name(), MetaFolder+".") {
-			dirs = append(dirs, filepath.Join(disk, e.Name()))
-		}
-	}
-	return dirs, err
-}
-
 // LacksRecoveryKey reports whether disks are encrypted, and no recovery key opens any of them.
 func (s *Set) LacksRecoveryKey() bool {
-	return slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.IsEncrypted() }) &&
-		!slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.Encryption.Recovery() != nil })
+	hasRecoveryKey := func(d *Disk) bool { return d.Encryption.Recovery() != nil }
+	return slices.ContainsFunc(s.All(), (*Disk).IsEncrypted) && !slices.ContainsFunc(s.All(), hasRecoveryKey)
 }
 
 // RenewRecoverySlots wraps each disk's key for the cluster's current recovery key. status must come from the leader.
@@ -158,7 +100,10 @@ func (s *Set) RenewRecoverySlots(status *pb.ClusterStatus) (err error) {
 		}
 		failed := d.Writes.Do(Timeout, func() (err error) {
 			// A disk that is not mounted is reported by its roles.
-			_ = d.Use(func() error { err = d.Encryption.SetRecovery(status.GetRecoveryPublicKey()); return nil })
+			_ = d.Use(func() error {
+				err = d.Encryption.SetRecovery(status.GetRecoveryPublicKey())
+				return nil
+			})
 			return err
 		})
 		if !IsHung(failed) {

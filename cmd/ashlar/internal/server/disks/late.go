@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/hung"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 // FindLate returns the unused folders that now have the marker of a missing disk.
@@ -15,15 +14,13 @@ func (s *Set) FindLate() []Folder {
 	if len(missing) == 0 {
 		return nil
 	}
-	folders := slices.DeleteFunc(slices.Clone(s.named), func(f Folder) bool {
-		return slices.ContainsFunc(s.All(), func(d *Disk) bool { return d.Path == f.Path })
-	})
+	folders := slices.DeleteFunc(slices.Clone(s.named), func(f Folder) bool { return s.findAt(f.Path) != nil })
 	s.survey.inspect(folders)
 	return slices.DeleteFunc(folders, func(f Folder) bool { return f.Marker == nil || FindEntry(missing, f.Marker.Disk) == nil })
 }
 
 // OpenLate locks a disk that FindLate has returned, after the checks that Open makes. The result is nil if the folder
-// has changed meanwhile. The caller must call Adopt, or close the disk.
+// has changed meanwhile. The caller passes it to Adopt, and in any case to CloseUnused.
 func (s *Set) OpenLate(f Folder) (_ *Disk, hasMeta bool, err error) {
 	folders := []Folder{f}
 	d := s.survey.lock(folders, s.cfg.Keys, false)[f.Path]
@@ -70,7 +67,8 @@ var ErrGivenUp = errors.New("start again with all disks mounted")
 // checkLateDisk refuses a disk with which the machine would have started differently.
 func checkLateDisk(r Record, f Folder) error {
 	late, e := f.Marker, FindEntry(r.Disks, f.Marker.Disk)
-	if late.Machine != r.Machine || e == nil || !late.Cluster.IsZero() && late.Cluster != r.Cluster {
+	isOfOtherCluster := !late.Cluster.IsZero() && late.Cluster != r.Cluster
+	if late.Machine != r.Machine || e == nil || isOfOtherCluster {
 		return refuse("%s is a disk of %s; mount the right one", f.Path, late.Describe())
 	}
 	for _, lost := range late.Lost {
@@ -80,22 +78,15 @@ func checkLateDisk(r Record, f Folder) error {
 		}
 	}
 	isUnknown := func(e Entry) bool { return FindEntry(r.Disks, e.ID) == nil && FindEntry(r.Lost, e.ID) == nil }
+	knowsOtherDisk := slices.ContainsFunc(late.Disks, isUnknown)
+	knowsLaterRestore := late.Restored > r.Restored
+	isMoving := late.Move != Move{}
+	isRetired := late.Entry(late.Disk).Replaced
 	switch {
 	case e.MetadataOnly != f.MetadataOnly:
 		return refuse("%s has the disk that was at %s, and only one of the two is a --metadata-dir; mount it there", f.Path, e.Path)
-	case slices.ContainsFunc(late.Disks, isUnknown), late.Restored > r.Restored, late.Move != Move{}, FindEntry(late.Disks, late.Disk).Replaced:
+	case knowsOtherDisk, knowsLaterRestore, isMoving, isRetired:
 		return refuse("%s records a change that the other disks do not know; restart this server", f.Path)
 	}
 	return nil
-}
-
-func (s *Set) rotateLateDisk(d *Disk) error {
-	if s.cfg.Keys.OldRoot == nil {
-		return nil
-	}
-	left, err := s.rewrapKeys(d)
-	if err == nil && len(left) > 0 {
-		return protocol.Errorf(protocol.Disk, "%s still needs the old root key: %s", d.Path, left[0])
-	}
-	return err
 }

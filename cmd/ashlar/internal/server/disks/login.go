@@ -7,12 +7,14 @@ import (
 	"os"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
+
+// The login is the machine's client certificate, with its key, the CA and the addresses of the metaservers. Each disk
+// has a copy, so that the machine can reach its cluster with any one of them.
 
 // FindLogin returns the path and content of the newest copy of the machine's client certificate file. The path is "" if
 // no disk has one.
@@ -24,16 +26,18 @@ func (s *Set) FindLogin() (newest string, saved join.Saved) {
 	return disks[0].File(LoginFile), saved
 }
 
-// findLoginDisks returns the disks that have the newest client certificate, and the content of the first one's file.
+// findLoginDisks returns the disks that have the newest login, and the content of the first one's file.
 func (s *Set) findLoginDisks() (newest []*Disk, saved join.Saved) {
-	disks := s.All()
-	for i, r := range ReadEach(disks, func(d *Disk) (join.Saved, error) { return join.Load(d.File(LoginFile)) }) {
+	all := s.All()
+	logins := ReadEach(all, func(d *Disk) (join.Saved, error) { return join.Load(d.File(LoginFile)) })
+	for i, login := range logins {
 		switch {
-		case r.Err != nil:
-		case r.Value.Until.After(saved.Until):
-			newest, saved = []*Disk{disks[i]}, r.Value
-		case r.Value.ID == saved.ID:
-			newest = append(newest, disks[i])
+		case login.Err != nil:
+			continue
+		case login.Value.Until.After(saved.Until):
+			newest, saved = []*Disk{all[i]}, login.Value
+		case login.Value.ID == saved.ID:
+			newest = append(newest, all[i])
 		}
 	}
 	return newest, saved
@@ -43,13 +47,14 @@ func (s *Set) findLoginDisks() (newest []*Disk, saved join.Saved) {
 // of the disks.
 func (s *Set) LoginFiles(path string) trust.Files { return join.SealedNames(path, s.KeyFor(path)) }
 
-// readLogin returns the PEM text of a login file (client certificate, key and CA), with the private key decrypted.
-func readLogin(path string, key *atrest.Key) ([]byte, error) {
+// readLogin returns the PEM text of the disk's login, with the private key decrypted.
+func (d *Disk) readLogin() ([]byte, error) {
+	path := d.File(LoginFile)
 	stored, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	return key.OpenPEM(path, stored)
+	return d.Key().OpenPEM(path, stored)
 }
 
 // SaveLogin writes a new login to all disks. It fails if no write succeeds.
@@ -59,30 +64,19 @@ func (s *Set) SaveLogin(f *join.File) error {
 	return s.WriteEach(func(d *Disk) error { return f.SaveSealed(d.File(LoginFile), d.Key()) })
 }
 
-// SpreadLogin copies the newest client certificate file, with the current metaserver addresses, to all disks and to
-// Config.ShareLogin.
+// SpreadLogin copies the newest login, with these addresses of the metaservers, to all disks and to Config.ShareLogin.
 func (s *Set) SpreadLogin(servers join.Servers) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	disks, _ := s.findLoginDisks()
-	if len(disks) == 0 {
+	sources, _ := s.findLoginDisks()
+	if len(sources) == 0 {
 		return protocol.Errorf(protocol.Disk, "no disk has the login of this machine")
 	}
-	// A disk that cannot be written must not keep the login from the others.
-	if at := slices.IndexFunc(disks, func(d *Disk) bool { return d.SaveServers(servers) == nil }); at >= 0 {
-		disks = disks[at : at+1]
-	}
-	var text []byte
-	var err error
-	for _, d := range disks {
-		text, err = hung.Call(&d.Reads, Timeout, func() ([]byte, error) { return readLogin(d.File(LoginFile), d.Key()) })
-		if err == nil {
-			break
-		}
-	}
+	text, err := refreshLogin(sources, servers)
 	if IsHung(err) {
-		return nil // the next round of keepUp tries again
-	} else if err != nil {
+		return nil // the next call tries again
+	}
+	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	if s.cfg.ShareLogin != nil && !bytes.Equal(text, s.shared) {
@@ -90,19 +84,41 @@ func (s *Set) SpreadLogin(servers join.Servers) error {
 		s.cfg.ShareLogin(text)
 	}
 	return s.WriteEach(func(d *Disk) error {
-		if old, _ := readLogin(d.File(LoginFile), d.Key()); bytes.Equal(old, text) {
+		old, _ := d.readLogin()
+		if bytes.Equal(old, text) {
 			return nil
 		}
 		return join.WriteSecret(d.File(LoginFile), d.Key().SealPEM(text))
 	})
 }
 
+// refreshLogin saves the addresses on the first of sources that takes them, and returns the text of its login. If none
+// does, it returns the text with the old addresses: a read-only disk must not keep the login from the others.
+func refreshLogin(sources []*Disk, servers join.Servers) (text []byte, err error) {
+	for _, d := range sources {
+		err = d.SaveServers(servers)
+		if err == nil {
+			return hung.Call(&d.Reads, Timeout, d.readLogin)
+		}
+	}
+	for _, d := range sources {
+		text, err = hung.Call(&d.Reads, Timeout, d.readLogin)
+		if err == nil {
+			break
+		}
+	}
+	return text, err
+}
+
 // SaveServers updates the addresses in the disk's client certificate file.
 func (d *Disk) SaveServers(servers join.Servers) error {
 	return d.write(Timeout, func() error {
 		saved, err := join.Load(d.File(LoginFile))
-		if err != nil || slices.Equal(saved.Servers.Client, servers.Client) && slices.Equal(saved.Servers.Admin, servers.Admin) {
+		if err != nil {
 			return err
+		}
+		if slices.Equal(saved.Servers.Client, servers.Client) && slices.Equal(saved.Servers.Admin, servers.Admin) {
+			return nil
 		}
 		return join.SetServers(d.File(LoginFile), servers)
 	})
@@ -111,9 +127,12 @@ func (d *Disk) SaveServers(servers join.Servers) error {
 // LoadJoinKey loads or creates the private key for joining. The key is saved for reuse after a crash, because each
 // distinct key consumes one use of the join token.
 func (s *Set) LoadJoinKey() (*ecdsa.PrivateKey, error) {
-	path := s.All()[0].File(JoinKeyFile)
-	if saved, err := s.All()[0].Key().ReadFile(path); err == nil {
-		if key, err := x509.ParseECPrivateKey(saved); err == nil {
+	d := s.All()[0]
+	path := d.File(JoinKeyFile)
+	saved, err := d.Key().ReadFile(path)
+	if err == nil {
+		key, err := x509.ParseECPrivateKey(saved)
+		if err == nil {
 			return key, nil
 		}
 	}
@@ -121,9 +140,9 @@ func (s *Set) LoadJoinKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	saved, err := x509.MarshalECPrivateKey(key)
+	saved, err = x509.MarshalECPrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
-	return key, join.WriteSecret(path, s.All()[0].Key().SealFile(JoinKeyFile, saved))
+	return key, join.WriteSecret(path, d.Key().SealFile(JoinKeyFile, saved))
 }

@@ -54,25 +54,39 @@ func readMarker(path string) (*marker, error) {
 }
 
 func parseMarker(text []byte) (*marker, error) {
-	if fields, _, has := bytes.Cut(text, []byte(checksumField)); has && !bytes.Equal(appendChecksum(fields), text) {
+	fields, _, hasChecksum := bytes.Cut(text, []byte(checksumField))
+	if hasChecksum && !bytes.Equal(appendChecksum(fields), text) {
 		return nil, protocol.Errorf(protocol.Corrupt, "is damaged: its checksum is wrong")
 	}
 	m := &marker{}
 	err := json.Unmarshal(text, m)
-	isBad := func(e Entry) bool {
-		return e.ID == "" || e.Slot < 0 || e.Slot >= Max || e.Meta.Number < 0 || e.Meta.Number > ports.MaxMetaservers
-	}
-	isBadMove := m.Move != Move{} && (m.Move.From == m.Move.To || FindEntry(m.Disks, m.Move.From) == nil || FindEntry(m.Disks, m.Move.To) == nil)
 	switch {
 	case m.Format > markerFormat:
 		return nil, protocol.Errorf(protocol.Unsupported, "has format %d, and this build knows %d; start the release that used the disk last, or a newer one",
 			m.Format, markerFormat)
 	case err != nil:
 		return nil, protocol.Errorf(protocol.Corrupt, "is damaged: %w", err)
-	case m.Format < 1 || m.Machine.IsZero() || m.Name == "" || slices.ContainsFunc(m.Disks, isBad) || isBadMove:
+	case !m.isValid():
 		return nil, protocol.Errorf(protocol.Corrupt, "is damaged: it does not describe a machine")
 	}
 	return m, nil
+}
+
+func (m *marker) isValid() bool {
+	if m.Format < 1 || m.Machine.IsZero() || m.Name == "" {
+		return false
+	}
+	for _, e := range m.Disks {
+		hasSlot := e.Slot >= 0 && e.Slot < Max
+		hasMetaNumber := e.Meta.Number >= 0 && e.Meta.Number <= ports.MaxMetaservers
+		if e.ID == "" || !hasSlot || !hasMetaNumber {
+			return false
+		}
+	}
+	if m.Move == (Move{}) {
+		return true
+	}
+	return m.Move.From != m.Move.To && FindEntry(m.Disks, m.Move.From) != nil && FindEntry(m.Disks, m.Move.To) != nil
 }
 
 // NewMarker returns the marker of a disk. keyID is "" unless the disk is encrypted.
@@ -102,6 +116,7 @@ func appendChecksum(fields []byte) []byte {
 	return fmt.Appendf(slices.Clip(fields), "%s\"%08x\"\n}\n", checksumField, crc32.ChecksumIEEE(fields))
 }
 
+// Encode returns the text of the marker file.
 func (m marker) Encode() ([]byte, error) {
 	text, err := json.MarshalIndent(m, "", "  ")
 	return appendChecksum(bytes.TrimSuffix(text, []byte("\n}"))), err

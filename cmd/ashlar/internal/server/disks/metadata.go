@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/device"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -20,13 +21,15 @@ func (s *Set) UsesMetadataDisks() bool { return s.usesMetadataDisks }
 
 // findMetadataDirs returns the metadata disks that are at their last recorded paths, for Config.LeaveMetadataDirs.
 func (s *Set) findMetadataDirs(data []Folder) (found []Folder) {
-	if r, _ := FindRecord(data, nil); r != nil { // makePlan reports the error
-		for _, e := range ListMetadataDisks(r.Disks, s.cfg.Lost) {
-			one := []Folder{{Path: e.Path, MetadataOnly: true}}
-			s.survey.inspect(one)
-			if f := one[0]; f.Marker != nil && f.Marker.Disk == e.ID {
-				found = append(found, f)
-			}
+	r, _ := FindRecord(data, nil)
+	if r == nil {
+		return nil // makePlan says why
+	}
+	for _, e := range ListMetadataDisks(r.Disks, s.cfg.Lost) {
+		one := []Folder{{Path: e.Path, MetadataOnly: true}}
+		s.survey.inspect(one)
+		if f := one[0]; f.Marker != nil && f.Marker.Disk == e.ID {
+			found = append(found, f)
 		}
 	}
 	return found
@@ -36,10 +39,11 @@ func (s *Set) findMetadataDirs(data []Folder) (found []Folder) {
 // that is not persistent.
 func (s *Set) checkMetadataDirs(p Plan) error {
 	for _, f := range p.Known {
-		switch was := FindEntry(p.record.Disks, f.Marker.Disk).MetadataOnly; {
-		case was && !f.MetadataOnly:
+		wasMetadataOnly := p.record.Entry(f.Marker.Disk).MetadataOnly
+		switch {
+		case wasMetadataOnly && !f.MetadataOnly:
 			return refuse("%s has this machine's metadata, and cannot store blocks; name it with --metadata-dir", f.Path)
-		case !was && f.MetadataOnly:
+		case !wasMetadataOnly && f.MetadataOnly:
 			return refuse("--metadata-dir %s is a data folder of this machine; name an empty folder on another disk", f.Path)
 		}
 	}
@@ -47,8 +51,25 @@ func (s *Set) checkMetadataDirs(p Plan) error {
 	if len(data) == 0 {
 		return refuse("no data disk of this machine is left: %s. Mount its disks, and erase none", strings.Join(p.skipped, "; "))
 	}
-	switch absent := ListMetadataDisks(p.missing(), s.cfg.Lost); {
+	err := s.checkAbsentMetadataDisks(ListMetadataDisks(p.missing(), s.cfg.Lost))
+	if err != nil {
+		return err
+	}
+	isVolatile := func(f Folder) bool { return IsVolatile(f.Path) }
+	for _, f := range p.fresh {
+		if f.MetadataOnly && !s.cfg.Format && isVolatile(f) && !slices.ContainsFunc(data, isVolatile) {
+			return refuse("--metadata-dir %s is on a file system of the type %s, which is lost with the container or at a reboot. Mount a disk or a volume there, or start once with --format to use it anyway",
+				f.Path, device.FileSystemType(f.Path))
+		}
+	}
+	return nil
+}
+
+// checkAbsentMetadataDisks refuses a command line that cannot work without these disks, or has forgotten them.
+func (s *Set) checkAbsentMetadataDisks(absent []Entry) error {
+	switch {
 	case len(absent) == 0:
+		return nil
 	case s.cfg.LeaveMetadataDirs:
 		return refuse("--metadata-dir none must read the metadata from %s; mount it there. If it is lost, start with the former --metadata-dir, and run `ashlar doctor`",
 			Describe(absent))
@@ -63,19 +84,16 @@ func (s *Set) checkMetadataDirs(p Plan) error {
 		return refuse("%s is missing, and may have newer metadata than the backup. Mount it; or add --lost %s, if it is lost permanently",
 			Describe(absent), strings.Join(ListIDs(absent), ","))
 	}
-	for _, f := range p.fresh {
-		if f.MetadataOnly && !s.cfg.Format && IsVolatile(f.Path) && !slices.ContainsFunc(data, func(f Folder) bool { return IsVolatile(f.Path) }) {
-			return refuse("--metadata-dir %s is on a file system of the type %s, which is lost with the container or at a reboot. Mount a disk or a volume there, or start once with --format to use it anyway",
-				f.Path, device.FileSystemType(f.Path))
-		}
-	}
 	return nil
 }
 
 // hasMetadataDisks reports whether metaservers belong on dedicated metadata disks. A missing metadata disk still counts
 // until it is declared lost.
 func (s *Set) hasMetadataDisks() bool {
-	return !s.cfg.LeaveMetadataDirs && slices.ContainsFunc(ListMetadataDisks(s.record.Disks, s.cfg.Lost), func(e Entry) bool {
+	if s.cfg.LeaveMetadataDirs {
+		return false
+	}
+	return slices.ContainsFunc(ListMetadataDisks(s.Record().Disks, s.cfg.Lost), func(e Entry) bool {
 		d := s.Find(e.ID)
 		return d == nil || !s.IsOutdated(d)
 	})
@@ -86,25 +104,34 @@ func (s *Set) TakesMetaserver(d *Disk) bool {
 	return d.MetadataOnly == s.usesMetadataDisks && !s.IsOutdated(d)
 }
 
-// ChooseForFirstMetaserver is where a cluster is founded or restored.
+// ChooseForFirstMetaserver returns the disk on which a cluster is founded or restored.
 func (s *Set) ChooseForFirstMetaserver() *Disk {
-	return s.All()[max(0, slices.IndexFunc(s.All(), s.TakesMetaserver))]
+	all := s.All()
+	for _, d := range all {
+		if s.TakesMetaserver(d) {
+			return d
+		}
+	}
+	return all[0]
 }
 
-// IsMisplaced reports whether d is the wrong kind of disk (data or metadata) for a metaserver. Unencrypted metadata
-// disks are left to releasePlainDisks.
+// IsMisplaced reports whether d is the wrong kind of disk (data or metadata) for a metaserver.
 func (s *Set) IsMisplaced(d *Disk) bool {
-	return d.MetadataOnly != s.usesMetadataDisks && !(d.MetadataOnly && s.IsOutdated(d))
+	if d.MetadataOnly && s.IsOutdated(d) {
+		return false // `ashlar cluster encrypt` retires it
+	}
+	return d.MetadataOnly != s.usesMetadataDisks
 }
 
 // FindMetaFolder returns the first disk on which a metaserver has begun; nil if there is none.
 func (s *Set) FindMetaFolder() *Disk {
-	for _, r := range ReadEach(s.All(), func(d *Disk) (*Disk, error) {
+	results := ReadEach(s.All(), func(d *Disk) (*Disk, error) {
 		if !d.HasMetaFolder() {
 			return nil, fs.ErrNotExist
 		}
 		return d, nil
-	}) {
+	})
+	for _, r := range results {
 		if r.Err == nil {
 			return r.Value
 		}
@@ -115,7 +142,10 @@ func (s *Set) FindMetaFolder() *Disk {
 // HoldsMetaserver is like HasMetaFolder, but goes by the machine record if the disk does not respond.
 func (s *Set) HoldsMetaserver(d *Disk) bool {
 	has, err := hung.Call(&d.Reads, Timeout, func() (bool, error) { return d.HasMetaFolder(), nil })
-	return has || err != nil && s.Entry(d).Meta != MetaEntry{}
+	if err != nil {
+		return s.Entry(d).Meta != MetaEntry{}
+	}
+	return has
 }
 
 // ListVoters returns the ids of the members that vote.
@@ -126,4 +156,19 @@ func ListVoters(members []replica.Member) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// AssignMetaNumber gives the metaserver of d its ports, unless it has them already.
+func (s *Set) AssignMetaNumber(d *Disk) error {
+	err := s.Update(func(r *Record) {
+		e := r.Entry(d.ID)
+		if e.Meta.Number == 0 {
+			e.Meta.Number = r.FreeMetaNumber()
+		}
+	})
+	if err == nil && s.Entry(d).Meta.Number == 0 {
+		return refuse("%s would be metaserver %d of this machine, and there are ports for %d",
+			d.File(MetaFolder), ports.MaxMetaNumber+1, ports.MaxMetaNumber)
+	}
+	return err
 }

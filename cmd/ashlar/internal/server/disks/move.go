@@ -1,7 +1,6 @@
 package disks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -24,11 +23,8 @@ import (
 // After a crash, finishMove rolls the move forward or back. Until then no metaserver runs from the original folder or
 // its copy, so no Raft vote is cast twice.
 
-const (
-	movingFolder = MetaFolder + ".moving"
-	// copyStep is how many bytes are copied between checks for cancellation.
-	copyStep = 16 << 20
-)
+// movingFolder is the name of the copy until it is complete.
+const movingFolder = MetaFolder + ".moving"
 
 // Move holds the ids of the source and destination disks of a metaserver folder that is being moved.
 type Move struct {
@@ -36,20 +32,27 @@ type Move struct {
 	To   string `json:"to"`
 }
 
-// MoveMetaserver moves the folder of a stopped metaserver to another disk. After an error, it is on exactly one of them.
+// MoveMetaserver moves the folder of a stopped metaserver to another disk. After an error, only one of the two folders
+// is ever used again.
 func (s *Set) MoveMetaserver(ctx context.Context, from, to *Disk) error {
-	if isPoint, err := mount.IsPoint(from.File(MetaFolder)); isPoint || err != nil {
-		return cmp.Or(err, errors.New("its folder is a mount point"))
+	isPoint, err := mount.IsPoint(from.File(MetaFolder))
+	if err != nil {
+		return err
+	}
+	if isPoint {
+		return errors.New("its folder is a mount point")
 	}
 	s.log.Warn("the metadata is copied to another disk; this machine serves when that is done", "from", from.Path, "to", to.Path)
 	// An interrupted first start of a metaserver leaves a folder that has only keys.
-	if err := errors.Join(os.RemoveAll(to.File(MetaFolder)), os.RemoveAll(to.File(movingFolder))); err != nil {
+	err = errors.Join(os.RemoveAll(to.File(MetaFolder)), os.RemoveAll(to.File(movingFolder)))
+	if err != nil {
 		return err
 	}
-	if err := s.updateOn(func(r *Record) { r.Move = Move{from.ID, to.ID} }, from, to); err != nil {
+	err = s.updateOn(func(r *Record) { r.Move = Move{From: from.ID, To: to.ID} }, from, to)
+	if err != nil {
 		return err
 	}
-	err := (&copier{root: from.File(MetaFolder), copies: map[string]copiedFile{}}).copyFolder(ctx, from.File(MetaFolder), to.File(movingFolder))
+	err = copyTree(ctx, from.File(MetaFolder), to.File(movingFolder))
 	if err == nil {
 		err = os.Rename(to.File(movingFolder), to.File(MetaFolder))
 	}
@@ -70,12 +73,8 @@ func (s *Set) finishMove() error {
 	}
 	from, to := s.Find(r.Move.From), s.Find(r.Move.To)
 	hasMoved, err := keepOneFolder(from, to)
-	// Sync both disks and check that they are mounted. Otherwise a metaserver folder that looks deleted could reappear
-	// after a crash or a remount.
-	for _, d := range []*Disk{from, to} {
-		if d != nil && err == nil {
-			err = errors.Join(durablefile.SyncDir(d.Path), d.Check())
-		}
+	if err == nil {
+		err = syncMounted(from, to)
 	}
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "a move of the metadata cannot be finished: %w", err)
@@ -96,26 +95,46 @@ func (s *Set) finishMove() error {
 	}, from, to)
 }
 
+// syncMounted syncs the folders of the disks that are not nil, and checks that they are still mounted. Otherwise a
+// metaserver's folder that looks deleted could reappear after a crash or a remount.
+func syncMounted(disks ...*Disk) error {
+	for _, d := range disks {
+		if d == nil {
+			continue
+		}
+		err := errors.Join(durablefile.SyncDir(d.Path), d.Check())
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // keepOneFolder deletes the original metaserver folder if its copy is complete, and otherwise the partial copy. from or
 // to is nil if that disk is lost.
 func keepOneFolder(from, to *Disk) (hasMoved bool, err error) {
 	if to == nil {
 		return from != nil && !from.HasMetaFolder(), nil
 	}
-	switch _, err := os.Stat(to.File(MetaFolder)); {
-	case !to.HasMetaFolder(): // another program may have made an empty one
+	_, err = os.Stat(to.File(MetaFolder))
+	if !to.HasMetaFolder() { // another program may have made an empty one
 		return false, os.RemoveAll(to.File(movingFolder))
-	case err != nil:
+	}
+	if err != nil {
 		return false, err
 	}
 	// A file system that pools disks renames a folder one disk at a time, so each name may have a part of the copy.
-	if _, err := os.Stat(to.File(movingFolder)); err == nil && from != nil && from.HasMetaFolder() {
-		if err := errors.Join(os.RemoveAll(to.File(MetaFolder)), durablefile.SyncDir(to.Path)); err != nil {
+	_, err = os.Stat(to.File(movingFolder))
+	isHalfRenamed := err == nil
+	if isHalfRenamed && from != nil && from.HasMetaFolder() {
+		err = errors.Join(os.RemoveAll(to.File(MetaFolder)), durablefile.SyncDir(to.Path))
+		if err != nil {
 			return false, err
 		}
 		return false, os.RemoveAll(to.File(movingFolder))
 	}
-	if err := errors.Join(to.Check(), durablefile.SyncDir(to.Path)); err != nil || from == nil {
+	err = errors.Join(to.Check(), durablefile.SyncDir(to.Path))
+	if err != nil || from == nil {
 		return true, err
 	}
 	return true, metaserver.Discard(from.File(MetaFolder))

@@ -10,21 +10,21 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// InspectNamed looks at the folders of the command line.
-func (s *Set) InspectNamed() (folders []Folder, err error) {
-	add := func(name string, capacity uint64, metadataOnly bool) {
-		path, failed := filepath.Abs(name)
-		folders = append(folders, Folder{Path: path, Capacity: capacity, MetadataOnly: metadataOnly})
-		err = errors.Join(err, failed)
-	}
+// InspectNamed looks at the folders of the command line, and changes nothing.
+func (s *Set) InspectNamed() ([]Folder, error) {
+	var folders []Folder
 	for _, dir := range s.cfg.Disks {
-		add(dir.Path, dir.Capacity, false)
+		folders = append(folders, Folder{Path: dir.Path, Capacity: dir.Capacity})
 	}
 	for _, dir := range s.cfg.MetadataDirs {
-		add(dir, 0, true)
+		folders = append(folders, Folder{Path: dir, MetadataOnly: true})
 	}
-	if err != nil {
-		return nil, protocol.Errorf(protocol.Disk, "%w", err)
+	for i, f := range folders {
+		path, err := filepath.Abs(f.Path)
+		if err != nil {
+			return nil, protocol.Errorf(protocol.Disk, "%w", err)
+		}
+		folders[i].Path = path
 	}
 	s.survey.inspect(folders)
 	return folders, nil
@@ -187,8 +187,10 @@ func (s *Set) checkLateFolders(p Plan) error {
 	if !p.record.Cluster.IsZero() && !s.cfg.IsRestore && len(p.fresh) == 0 {
 		return nil
 	}
+	isLost := func(id string) bool { return FindEntry(p.record.Lost, id) != nil || slices.Contains(s.cfg.Lost, id) }
 	for _, path := range s.survey.late {
-		if e := p.record.FormerDisk(path); e == nil || FindEntry(p.record.Lost, e.ID) == nil && !slices.Contains(s.cfg.Lost, e.ID) {
+		former := p.record.FormerDisk(path)
+		if former == nil || !isLost(former.ID) {
 			return refuse("a new disk, a new cluster and a restore need all folders, and %s does not respond; repair its disk, or leave it out", path)
 		}
 	}

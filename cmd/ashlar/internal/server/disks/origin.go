@@ -19,7 +19,8 @@ func (d *Disk) IsCopy() bool {
 	return err == nil && string(noted) != identifyFile(d.File(LockFile))
 }
 
-// NoteOrigins is called when the blockservers have registered. After a failure, the next start checks the disk again.
+// NoteOrigins records that the disks are no copies. Call it when their blockservers have registered. After a failure,
+// the next start checks the disk again.
 func (s *Set) NoteOrigins() {
 	_ = s.WriteEach(func(d *Disk) error {
 		if Exists(d.File(originFile)) && !d.IsCopy() {

@@ -9,7 +9,8 @@ import (
 // identifyFile returns what no copy of a file keeps: its time of birth, or else its inode number.
 func identifyFile(path string) string {
 	var s unix.Statx_t
-	switch err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &s); {
+	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &s)
+	switch {
 	case err != nil:
 		return ""
 	case s.Mask&unix.STATX_BTIME != 0 && s.Btime.Sec != 0:

@@ -18,14 +18,18 @@ func (o Owner) String() string { return fmt.Sprintf("%d:%d", o.UID, o.GID) }
 func ReplaceAsOwner(disk, path string, content []byte) error {
 	fresh := path + ".repaired"
 	err := errors.Join(os.RemoveAll(fresh), os.RemoveAll(fresh+durablefile.TempSuffix))
-	if err == nil && content == nil {
+	if err != nil {
+		return err
+	}
+	if content == nil {
 		err = os.Mkdir(fresh, 0o700)
-	} else if err == nil {
+	} else {
 		err = durablefile.Replace(fresh, content)
 	}
-	if err == nil {
-		err = GiveToOwner(disk, fresh)
+	if err != nil {
+		return err
 	}
+	err = GiveToOwner(disk, fresh)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,9 @@
 package disks
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // Release records that disks are lost, and returns those of them that were in use. Their ports stay reserved until the
 // caller has stopped their roles, and has called ForgetHanging.
@@ -14,7 +17,8 @@ func (s *Set) Release(ids []string) ([]*Disk, error) {
 		}
 		for _, id := range ids {
 			// Its copies must be rebuilt, unless a successor or a drain has done that.
-			if e := FindEntry(r.Disks, id); e != nil && !e.HasSuccessor && !e.Replaced {
+			e := FindEntry(r.Disks, id)
+			if e != nil && !e.HasSuccessor && !e.Replaced {
 				r.IsFilling = true
 			}
 			r.GiveUp(id)
@@ -54,3 +58,18 @@ func (s *Set) Retire(d *Disk) error {
 	d.isReplaced.Store(true)
 	return nil
 }
+
+// HealAdvice returns the advice for a disk that was declared lost and has reappeared.
+func HealAdvice(path string) string {
+	return "If objects are damaged, first run `ashlar heal --from-disk " + path + "`"
+}
+
+// DescribeReplaced tells the operator what to do with a retired disk.
+func DescribeReplaced(path string, metadataOnly bool) string {
+	if metadataOnly {
+		return path + " has no metadata any more, and is not used: empty it, or erase its disk after `ashlar cluster encrypt`. Then leave out --metadata-dir, or name the folder again as a new one"
+	}
+	return path + " is not encrypted, and has left the cluster: erase its disk. Then leave it out, or name it again as a new disk. " + HealAdvice(path)
+}
+
+var errReplaced = errors.New("the disk was replaced by another one")

@@ -2,17 +2,13 @@ package disks
 
 import (
 	"log/slog"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/mount"
 )
 
 // Config names the folders of a set, and says how they are used.
@@ -66,8 +62,8 @@ type Set struct {
 	saving sync.Mutex
 	// shared is the text last passed to Config.ShareLogin.
 	shared []byte
-	// forgetful logs that Config.Memory cannot be written.
-	forgetful sync.Once
+	// warnsOfMemory logs that Config.Memory cannot be written.
+	warnsOfMemory sync.Once
 
 	// mu is never held during I/O, or while another lock is taken.
 	mu     sync.Mutex
@@ -107,8 +103,20 @@ func (s *Set) useDisk(d *Disk) {
 
 // Find returns the disk with this id, or nil if this process does not use it.
 func (s *Set) Find(id string) *Disk {
-	if at := slices.IndexFunc(s.All(), func(d *Disk) bool { return d.ID == id }); at >= 0 {
-		return s.All()[at]
+	for _, d := range s.All() {
+		if d.ID == id {
+			return d
+		}
+	}
+	return nil
+}
+
+// findAt returns the disk in use in the folder at path, or nil.
+func (s *Set) findAt(path string) *Disk {
+	for _, d := range s.All() {
+		if d.Path == path {
+			return d
+		}
 	}
 	return nil
 }
@@ -143,87 +151,7 @@ func (s *Set) Record() Record {
 
 // Entry returns what the record says about d.
 func (s *Set) Entry(d *Disk) Entry {
-	r := s.Record()
-	return *r.Entry(d.ID)
-}
-
-// Update changes the machine record, and writes it to all working disks. It fails if no write succeeds.
-func (s *Set) Update(change func(*Record)) error { return s.save(false, change) }
-
-// Rewrite is like Update, but also writes a record that has not changed.
-func (s *Set) Rewrite(change func(*Record)) error { return s.save(true, change) }
-
-// Amend changes the record in memory only, while the machine starts. Rewrite writes it.
-func (s *Set) Amend(change func(*Record)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	change(&s.record)
-}
-
-// updateOn changes the machine record like update, but fails unless the change is written to each of the given non-nil
-// disks.
-func (s *Set) updateOn(change func(*Record), disks ...*Disk) error {
-	err := s.Update(change)
-	s.saving.Lock()
-	defer s.saving.Unlock()
-	for _, d := range disks {
-		if d != nil && err == nil {
-			err = d.write(noTimeout, func() error { return d.writeMarker(s.Record()) })
-		}
-	}
-	return err
-}
-
-func (s *Set) save(always bool, change func(*Record)) error {
-	s.saving.Lock()
-	defer s.saving.Unlock()
-	before := s.Record()
-	r := before.Clone()
-	change(&r)
-	changed := !reflect.DeepEqual(r, before)
-	if changed {
-		r.Revision++
-	} else if !always {
-		return nil
-	}
-	// Ignore write errors if the record is unchanged: a machine must start even if its disks are full. It must also
-	// start on a read-only disk that is mounted elsewhere now.
-	if err := s.WriteEach(func(d *Disk) error { return d.writeMarker(r) }); err != nil && changed && (!always || !durable.IsReadOnly(err)) {
-		return err
-	}
-	s.mu.Lock()
-	s.record = r
-	s.mu.Unlock()
-	if err := r.remember(s.cfg.Memory); err != nil {
-		s.forgetful.Do(func() {
-			s.log.Warn("the list of disks is kept only on the disks; if all are unmounted at a start, only "+
-				mount.Table+" and other machines prevent a new cluster", "error", err)
-		})
-	}
-	return nil
-}
-
-// RefreshMarker writes the record to a disk that has missed a change. After a failure, the next call tries again.
-func (s *Set) RefreshMarker(d *Disk) {
-	if !s.saving.TryLock() { // its holder may wait for the only disk
-		return
-	}
-	defer s.saving.Unlock()
-	r := s.Record()
-	if d.revision.Load() < r.Revision && !d.IsReplaced() {
-		_ = d.write(Timeout, func() error { return d.writeMarker(r) })
-	}
-}
-
-// AssignMetaNumber gives the metaserver of d its ports, unless it has them already.
-func (s *Set) AssignMetaNumber(d *Disk) error {
-	err := s.Update(func(r *Record) {
-		if e := r.Entry(d.ID); e.Meta.Number == 0 {
-			e.Meta.Number = r.FreeMetaNumber()
-		}
-	})
-	if err == nil && s.Entry(d).Meta.Number == 0 {
-		return refuse("%s would be metaserver %d of this machine, and there are ports for %d", d.File(MetaFolder), ports.MaxMetaNumber+1, ports.MaxMetaNumber)
-	}
-	return err
+	return *s.record.Entry(d.ID)
 }

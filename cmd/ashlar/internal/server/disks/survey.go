@@ -13,8 +13,16 @@ import (
 	"github.com/ashlar/ashlar/internal/union"
 )
 
-// SurveyTimeout is how long startup waits for a folder before it tries to continue without it.
-const SurveyTimeout = 10 * time.Second
+const (
+	// SurveyTimeout is how long a start waits for a folder before it tries to continue without it.
+	SurveyTimeout = 10 * time.Second
+	// BriefTimeout bounds how long a brief set, such as that of `ashlar doctor`, may keep its disks.
+	BriefTimeout = 8 * time.Second
+	// lateCheckEvery is the pause between two looks at the folders that a start waits for.
+	lateCheckEvery = time.Second
+	// lateLogEvery is the pause between two log lines about them.
+	lateLogEvery = 30 * time.Second
+)
 
 // Survey inspects and locks the folders of the command line, in parallel. A folder that does not respond gets an error,
 // like one that cannot be read. It never counts as empty. One goroutine at a time may use a survey.
@@ -39,13 +47,12 @@ func (s *Survey) visit(folders []Folder, look func(Folder) Folder) {
 		}
 		guard := s.guards[f.Path]
 		looking.Go(func() {
-			result := make(chan Folder, 1)
-			if guard.Do(s.limit, func() error { result <- look(f); return nil }) == nil {
-				folders[i] = <-result
-			} else {
-				folders[i] = Folder{Path: f.Path, Err: NewHungError(f.Path)}
+			seen, err := hung.Call(guard, s.limit, func() (Folder, error) { return look(f), nil })
+			if err != nil {
+				seen = Folder{Path: f.Path, Err: NewHungError(f.Path)}
 			}
-			folders[i].Capacity, folders[i].MetadataOnly = f.Capacity, f.MetadataOnly
+			seen.Capacity, seen.MetadataOnly = f.Capacity, f.MetadataOnly
+			folders[i] = seen
 		})
 	}
 	looking.Wait()
@@ -82,7 +89,8 @@ func (s *Survey) lock(folders []Folder, keys atrest.Keys, isBrief bool) map[stri
 // open locks the disk and unwraps its key. It returns the folder as it is then: until the lock, another process may
 // have changed it.
 func (d *Disk) open(keys atrest.Keys) Folder {
-	if err := d.acquire(); err != nil {
+	err := d.acquire()
+	if err != nil {
 		return Folder{Path: d.Path, Err: err}
 	}
 	// The page cache may serve all reads of a disk that hangs. An error is left to the disk's roles.
@@ -92,7 +100,8 @@ func (d *Disk) open(keys atrest.Keys) Folder {
 		return f
 	}
 	// A wrong key stops the machine, unless the disk is declared lost. Damaged key files disable only their own disk.
-	if err := d.openKey(f.Marker, keys); errors.Is(err, atrest.ErrLocked) {
+	err = d.openKey(f.Marker, keys)
+	if errors.Is(err, atrest.ErrLocked) {
 		d.whyLocked = err
 	} else if err != nil {
 		f.Marker, f.Err = nil, err
@@ -105,26 +114,19 @@ func (s *Survey) AwaitLate(log *slog.Logger, why error) {
 	began := time.Now()
 	tick := time.NewTicker(lateCheckEvery)
 	defer tick.Stop()
-	for said := (time.Time{}); !slices.ContainsFunc(s.late, func(path string) bool { return s.guards[path].Busy() == 0 }); <-tick.C {
-		if time.Since(said) > lateLogEvery {
-			said = time.Now()
+	responds := func(path string) bool { return s.guards[path].Busy() == 0 }
+	var logged time.Time
+	for !slices.ContainsFunc(s.late, responds) {
+		if time.Since(logged) > lateLogEvery {
+			logged = time.Now()
 			log.Error("the start waits for disks that do not respond", "folders", s.late, "reason", why)
 		}
+		<-tick.C
 	}
 	// Otherwise a disk that is always slow would never be in time.
 	s.limit += min(time.Since(began), s.limit)
 	s.late = nil
 }
-
-const (
-	// lateCheckEvery is the pause between two looks at the folders that a start waits for.
-	lateCheckEvery = time.Second
-	// lateLogEvery is the pause between two log lines about them.
-	lateLogEvery = 30 * time.Second
-)
-
-// BriefTimeout bounds how long a brief set, such as that of `ashlar doctor`, may keep its disks.
-const BriefTimeout = 8 * time.Second
 
 // HasLate reports whether a folder has not responded in time.
 func (s *Survey) HasLate() bool { return len(s.late) > 0 }

@@ -42,7 +42,8 @@ func Unlock(dirs []string, keys atrest.Keys) error {
 	}()
 	for _, dir := range union.Of(dirs) {
 		before := len(u.folders)
-		if err := u.openAll(dir); err != nil {
+		err := u.openAll(dir)
+		if err != nil {
 			return err
 		}
 		if len(u.folders) == before {
@@ -51,7 +52,8 @@ func Unlock(dirs []string, keys atrest.Keys) error {
 		}
 	}
 	for _, folder := range u.folders {
-		if err := folder.Update(); err != nil {
+		err := folder.Update()
+		if err != nil {
 			return protocol.Errorf(protocol.Disk, "not all folders have the new root key; run the command again: %w", err)
 		}
 	}
@@ -67,7 +69,8 @@ type unlocker struct {
 func (u *unlocker) openAll(dir string) error {
 	for _, path := range []string{dir, filepath.Join(dir, BlocksFolder), filepath.Join(dir, MetaFolder)} {
 		for _, kind := range keyedKinds {
-			if err := u.open(path, kind); err != nil {
+			err := u.open(path, kind)
+			if err != nil {
 				return err
 			}
 		}
@@ -81,21 +84,24 @@ func (u *unlocker) open(dir string, kind keyedKind) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	var named struct {
 		OfServer      string `json:"encrypted_with_key"`
 		OfBlockserver string `json:"key"`
 	}
-	if err := json.Unmarshal(text, &named); err != nil {
+	err = json.Unmarshal(text, &named)
+	if err != nil {
 		return protocol.Errorf(protocol.Corrupt, "%s is damaged: %w", path, err)
 	}
 	id := cmp.Or(named.OfServer, named.OfBlockserver)
 	if id == "" {
 		return nil
 	}
-	if err := u.lock(dir, kind.lock); err != nil {
+	err = u.lock(dir, kind.lock)
+	if err != nil {
 		return err
 	}
 	folder, err := atrest.OpenFolder(atrest.Dir(filepath.Dir(path)), u.keys)
@@ -109,7 +115,8 @@ func (u *unlocker) open(dir string, kind keyedKind) error {
 // lock takes the folder's lock file to exclude a running server, which would wrap the folder key with its own root key
 // again.
 func (u *unlocker) lock(dir, name string) error {
-	if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(filepath.Join(dir, name))
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	root, err := durable.OpenReal(dir)
@@ -120,7 +127,8 @@ func (u *unlocker) lock(dir, name string) error {
 	lock, err := root.Lock(name)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return refuse("%s is in use by a server, or is named twice; stop that server first", protocol.Quote(dir))
-	} else if err != nil {
+	}
+	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	u.locks = append(u.locks, lock)

@@ -11,31 +11,33 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// The ports of a machine, as offsets from its base port.
+// The offsets from the base port.
+const (
+	// Client, Raft and Admin are those of the first metaserver. Each further one has the next port.
+	Client, Raft, Admin = 0, 10, 30
+	// nearBlocks has room for the blockservers of nearDisks disks. Further disks use farBlocks, above all other ports.
+	nearBlocks, farBlocks = 20, 100
+	nearDisks             = Admin - nearBlocks
+	// Peer is that of peer discovery, which is open only with --peers.
+	Peer = 70
+	// S3 is that of the S3 gateway.
+	S3 = 80
+	// Console is that of the web console.
+	Console = 90
+)
+
 const (
 	// DefaultBase gives the first server of each role the same port as a standalone server.
 	DefaultBase = 7400
-	// S3 is the S3 gateway's offset from the base port.
-	S3 = 80
-	// Console is the web console's offset from the base port.
-	Console = 90
-	// Peer is the offset of the peer discovery port, which is open only if Config.Peers is set.
-	Peer = 70
-	// DefaultPeer is that port with DefaultBase.
+	// DefaultPeer is the port of peer discovery with DefaultBase.
 	DefaultPeer = DefaultBase + Peer
-
-	Client, Raft, blockPorts, Admin = 0, 10, 20, 30
-	// Only the blockserver ports of the first nearDisks disks fit below the admin ports. Further disks use the range at
-	// offset farBlockPorts, above all other ports.
-	nearDisks, farBlockPorts = 10, 100
+	// MaxBase leaves room for all ports.
+	MaxBase = 1<<16 - farBlocks - protocol.MaxDisks
 	// MaxMetaservers bounds the metaservers of a machine, apart from spares.
 	MaxMetaservers = 3
-	// MaxBase leaves room for all ports.
-	MaxBase = 1<<16 - farBlockPorts - protocol.MaxDisks
+	// MaxMetaNumber is how many metaservers a machine has ports for, with spares.
+	MaxMetaNumber = Raft - Client
 )
-
-// MaxMetaNumber is how many metaservers a machine has ports for.
-const MaxMetaNumber = Raft - Client
 
 // Loopback is the host of a machine that others cannot reach.
 const Loopback = "127.0.0.1"
@@ -43,9 +45,9 @@ const Loopback = "127.0.0.1"
 // Block returns the offset of the blockserver's port for the disk in a slot.
 func Block(slot int) int {
 	if slot < nearDisks {
-		return blockPorts + slot
+		return nearBlocks + slot
 	}
-	return farBlockPorts + slot
+	return farBlocks + slot
 }
 
 // SplitAddress returns the host and the port of an address; "" and 0 if it is malformed.
@@ -57,8 +59,9 @@ func SplitAddress(address string) (host string, port int) {
 
 // Shorten returns an admin address without its port, if that is one that a machine tries anyway.
 func Shorten(address string) string {
-	host, port, _ := net.SplitHostPort(address)
-	if n, _ := strconv.Atoi(port); n >= DefaultBase+Admin && n < DefaultBase+Admin+MaxMetaservers {
+	host, port := SplitAddress(address)
+	const first = DefaultBase + Admin
+	if port >= first && port < first+MaxMetaservers {
 		return host
 	}
 	return address

@@ -52,24 +52,26 @@ func Reserve(basePort, disks int, avoid ...string) (io.Closer, error) {
 	return reservation, nil
 }
 
-// knockTimeout is the timeout for probing whether one port of a machine is open.
-const knockTimeout = 5 * time.Second
+// dialTimeout is the timeout for probing whether one port of a machine is open.
+const dialTimeout = 5 * time.Second
 
 // FindOpenBlockservers returns the addresses of the possible blockserver ports that are open on a host. A replacement disk
 // may have any of these ports.
 func FindOpenBlockservers(ctx context.Context, host string, basePort int) []string {
 	open := make([]string, protocol.MaxDisks)
-	var knocking sync.WaitGroup
+	var dialing sync.WaitGroup
 	for slot := range open {
-		knocking.Go(func() {
+		dialing.Go(func() {
 			address := net.JoinHostPort(host, strconv.Itoa(basePort+Block(slot)))
-			if conn, err := (&net.Dialer{Timeout: knockTimeout}).DialContext(ctx, "tcp", address); err == nil {
+			dialer := net.Dialer{Timeout: dialTimeout}
+			conn, err := dialer.DialContext(ctx, "tcp", address)
+			if err == nil {
 				_ = conn.Close()
 				open[slot] = address
 			}
 		})
 	}
-	knocking.Wait()
+	dialing.Wait()
 	return union.Of(open)
 }
 

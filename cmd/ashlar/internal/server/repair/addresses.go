@@ -7,20 +7,24 @@ import (
 	"github.com/ashlar/ashlar/internal/union"
 )
 
-// otherAdminAddresses is for a machine with metaservers, whose base port may be unknown. Its login lists its own first.
+// otherAdminAddresses returns the admin addresses of other machines' metaservers, as the login lists them.
 func (rp *repairer) otherAdminAddresses() (others []string) {
 	_, saved := rp.disks.FindLogin()
 	base := rp.formerBasePort()
 	for _, address := range saved.Servers.Admin {
 		host, port := ports.SplitAddress(address)
-		if n := port - base - ports.Admin; host != rp.disks.FormerHost() || n <= -ports.MaxMetaNumber || n >= ports.MaxMetaNumber {
+		// base may be a few ports too high, so the distance can be negative.
+		distance := port - (base + ports.Admin)
+		isOwnPort := distance > -ports.MaxMetaNumber && distance < ports.MaxMetaNumber
+		if host != rp.disks.FormerHost() || !isOwnPort {
 			others = append(others, address)
 		}
 	}
 	return others
 }
 
-// formerBasePort returns the base port of the last run, or one of the next few ports.
+// formerBasePort returns the base port of the last run, or one of the next few ports. It relies on the login, which
+// lists this machine's metaservers first, because `ashlar rebuild` is not told the base port.
 func (rp *repairer) formerBasePort() int {
 	_, saved := rp.disks.FindLogin()
 	if len(saved.Servers.Admin) == 0 {

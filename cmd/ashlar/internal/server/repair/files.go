@@ -47,14 +47,15 @@ func (r fileRepair) apply() (err error) {
 	return nil
 }
 
-// examineBlocks reads the small files of a disk's blockserver.
+// examineBlocks reads the small files of a disk's blockserver. seen is the highest version that it has seen.
 func (rp *repairer) examineBlocks(d *disks.Disk, cluster protocol.ID) (seen protocol.Version, repairs []fileRepair, err error) {
 	keys := rp.keys
 	if !d.IsEncrypted() {
 		keys = atrest.Keys{}
 	}
 	c, err := store.Examine(d.File(disks.BlocksFolder), keys, cluster, certifiedNode(d))
-	if err != nil || !c.Cluster.IsZero() && c.Cluster != cluster {
+	isOfOtherCluster := !c.Cluster.IsZero() && c.Cluster != cluster
+	if err != nil || isOfOtherCluster {
 		return seen, nil, err
 	}
 	d.IsLiveCopy.Store(!c.IsClean && d.IsCopy())
@@ -68,41 +69,62 @@ func (rp *repairer) examineBlocks(d *disks.Disk, cluster protocol.ID) (seen prot
 // errBadCertificate is repaired by moving the file aside. The machine then gets a new certificate.
 var errBadCertificate = errors.New("the certificate does not match its key or its CA")
 
+// examineCertificates checks the disk's login and the certificate of its blockserver.
 func (rp *repairer) examineCertificates(d *disks.Disk) (repairs []fileRepair) {
 	check := func(name string, key *atrest.Key) {
-		text, err := os.ReadFile(d.File(name))
-		if err != nil {
-			return
-		}
-		if text, err = key.OpenPEM(name, text); err == nil {
-			_, err = tls.X509KeyPair(text, text)
-		}
-		chain := readChain(d.File(name))
-		if !errors.Is(err, atrest.ErrLocked) && (err != nil || len(chain) < 2 || chain[0].CheckSignatureFrom(chain[1]) != nil || chain[1].CheckSignatureFrom(chain[1]) != nil) {
+		if isCertificateDamaged(d, name, key) {
 			repairs = append(repairs, fileRepair{d.Path, store.Repair{Name: name, Cause: errBadCertificate}})
 		}
 	}
 	check(disks.LoginFile, d.Key())
-	if blocks, err := atrest.OpenFolder(atrest.Dir(filepath.Join(d.File(disks.BlocksFolder), disks.BlockKeysFolder)), rp.keys); err == nil {
+	blocks, err := atrest.OpenFolder(atrest.Dir(filepath.Join(d.File(disks.BlocksFolder), disks.BlockKeysFolder)), rp.keys)
+	if err == nil {
 		check(filepath.Join(disks.BlocksFolder, join.FileName), blocks.Key())
 	}
 	return repairs
 }
 
+// isCertificateDamaged reports whether a file lacks a certificate, its private key, or the CA that has signed it. A
+// file that cannot be read, or needs another key, does not count as damaged.
+func isCertificateDamaged(d *disks.Disk, name string, key *atrest.Key) bool {
+	stored, err := os.ReadFile(d.File(name))
+	if err != nil {
+		return false
+	}
+	text, err := key.OpenPEM(name, stored)
+	if err != nil {
+		return !errors.Is(err, atrest.ErrLocked)
+	}
+	_, err = tls.X509KeyPair(text, text)
+	chain := readChain(d.File(name))
+	if err != nil || len(chain) < 2 {
+		return true
+	}
+	own, ca := chain[0], chain[1]
+	return own.CheckSignatureFrom(ca) != nil || ca.CheckSignatureFrom(ca) != nil
+}
+
 // certifiedNode returns the identity in the certificate of a disk's blockserver; zero unless the CA of the disk's login
 // has signed it.
 func certifiedNode(d *disks.Disk) (id protocol.ID) {
-	own, login := readChain(filepath.Join(d.File(disks.BlocksFolder), join.FileName)), readChain(d.File(disks.LoginFile))
-	if len(own) > 0 && len(login) > 1 && len(own[0].URIs) > 0 && own[0].CheckSignatureFrom(login[1]) == nil {
-		id, _ = protocol.ParseID(path.Base(own[0].URIs[0].Path))
+	chain := readChain(filepath.Join(d.File(disks.BlocksFolder), join.FileName))
+	login := readChain(d.File(disks.LoginFile))
+	if len(chain) == 0 || len(login) < 2 {
+		return id
+	}
+	own, ca := chain[0], login[1]
+	if len(own.URIs) > 0 && own.CheckSignatureFrom(ca) == nil {
+		id, _ = protocol.ParseID(path.Base(own.URIs[0].Path))
 	}
 	return id
 }
 
+// readChain returns the certificates in a file that can be parsed.
 func readChain(file string) (chain []*x509.Certificate) {
 	text, _ := os.ReadFile(file)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err == nil {
 			chain = append(chain, cert)
 		}
 	}

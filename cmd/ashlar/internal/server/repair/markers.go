@@ -2,8 +2,8 @@ package repair
 
 import (
 	"cmp"
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -43,7 +43,7 @@ func (rp *repairer) repairMarkers(folders []disks.Folder) error {
 	return nil
 }
 
-// unmarkedDisk is a folder with the files of a disk, but without a usable marker.
+// unmarkedDisk is a folder with the files of a disk, but without a usable marker. Its fields come from those files.
 type unmarkedDisk struct {
 	disks.Folder
 	keyID   string
@@ -54,62 +54,97 @@ type unmarkedDisk struct {
 
 // hasLostMarker reports whether f may be a disk whose marker is damaged or missing.
 func hasLostMarker(f disks.Folder) bool {
-	return f.Marker == nil && (protocol.KindOf(f.Err) == protocol.Corrupt || f.Err == nil && f.Foreign != "") && f.IsFormerDisk
+	if f.Marker != nil || !f.IsFormerDisk {
+		return false
+	}
+	isDamaged := protocol.KindOf(f.Err) == protocol.Corrupt
+	isMissing := f.Err == nil && f.Foreign != ""
+	return isDamaged || isMissing
 }
 
 // planMarkers returns new markers for the folders that have lost theirs. A folder is recognized by its blockserver or
 // metaserver, and never by its path.
 func (rp *repairer) planMarkers(folders []disks.Folder) (repairs []fileRepair, err error) {
 	var unmarked []unmarkedDisk
+	for _, f := range folders {
+		if !hasLostMarker(f) {
+			continue
+		}
+		u, err := rp.readUnmarked(f)
+		if err != nil {
+			return nil, err
+		}
+		unmarked = append(unmarked, u)
+	}
+	record := rp.findNewestRecord(folders, unmarked)
+	for _, u := range unmarked {
+		e := u.findIn(record)
+		if e == nil {
+			continue
+		}
+		hasSameID := func(f disks.Folder) bool { return f.Marker != nil && f.Marker.Disk == e.ID }
+		if slices.ContainsFunc(folders, hasSameID) {
+			continue // u is a copy of that disk
+		}
+		text, err := disks.NewMarker(record, e.ID, u.keyID).Encode()
+		if err != nil {
+			return nil, err
+		}
+		marker := store.Repair{Name: disks.MarkerFile, Content: text, Cause: cmp.Or(u.Err, fs.ErrNotExist)}
+		repairs = append(repairs, fileRepair{u.Path, marker})
+	}
+	return repairs, nil
+}
+
+func (rp *repairer) readUnmarked(f disks.Folder) (unmarkedDisk, error) {
+	encryption, err := atrest.OpenFolder(atrest.Dir(f.Path), rp.keys)
+	if err != nil {
+		return unmarkedDisk{}, err
+	}
+	// One of the two roles is enough to recognize the disk.
+	blocks, _ := store.Examine(filepath.Join(f.Path, disks.BlocksFolder), rp.keys, protocol.ID{}, protocol.ID{})
+	metaFolder := metaserver.Folder{Dir: filepath.Join(f.Path, disks.MetaFolder), Keys: rp.keys}
+	meta, _ := metaFolder.Examine(blocks.Cluster, false)
+	return unmarkedDisk{
+		Folder: f, keyID: encryption.Key().ID(), cluster: cmp.Or(blocks.Cluster, meta.Cluster), node: uint32(blocks.Node), meta: meta,
+	}, nil
+}
+
+// findNewestRecord takes the record from the other disks, or else from the configuration folder, or else derives it.
+func (rp *repairer) findNewestRecord(folders []disks.Folder, unmarked []unmarkedDisk) disks.Record {
 	var copies []disks.Record
 	for _, f := range folders {
 		if f.Marker != nil {
 			copies = append(copies, f.Marker.Record)
 		}
-		if !hasLostMarker(f) {
-			continue
-		}
-		keys, err := atrest.OpenFolder(atrest.Dir(f.Path), rp.keys)
-		if err != nil {
-			return nil, err
-		}
-		u := unmarkedDisk{Folder: f, keyID: keys.Key().ID()}
-		blocks, _ := store.Examine(filepath.Join(f.Path, disks.BlocksFolder), rp.keys, protocol.ID{}, protocol.ID{})
-		u.meta, _ = metaserver.Folder{Dir: filepath.Join(f.Path, disks.MetaFolder), Keys: rp.keys}.Examine(blocks.Cluster, false)
-		u.cluster, u.node = cmp.Or(blocks.Cluster, u.meta.Cluster), uint32(blocks.Node)
-		unmarked = append(unmarked, u)
 	}
 	if len(copies) == 0 {
 		for _, saved := range disks.Recall(rp.disks.Config().Memory) {
-			isKnown := func(u unmarkedDisk) bool {
-				return u.findIn(saved.Record) != nil || saved.Cluster == u.cluster && saved.FormerDisk(u.Path) != nil
-			}
-			if slices.ContainsFunc(unmarked, isKnown) {
+			if slices.ContainsFunc(unmarked, func(u unmarkedDisk) bool { return u.belongsTo(saved.Record) }) {
 				copies = append(copies, saved.Record)
 			}
 		}
 	}
 	if len(copies) == 0 {
-		copies = append(copies, deriveRecord(unmarked))
+		return deriveRecord(unmarked)
 	}
-	newest := slices.MaxFunc(copies, func(a, b disks.Record) int { return cmp.Compare(a.Revision, b.Revision) })
-	for _, u := range unmarked {
-		e := u.findIn(newest)
-		if e == nil || slices.ContainsFunc(folders, func(f disks.Folder) bool { return f.Marker != nil && f.Marker.Disk == e.ID }) {
-			continue
-		}
-		text, err := disks.NewMarker(newest, e.ID, u.keyID).Encode()
-		if err != nil {
-			return nil, err
-		}
-		repairs = append(repairs, fileRepair{u.Path, store.Repair{Name: disks.MarkerFile, Content: text, Cause: cmp.Or(u.Err, fs.ErrNotExist)}})
-	}
-	return repairs, nil
+	return slices.MaxFunc(copies, func(a, b disks.Record) int { return cmp.Compare(a.Revision, b.Revision) })
 }
 
+func (u unmarkedDisk) belongsTo(r disks.Record) bool {
+	wasAtPath := r.Cluster == u.cluster && r.FormerDisk(u.Path) != nil
+	return wasAtPath || u.findIn(r) != nil
+}
+
+// findIn returns the entry with the disk's node or its metaserver; nil if there is none.
 func (u unmarkedDisk) findIn(r disks.Record) *disks.Entry {
+	if r.Cluster != u.cluster {
+		return nil
+	}
 	for _, e := range r.Disks {
-		if r.Cluster == u.cluster && (u.node != 0 && e.Node == u.node || u.meta.ID != "" && e.Meta.ID == u.meta.ID) {
+		hasNode := u.node != 0 && e.Node == u.node
+		hasMetaserver := u.meta.ID != "" && e.Meta.ID == u.meta.ID
+		if hasNode || hasMetaserver {
 			return &e
 		}
 	}
@@ -121,8 +156,9 @@ func (u unmarkedDisk) findIn(r disks.Record) *disks.Entry {
 func deriveRecord(unmarked []unmarkedDisk) disks.Record {
 	r := disks.Record{Revision: 1, Machine: draw.ID()}
 	for _, u := range unmarked {
-		e := disks.Entry{ID: fmt.Sprintf("%x", draw.Bytes(disks.IDSize)), Path: u.Path, Mount: u.Mount, Node: u.node}
-		if e.MetadataOnly = !disks.Exists(filepath.Join(u.Path, disks.BlocksFolder)); !e.MetadataOnly {
+		e := disks.Entry{ID: hex.EncodeToString(draw.Bytes(disks.IDSize)), Path: u.Path, Mount: u.Mount, Node: u.node}
+		e.MetadataOnly = !disks.Exists(filepath.Join(u.Path, disks.BlocksFolder))
+		if !e.MetadataOnly {
 			e.Slot = r.FreeSlot()
 		}
 		for _, member := range u.meta.Metaservers {
@@ -133,19 +169,28 @@ func deriveRecord(unmarked []unmarkedDisk) disks.Record {
 		}
 		r.Disks = append(r.Disks, e)
 	}
-	isComplete := r.Name != ""
-	for _, u := range unmarked {
-		isComplete = isComplete && u.cluster == r.Cluster
-		for _, member := range u.meta.Metaservers {
-			isComplete = isComplete && (member.GetMachine() != r.Name || slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() }))
-		}
-		for i, n := range u.meta.Nodes {
-			isHere := n.GetZone() == r.Name && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
-			isComplete = isComplete && (!isHere || slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return int(e.Node) == i+1 }))
-		}
-	}
-	if !isComplete {
+	knowsMore := func(u unmarkedDisk) bool { return u.cluster != r.Cluster || u.knowsServerOutside(r) }
+	if r.Name == "" || slices.ContainsFunc(unmarked, knowsMore) {
 		return disks.Record{}
 	}
 	return r
+}
+
+// knowsServerOutside reports whether the metadata on u has a server of r's machine that is on none of r's disks.
+func (u unmarkedDisk) knowsServerOutside(r disks.Record) bool {
+	for _, member := range u.meta.Metaservers {
+		isListed := slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() })
+		if member.GetMachine() == r.Name && !isListed {
+			return true
+		}
+	}
+	for i, n := range u.meta.Nodes {
+		number := uint32(i + 1)
+		isHere := n.GetZone() == r.Name && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
+		isListed := slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return e.Node == number })
+		if isHere && !isListed {
+			return true
+		}
+	}
+	return false
 }

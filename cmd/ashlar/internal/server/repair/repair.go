@@ -15,7 +15,7 @@ type Stopped struct {
 	// Folders are those of all disks, also of metadata disks. The paths in the machine record are not used, because those
 	// of a copy lead to the original.
 	Folders []string
-	// Keys and Memory are as in Config.
+	// Keys and Memory are as in disks.Config.
 	Keys   atrest.Keys
 	Memory string
 }
