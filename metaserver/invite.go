@@ -16,12 +16,15 @@ import (
 // InvitationTime is how long the tokens of an Invitation are valid.
 const InvitationTime = 24 * time.Hour
 
+// invitedGateways is how many gateways can use the token of an Invitation.
+const invitedGateways = 16
+
 // Invitation has what the other servers and the operator of a new cluster need.
 type Invitation struct {
 	// Admin is the admin address of this server.
 	Admin string
-	// Meta, Block and Operator are join tokens, each for one role.
-	Meta, Block, Operator string
+	// Meta, Block, Gateway and Operator are join tokens, each for one role.
+	Meta, Block, Gateway, Operator string
 	// RecoveryKey decrypts the secrets in the cluster's backups. It is empty if no new key was created.
 	RecoveryKey string
 	// LacksRecoveryKey is set if the cluster needs a new recovery key, and Config.NoRecoveryKey prevented it.
@@ -38,12 +41,17 @@ func (s *Server) invite(ctx context.Context) {
 	i := Invitation{Admin: s.AdminAddr()}
 	var err error
 	for _, one := range []struct {
-		role trust.Roles
+		role string
 		uses uint32
 		into *string
-	}{{trust.Meta, protocol.MaxMetaservers - 1, &i.Meta}, {trust.Block, protocol.MaxJoinTokenUses, &i.Block}, {trust.Admin, 1, &i.Operator}} {
+	}{
+		{trust.Meta.String(), protocol.MaxMetaservers - 1, &i.Meta},
+		{trust.Block.String(), protocol.MaxJoinTokenUses, &i.Block},
+		{admin.GatewayRole, invitedGateways, &i.Gateway},
+		{trust.Admin.String(), 1, &i.Operator},
+	} {
 		err = retryUntilDone(ctx, func() error {
-			t, err := s.admin.CreateToken(ctx, i.Admin, admin.NewToken{Role: one.role.String(), KeepMs: uint64(InvitationTime.Milliseconds()), Uses: one.uses})
+			t, err := s.admin.CreateToken(ctx, i.Admin, admin.NewToken{Role: one.role, KeepMs: uint64(InvitationTime.Milliseconds()), Uses: one.uses})
 			*one.into = t.Token
 			if protocol.KindOf(err) == protocol.Unsupported {
 				// Retry: the metadata of an older release was restored, and the leader has yet to raise the feature

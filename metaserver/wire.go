@@ -89,7 +89,7 @@ func (s *Server) wire() {
 			return seen.Known
 		},
 	})
-	ports.FindKey = s.api.FindKey
+	ports.FindKey, ports.CreateGatewayKey = s.api.FindKey, s.api.CreateGatewayKey
 	s.adminHTTP = &http.Server{
 		Handler:           admin.New(ports),
 		ReadHeaderTimeout: 5 * time.Second,

@@ -73,7 +73,7 @@ func (o *own) awaitLines(name string) {
 		for _, found := range regexp.MustCompile(`(?m)^  (ashlar (\w+) .*)\n`).FindAllStringSubmatch(string(text), -1) {
 			o.lines[found[2]] = found[1]
 		}
-		return len(o.lines) == 3
+		return len(o.lines) == 4
 	})
 }
 

@@ -218,7 +218,7 @@ var endpoints = []endpoint{
 
 	// Certificates. A renewal gives the client no new permissions.
 	forClients(protocol.PathCertificateUpdate, (*API).updateCertificate, access.Connect, effects{Reveals: access.Sessions}, nil),
-	forOperators(protocol.PathCertificateHTTPS, (*API).issueHTTPS, operates),
+	forClients(protocol.PathCertificateHTTPS, (*API).issueHTTPS, access.Connect, effects{MayReveal: access.Cluster}, nil, checkHTTPSHosts),
 	forOperators(protocol.PathCertificateRevoke, (*API).revokeCertificate, operates),
 	forOperators(protocol.PathAuthorityReplace, (*API).replaceAuthority, operates),
 }

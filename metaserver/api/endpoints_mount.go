@@ -195,7 +195,7 @@ func KeyNeeds(path string) string {
 	case path == protocol.PathBatch:
 		return "as each request"
 	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners || path == protocol.PathQuery || path == protocol.PathRateLimits,
-		path == protocol.PathLoadReport:
+		path == protocol.PathLoadReport || path == protocol.PathCertificateHTTPS:
 		return "gateway or admin"
 	case path == protocol.PathOwnKeyCreate || path == protocol.PathOwnKeyList || path == protocol.PathOwnKeyRevoke:
 		return "a person's sign-in"

@@ -33,6 +33,7 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 		protocol.PathSessionOpen, protocol.PathSessionClose, protocol.PathClusterStatus, protocol.PathLayout, protocol.PathCertificateUpdate,
 		protocol.PathKeyTicket, protocol.PathQuery, protocol.PathKeyOwners, protocol.PathKeyExport, protocol.PathFailure,
 		protocol.PathOwnKeyCreate, protocol.PathOwnKeyList, protocol.PathOwnKeyRevoke, protocol.PathGateways, protocol.PathLoadReport,
+		protocol.PathCertificateHTTPS,
 	}
 	if len(Roles) != len(endpoints) {
 		t.Errorf("%d lines have %d paths", len(endpoints), len(Roles))

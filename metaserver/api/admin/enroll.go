@@ -58,7 +58,7 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 	if err != nil {
 		return a, err
 	}
-	if len(q.Hosts) > 0 { // people see themselves why a token was refused
+	if role&(trust.Meta|trust.Block) != 0 { // the others end, and say why a token was refused
 		defer func() { s.cfg.NoteJoin(q.Role+"server", q.Hosts[0], err) }()
 	}
 	issuer := s.cfg.Authority() // a token that ends with this CA gets no certificate from the next one
@@ -79,8 +79,13 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 		}
 		return a, err
 	}
+	if q.Role == GatewayRole {
+		if q.ID, err = s.createGatewayKey(ctx, q); err != nil {
+			return a, err
+		}
+	}
 	s.cfg.Logger.Info("a certificate was issued for a join token",
-		"certificate", hexOf(fingerprint[:16]), "token", hexOf(q.Token), "role", role.String(), "id", q.ID, "hosts", q.Hosts)
+		"certificate", hexOf(fingerprint[:16]), "token", hexOf(q.Token), "role", q.Role, "id", q.ID, "hosts", q.Hosts)
 	certificate, err := issuer.Issue(key, role, q.ID, q.Hosts, s.cfg.Now())
 	if err != nil {
 		return a, err
@@ -95,8 +100,12 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 
 // checkRequest validates the contents of the requested certificate.
 func checkRequest(q join.Request) (role trust.Roles, key crypto.PublicKey, err error) {
-	if role, err = trust.ParseRole(q.Role); err != nil {
+	if role, err = parseTokenRole(q.Role); err != nil {
 		return 0, nil, err
+	}
+	if q.Role == GatewayRole {
+		key, err = checkGatewayRequest(q)
+		return role, key, err
 	}
 	if len(q.Hosts) > join.MaxHosts {
 		return 0, nil, protocol.Errorf(protocol.InvalidArgument, "a certificate must have at most %d hosts, not %d", join.MaxHosts, len(q.Hosts))
@@ -222,7 +231,7 @@ func (s *server) renew(ctx context.Context, _ join.Request) (a join.Answer, err 
 	return s.answer(ctx, certificate)
 }
 
-// revive renews a blockserver's expired certificate. The port does not authenticate expired certificates, so this path
+// revive renews the expired certificate of a blockserver or a gateway. The port does not authenticate those, so this path
 // requires no role, and Config.Revive does all checks.
 func (s *server) revive(ctx context.Context, _ join.Request) (a join.Answer, err error) {
 	if err := s.needAuthority(); err != nil {
@@ -242,9 +251,9 @@ func (s *server) revive(ctx context.Context, _ join.Request) (a join.Answer, err
 		return a, err
 	}
 	if old := shown[0]; s.cfg.Now().After(old.NotAfter) {
-		s.cfg.Logger.Warn("an expired certificate of a blockserver or its machine was renewed",
+		s.cfg.Logger.Warn("an expired certificate of a server was renewed",
 			"certificate", trust.IDOf(old), "name", old.URIs, "expired", old.NotAfter, "from", conn.RemoteAddr())
-	} else { // a machine always renews its login here
+	} else { // a machine always renews its login here, and a gateway at each start
 		s.cfg.Logger.Info("a certificate was renewed", "certificate", trust.IDOf(old), "name", old.URIs, "from", conn.RemoteAddr())
 	}
 	return s.answer(ctx, certificate)

@@ -86,6 +86,8 @@ type Config struct {
 	// rejoin. Both are set if Authority is.
 	IssueLike func(ctx context.Context, old *x509.Certificate) ([]byte, error)
 	Revive    func(ctx context.Context, shown []*x509.Certificate) ([]byte, error)
+	// CreateGatewayKey makes the access key of a gateway that joins (api.CreateGatewayKey). It is set if Authority is.
+	CreateGatewayKey func(ctx context.Context, id, name string) error
 	// MakeAuthority makes a CA that this server uses after its next start.
 	MakeAuthority func(ctx context.Context) error
 	// TakeAuthority installs the CA that replaces the current one. text includes the CA's private key.

@@ -31,7 +31,7 @@ func (s *server) createToken(ctx context.Context, q NewToken) (a CreatedToken, e
 	if err := needCertificate(ctx, "join token"); err != nil {
 		return a, err
 	}
-	if _, err := trust.ParseRole(q.Role); err != nil {
+	if _, err := parseTokenRole(q.Role); err != nil {
 		return a, err
 	}
 	if q.EndsWithKey {

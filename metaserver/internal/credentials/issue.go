@@ -61,8 +61,10 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	if name.Role != trust.Block && (name.Role != trust.Admin || name.ID == "") {
-		return nil, protocol.RefusedRole.Errorf("only a blockserver, or its machine, may renew an expired certificate; people and programs get one with `ashlar login`")
+	isMachine := name.Role == trust.Admin && name.ID != ""
+	isGateway := name.Role == trust.Client && len(shown[0].DNSNames)+len(shown[0].IPAddresses) > 0 // other clients have no hosts
+	if name.Role != trust.Block && !isMachine && !isGateway {
+		return nil, protocol.RefusedRole.Errorf("only a blockserver, its machine, or a gateway that has joined may renew an expired certificate; people and programs get one with `ashlar login`")
 	}
 	v, err := k.server.Replica.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
 	if err != nil {
@@ -82,17 +84,31 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 		return nil, protocol.Errorf(protocol.Unavailable, "the CA has just changed; try again")
 	}
 	// Any admin can obtain a client certificate (login) that names a blockserver, so a forced re-login must invalidate
-	// those too.
-	if name.Role == trust.Admin && row.GetLogInAgain() && !bytes.Equal(shown[0].AuthorityKeyId, row.GetIssuer()) {
+	// those too. Gateways are logins as well.
+	if name.Role != trust.Block && row.GetLogInAgain() && !bytes.Equal(shown[0].AuthorityKeyId, row.GetIssuer()) {
 		return nil, protocol.RefusedForeign.Errorf("an operator has replaced the CA and requires everyone to log in again")
 	}
 	if err := checkNotRevoked(v, shown[0]); err != nil {
 		return nil, err
 	}
-	if err := checkKeyOfMember(v, name, trust.IDOf(shown[0])); err != nil {
+	if isGateway {
+		err = checkKeyOfGateway(v, name.ID)
+	} else {
+		err = checkKeyOfMember(v, name, trust.IDOf(shown[0]))
+	}
+	if err != nil {
 		return nil, err
 	}
 	return issuer.Revive(shown[0], k.cfg.Now())
+}
+
+// checkKeyOfGateway returns Unauthorized unless the access key that a gateway's certificate names still exists.
+func checkKeyOfGateway(r state.Reader, id string) error {
+	_, err := state.FindKey(r, id)
+	if protocol.KindOf(err) == protocol.NotFound {
+		return protocol.RefusedKey.Errorf("the gateway's key %s was revoked", id)
+	}
+	return err
 }
 
 // checkKeyOfMember returns Unauthorized unless name is that of a blockserver in the cluster, and certificate is the id of

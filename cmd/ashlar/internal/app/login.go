@@ -82,6 +82,19 @@ func (a *App) useLogin(cmd *cobra.Command) {
 	}
 }
 
+// UseLoginFile makes this command use the certificate in a file that join.File has saved, instead of the user's.
+func (a *App) UseLoginFile(path string) error {
+	saved, err := join.Load(path)
+	if err != nil {
+		return err
+	}
+	a.login, a.TLS = path, join.Names(path)
+	if !a.hasGivenEndpoints {
+		a.Endpoints = saved.Servers.Client
+	}
+	return nil
+}
+
 // isLoggedIn reports whether this command uses a stored certificate.
 func (a *App) isLoggedIn() bool { return a.login != "" && a.TLS == join.Names(a.login) }
 

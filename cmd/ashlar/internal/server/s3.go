@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -42,15 +43,17 @@ type GatewayConfig struct {
 type gatewayPlace struct {
 	// address is the listen address, and flag the name of the command-line flag that sets it.
 	address, flag string
-	// machine is nil unless the gateway runs as part of `ashlar server`.
+	// machine is nil unless the gateway runs as part of `ashlar server`, or joins with a token.
 	machine *gatewayMachine
 }
 
-// gatewayMachine describes the machine of `ashlar server`. Its gateway always accepts plain HTTP on loopback. Beyond
-// loopback it has a certificate of the cluster's CA, unless the user names one.
+// gatewayMachine describes the machine of a gateway that may ask the cluster's CA for a certificate. Such a gateway always
+// accepts plain HTTP on loopback. Beyond loopback it has a certificate of that CA, unless the user names one.
 type gatewayMachine struct {
 	// host is the name under which others reach the machine, or "".
 	host string
+	// namedHostsOnly leaves the address that a name resolves to out of the certificate.
+	namedHostsOnly bool
 	// certificateFile, unless "", stores the gateway's certificate, issued by the cluster's CA, for reuse after a
 	// restart.
 	certificateFile string
@@ -73,16 +76,45 @@ type Gateway struct {
 	closers                           []io.Closer
 }
 
+// IsBareHost reports whether a value of --listen is a host without a port.
+func IsBareHost(listen string) bool {
+	return listen != "" && (!strings.Contains(listen, ":") || net.ParseIP(listen) != nil)
+}
+
 // OpenGateway opens the ports and the access log of a gateway that runs by itself. address is that of --listen.
 func OpenGateway(address string, cfg GatewayConfig) (*Gateway, error) {
 	return openGatewayAt(gatewayPlace{address: address, flag: "listen"}, cfg)
+}
+
+// OpenJoiningGateway is OpenGateway for a gateway that joins with a token. It keeps its HTTPS certificate in dir.
+func OpenJoiningGateway(address, dir string, cfg GatewayConfig) (*Gateway, error) {
+	// Another host needs another token, and the address of a name may change at each start.
+	machine := &gatewayMachine{namedHostsOnly: true, certificateFile: filepath.Join(dir, "https.pem")}
+	g, err := openGatewayAt(gatewayPlace{address: address, flag: "listen", machine: machine}, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if g.usesClusterCA() && !cfg.AllowHTTP && g.IssuedHosts()[0] == "localhost" {
+		g.Close()
+		return nil, protocol.Errorf(protocol.InvalidArgument,
+			"the HTTPS certificate needs the host at which clients reach this gateway; name it in --listen or --https-hosts")
+	}
+	return g, nil
+}
+
+// IssuedHosts returns the hosts for which the gateway asks the cluster's CA for a certificate; at least localhost.
+func (g *Gateway) IssuedHosts() []string {
+	if issued, ok := g.cfg.Certificate.(*gateway.IssuedCertificate); ok {
+		return issued.Hosts()
+	}
+	return []string{"localhost"}
 }
 
 func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	g := &Gateway{cfg: gateway.Config{S3: cfg.S3, Limits: cfg.Limits, AllowHTTP: cfg.AllowHTTP, AllowLocalHTTP: place.machine != nil}}
 	g.noIssuedCertificate, g.httpsHosts = cfg.NoIssuedCertificate, cfg.HTTPSHosts
 	g.publicURL, g.websiteURL, g.cfg.InProcess = cfg.URL, cfg.WebsiteURL, &gateway.InProcess{}
-	// With AllowHTTP, or as part of `ashlar server`, accept forwarding headers only from trusted proxies. In other
+	// With AllowHTTP, or with a gatewayMachine, accept forwarding headers only from trusted proxies. In other
 	// cases, plain HTTP can only come from a proxy on this machine.
 	g.cfg.S3.OnlyTrustedProxies = cfg.AllowHTTP || place.machine != nil
 	if cfg.Certificate != nil {
@@ -125,12 +157,16 @@ func (g *Gateway) listen(place gatewayPlace) (err error) {
 	return nil
 }
 
-// reachBeyondLoopback sets up the gateway of `ashlar server` on a non-loopback address: it provides a certificate, and
+// reachBeyondLoopback sets up the gateway of a gatewayMachine on a non-loopback address: it provides a certificate, and
 // keeps listening on loopback too, for existing local clients.
 func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error {
 	logger := g.cfg.S3.Logger
 	named, _, _ := net.SplitHostPort(place.address)
-	hosts := append([]string{place.machine.host, named, at.IP.String()}, g.httpsHosts...)
+	hosts := []string{place.machine.host, named}
+	if !place.machine.namedHostsOnly {
+		hosts = append(hosts, at.IP.String())
+	}
+	hosts = append(hosts, g.httpsHosts...)
 	if !at.IP.IsUnspecified() {
 		local, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(at.Port)))
 		if err != nil {

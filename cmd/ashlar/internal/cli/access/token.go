@@ -41,6 +41,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 			"those who may have the role:\n\n" +
 			"  block    blockservers\n" +
 			"  meta     metaservers; they get the key of the cluster's CA\n" +
+			"  gateway  S3 gateways; each gets an access key with only the grant gateway\n" +
 			"  admin    operators, who may change the cluster\n" +
 			"  client   programs and people that read and write objects\n" +
 			"  metrics  Prometheus, which may only read metrics",
@@ -77,7 +78,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&q.Role, "role", trust.Block.String(), "`role` in the certificates: block, meta, admin, client or metrics")
+	cmd.Flags().StringVar(&q.Role, "role", trust.Block.String(), "`role` of those who use it: block, meta, gateway, admin, client or metrics")
 	cmd.Flags().BoolVar(&forMachine, "machine", false, "print the command that adds a machine; its token has the role admin")
 	cmd.MarkFlagsMutuallyExclusive("role", "machine")
 	cmd.Flags().Uint32Var(&q.Uses, "uses", 1, "`number` of times that it can be used")

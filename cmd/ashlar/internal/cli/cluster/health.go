@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -80,6 +81,8 @@ func findLocalGateway(cmd *cobra.Command, a *app.App) (string, error) {
 		host, port = given["server.listen"], strconv.Itoa(base+machine.S3Port)
 	case given["server.listen"] != "":
 		host = given["server.listen"]
+	case server.IsBareHost(given["s3.listen"]):
+		return net.JoinHostPort(given["s3.listen"], port), nil
 	case given["s3.listen"] != "":
 		host, port, err = net.SplitHostPort(given["s3.listen"])
 		if host != "" && !net.ParseIP(host).IsUnspecified() {

@@ -23,10 +23,13 @@ On two more machines, so that the cluster survives the loss of one metaserver:
 On each machine with disks:
   ashlar blockserver --data DIR --listen HOST%s --join %s --token %s
 
+On each machine that serves S3 clients:
+  ashlar s3 --listen HOST --join %s --token %s
+
 On your own machine, once:
   ashlar login %s --token %s
 
-`, metaserver.InvitationTime, rootKey, i.Admin, i.Meta, rootKey, i.Admin, i.Block, i.Admin, i.Operator)
+`, metaserver.InvitationTime, rootKey, i.Admin, i.Meta, rootKey, i.Admin, i.Block, i.Admin, i.Gateway, i.Admin, i.Operator)
 	switch {
 	case i.RecoveryKey != "":
 		fmt.Fprintf(to, "The recovery key of this cluster, which is shown only now:\n\n  %s\n\n%s\n\n", i.RecoveryKey, cmdutil.RecoveryKeyHelp)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"net"
 
 	"github.com/spf13/cobra"
 
@@ -11,15 +12,21 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
+
+// gatewayPort is the usual port of a gateway.
+const gatewayPort = "7480"
 
 type s3Flags struct {
 	gatewayFlags
 	listen, keyFile string
+	login           gatewayLogin
 	// hasConnectTimeout is set if the command line has --connect-timeout.
 	hasConnectTimeout bool
 }
@@ -34,17 +41,20 @@ func S3Command(a *app.App) *cobra.Command {
 			"nothing itself, so you can run several, and stop them at any time. It waits for the cluster, unless\n" +
 			"the command line has --connect-timeout.\n\n" +
 			"In a cluster with TLS, clients sign with the keys of `ashlar key`, and can do what their key and the\n" +
-			"bucket's policy allow. The gateway's own key needs only the grant gateway, with which it acts for clients\n" +
-			"whose signature it has seen. The rights of an operator work too.\n\n" +
+			"bucket's policy allow. With --join and --token, the gateway gets a certificate and a key with only the\n" +
+			"grant gateway, with which it acts for clients whose signature it has seen. Later starts need no token.\n" +
+			"Without --join, it uses your login, which needs such a key or the rights of an operator.\n\n" +
 			"In a cluster without TLS, s3 makes a key that is valid until it stops, and prints it. With\n" +
 			"--key-file, clients sign with the key in a file instead. It may do all that the gateway may do. The\n" +
 			"file has the form that AWS clients use for their own keys, or that of a .env file:\n\n" +
 			"  aws_access_key_id = NAME\n" +
 			"  aws_secret_access_key = SECRET\n\n" +
 			"With --https-cert, the gateway serves HTTPS, and may listen on every address. It reads the file again\n" +
-			"when it changes. Without one, it listens on loopback only, unless you add --allow-http: use that in a\n" +
-			"container, or behind a reverse proxy that terminates TLS. Name the proxy with --trusted-proxies.",
-		Example: "  ashlar s3\n  ashlar s3 --listen 127.0.0.1:9000 --key-file ~/.aws/credentials\n" +
+			"when it changes. A gateway that joins gets a certificate from the cluster's CA instead, for the hosts\n" +
+			"that it had when it used its token. Any other listens on loopback only, unless you add --allow-http: use\n" +
+			"that in a container, or behind a reverse proxy that terminates TLS. Name the proxy with --trusted-proxies.",
+		Example: "  ashlar s3 --listen 10.0.0.7 --join 10.0.0.1:7430 --token ashlar-join.…\n" +
+			"  ashlar s3\n  ashlar s3 --listen 127.0.0.1:9000 --key-file ~/.aws/credentials\n" +
 			"  ashlar s3 --listen :443 --https-cert fullchain.pem --https-key privkey.pem\n" +
 			"  ashlar s3 --listen :7480 --allow-http --trusted-proxies 10.0.0.0/24",
 		Args: cobra.NoArgs,
@@ -57,13 +67,20 @@ func S3Command(a *app.App) *cobra.Command {
 			if err := f.check(cmd, logger, gateway.FindResources()); err != nil {
 				return err
 			}
+			if f.login.isWanted() && config.IsGiven(cmd, "tls-cert") {
+				return protocol.Errorf(protocol.InvalidArgument, "a gateway that joins gets its certificate from the cluster; remove --tls-cert, or --join, --token and --dir")
+			}
 			f.hasConnectTimeout = cmd.Flags().Changed("connect-timeout")
 			return server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) error {
 				return f.serve(ctx, a, logger, service.Ready)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7480", "`address` to listen on")
+	cmd.Flags().StringVar(&f.listen, "listen", "127.0.0.1:"+gatewayPort, "`address` to listen on; a host without a port means port "+gatewayPort)
+	cmd.Flags().StringSliceVar(&f.login.addresses, "join", nil, "admin `addresses` of metaservers, to get a certificate from a cluster that makes its own")
+	cmd.Flags().StringVar(&f.login.token, "token", "", "join `token` with the role gateway; needed for the first certificate")
+	cmd.Flags().StringVar(&f.login.dir, "dir", "",
+		"`folder` for the certificates of a gateway that joins (default: ashlar/gateway in the user's configuration folder)")
 	cmd.Flags().StringVar(&f.keyFile, "key-file", "", "`file` with the only key that clients can sign with")
 	f.bind(cmd.Flags())
 	cmd.AddCommand(s3AdoptCommand(a))
@@ -85,11 +102,51 @@ func (f *s3Flags) ownKey(a *app.App) (keys s3.Keys, shown s3.OneKey, err error) 
 	switch {
 	case f.keyFile != "":
 		keys, err = f.readKey()
-	case !a.TLS.IsSet():
+	case !a.TLS.IsSet() && !f.login.isWanted():
 		shown = gateway.NewKey()
 		keys = shown
 	}
 	return keys, shown, err
+}
+
+// openGateway opens the ports.
+func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway, error) {
+	address := f.listen
+	if server.IsBareHost(address) {
+		if err := server.CheckHost(address); err != nil {
+			return nil, err
+		}
+		address = net.JoinHostPort(address, gatewayPort)
+	}
+	if !f.login.isWanted() {
+		return server.OpenGateway(address, f.config(logger))
+	}
+	if err := f.login.prepare(a.ConfigFile); err != nil {
+		return nil, err
+	}
+	g, err := server.OpenJoiningGateway(address, f.login.dir, f.config(logger))
+	if err == nil {
+		f.login.hosts, f.login.logger = g.IssuedHosts(), logger
+	}
+	return g, err
+}
+
+// openClient connects to the cluster. A gateway that joins gets its certificate first.
+func (f *s3Flags) openClient(ctx context.Context, a *app.App) (*client.Client, error) {
+	if !f.login.isWanted() {
+		return a.OpenClient(ctx)
+	}
+	if err := f.login.obtain(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.UseLoginFile(f.login.path()); err != nil {
+		return nil, err
+	}
+	c, err := a.OpenClient(ctx)
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		err = adviseToRejoin(err)
+	}
+	return c, err
 }
 
 func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, ready func()) error {
@@ -98,7 +155,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	if err != nil {
 		return err
 	}
-	g, err := server.OpenGateway(f.listen, f.config(logger))
+	g, err := f.openGateway(a, logger)
 	if err != nil {
 		return err
 	}
@@ -111,7 +168,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	}()
 	try := func(ctx context.Context) (err error) {
 		if c == nil {
-			c, err = a.OpenClient(ctx)
+			c, err = f.openClient(ctx, a)
 			app.LimitMemory(f.heapTarget) // replaces the memory limit of short-lived commands
 		}
 		if err == nil && keys == nil {

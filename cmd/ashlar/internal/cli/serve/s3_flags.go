@@ -50,6 +50,7 @@ type gatewayFlags struct {
 func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.httpsCert, "https-cert", "", "`file` with the certificate that S3 clients see, and those of its CAs")
 	flags.StringVar(&f.httpsKey, "https-key", "", "`file` with the private key of that certificate (default: the file in --https-cert)")
+	flags.StringSliceVar(&f.httpsHosts, "https-hosts", nil, "further `hosts` for the HTTPS certificate from the cluster's CA, such as a load balancer")
 	flags.StringVar(&f.s3URL, "s3-url", "", "public `URL` of S3, for presigned URLs and printed settings, if a proxy or a container's port leads to it")
 	flags.StringVar(&f.domain, "domain", "", "domain `name` of this gateway, for virtual-hosted-style requests to BUCKET.NAME")
 	flags.StringVar(&f.region, "region", s3.DefaultRegion, "`name` of the region reported to clients; they may use any")

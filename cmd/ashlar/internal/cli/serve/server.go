@@ -112,7 +112,6 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	bindRaftLog(flags, &f.raftLog, "segments")
 	bindEncryption(flags, &f.rootKey, &f.cfg.DisksAreEncrypted)
 	f.gateway.bind(flags)
-	flags.StringSliceVar(&f.gateway.httpsHosts, "https-hosts", nil, "further `hosts` for the HTTPS certificate from the cluster's CA, such as a load balancer")
 	bindNotify(flags, &f.notify)
 	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
 	flags.StringVar(&f.console.URL, "console-url", "", consoleURLUsage)

@@ -61,6 +61,9 @@ func NewIssuedCertificate(hosts []string, file string, folderKey *atrest.Key, lo
 	c := &IssuedCertificate{file: file, folderKey: folderKey, log: log, every: checkIssuedEvery}
 	for _, host := range slices.Concat(hosts, []string{"localhost", "127.0.0.1", "::1"}) {
 		host, _, _ = strings.Cut(strings.ToLower(host), "%")
+		if ip := net.ParseIP(host); ip != nil {
+			host = ip.String()
+		}
 		if host == "" || net.ParseIP(host).IsUnspecified() || slices.Contains(c.hosts, host) {
 			continue
 		}
@@ -89,6 +92,9 @@ func (c *IssuedCertificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) 
 
 // HostFor implements CertificateSource. It prefers the first host.
 func (c *IssuedCertificate) HostFor(string) string { return c.hosts[0] }
+
+// Hosts returns the names and addresses that the certificate is for.
+func (c *IssuedCertificate) Hosts() []string { return c.hosts }
 
 // keep waits until there is a certificate, and then renews it until stop is called.
 func (c *IssuedCertificate) keep(ctx context.Context, cluster *client.Client) (stop func(), err error) {
@@ -142,9 +148,7 @@ func (c *IssuedCertificate) isDue(authorities [][]byte, now time.Time) bool {
 		return true
 	}
 	leaf := used.Leaf
-	lacks := func(host string) bool {
-		return !slices.Contains(leaf.DNSNames, host) && leaf.VerifyHostname(host) != nil
-	}
+	lacks := func(host string) bool { return !Covers(leaf, host) }
 	issuer := slices.IndexFunc(authorities, func(der []byte) bool {
 		ca, err := x509.ParseCertificate(der)
 		return err == nil && leaf.CheckSignatureFrom(ca) == nil
@@ -156,6 +160,12 @@ func (c *IssuedCertificate) isDue(authorities [][]byte, now time.Time) bool {
 		return leaf.NotAfter.Sub(now) < leaf.NotAfter.Sub(leaf.NotBefore)/10
 	}
 	return join.Saved{From: leaf.NotBefore, Until: leaf.NotAfter}.ShouldRenew(now)
+}
+
+// Covers reports whether a certificate names host, which may be a wildcard.
+func Covers(leaf *x509.Certificate, host string) bool {
+	isHost := func(ip net.IP) bool { return ip.Equal(net.ParseIP(host)) }
+	return slices.Contains(leaf.DNSNames, host) || slices.ContainsFunc(leaf.IPAddresses, isHost)
 }
 
 // renew gets a certificate for a new key.

@@ -1,0 +1,141 @@
+package serve
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// rejoinAdvice is the next step for a gateway whose certificate the cluster does not accept.
+const rejoinAdvice = "start the gateway with --join and a --token from `ashlar token create --role gateway`"
+
+// gatewayLogin gets the certificate with which a gateway that joins calls the cluster. While the gateway runs, its
+// client renews the file.
+type gatewayLogin struct {
+	// addresses, token and dir are the flags --join, --token and --dir.
+	addresses  []string
+	token, dir string
+	// hosts are those for which the gateway needs an HTTPS certificate.
+	hosts  []string
+	logger *slog.Logger
+	// key stays the same in all attempts to join, so that they use the token once.
+	key *ecdsa.PrivateKey
+}
+
+func (l *gatewayLogin) isWanted() bool { return len(l.addresses) > 0 || l.token != "" || l.dir != "" }
+
+func (l *gatewayLogin) path() string { return filepath.Join(l.dir, join.FileName) }
+
+// prepare checks the flags and makes the folder. configFile is the user's configuration file, or "".
+func (l *gatewayLogin) prepare(configFile string) (err error) {
+	if l.token != "" {
+		if len(l.addresses) == 0 {
+			return protocol.Errorf(protocol.InvalidArgument, "--token needs --join with the admin address of a metaserver, such as 10.0.0.1:7430")
+		}
+		if _, err := join.ParseToken(l.token); err != nil {
+			return server.BlameFlag("token", err)
+		}
+	}
+	if l.dir == "" {
+		if configFile == "" {
+			return protocol.Errorf(protocol.InvalidArgument, "this user has no configuration folder; name a folder for the gateway's certificates with --dir")
+		}
+		l.dir = filepath.Join(filepath.Dir(configFile), "gateway")
+	}
+	if err := os.MkdirAll(l.dir, 0o700); err != nil {
+		return server.BlameFlag("dir", err)
+	}
+	l.key, err = join.NewKey()
+	return err
+}
+
+// obtain leaves a valid certificate in the folder. It uses the token only if the cluster does not renew the stored one.
+func (l *gatewayLogin) obtain(ctx context.Context) error {
+	err := l.renew(ctx)
+	switch protocol.KindOf(err) {
+	case 0:
+		return nil
+	case protocol.Unauthorized, protocol.WrongCluster:
+		return l.enroll(ctx, err)
+	}
+	// A renewal needs a leader, and a cluster without one may still serve reads.
+	if saved, unusable := l.load(); unusable == nil && saved.IsValid(time.Now()) {
+		l.logger.Debug("goes on with the stored certificate", "error", err)
+		return nil
+	}
+	return err
+}
+
+// load returns Unauthorized if the folder has no certificate for the gateway's hosts.
+func (l *gatewayLogin) load() (saved join.Saved, err error) {
+	pair, err := tls.LoadX509KeyPair(l.path(), l.path())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return saved, protocol.Errorf(protocol.Unauthorized, "%s has no certificate", l.dir)
+	case errors.As(err, new(*fs.PathError)):
+		return saved, protocol.Errorf(protocol.Disk, "%w", err)
+	case err != nil:
+		return saved, protocol.Errorf(protocol.Unauthorized, "%s is damaged: %w", l.path(), err)
+	}
+	for _, host := range l.hosts {
+		if !gateway.Covers(pair.Leaf, host) {
+			return saved, protocol.Errorf(protocol.Unauthorized, "the gateway has not joined for the host %s", host)
+		}
+	}
+	return join.Load(l.path())
+}
+
+// renew replaces the stored certificate, even if it has expired. It also learns where the metaservers are now.
+func (l *gatewayLogin) renew(ctx context.Context) error {
+	saved, err := l.load()
+	if err != nil {
+		return err
+	}
+	source, err := trust.OpenExpired(join.Names(l.path()), l.logger)
+	if err != nil {
+		return err
+	}
+	renewed, err := join.Revive(ctx, slices.Concat(l.addresses, saved.Servers.Admin), source)
+	if err != nil {
+		return err
+	}
+	return renewed.Save(l.path())
+}
+
+// enroll uses the token. why says what is wrong with the stored certificate.
+func (l *gatewayLogin) enroll(ctx context.Context, why error) error {
+	if l.token == "" {
+		return adviseToRejoin(why)
+	}
+	token, err := join.ParseToken(l.token)
+	if err != nil {
+		return err
+	}
+	file, err := join.Enroll(ctx, l.addresses, token, l.key, join.Request{Role: admin.GatewayRole, Hosts: l.hosts})
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		return adviseToRejoin(protocol.Errorf(protocol.Unauthorized, "%s, and %s", protocol.AsError(why).Detail, protocol.AsError(err).Detail))
+	}
+	if err != nil {
+		return err
+	}
+	l.logger.Info("has joined the cluster", "cluster", file.Cluster, "hosts", l.hosts)
+	return file.Save(l.path())
+}
+
+func adviseToRejoin(why error) error {
+	return protocol.Errorf(protocol.KindOf(why), "%s; %s", protocol.AsError(why).Detail, rejoinAdvice)
+}

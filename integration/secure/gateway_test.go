@@ -1,0 +1,199 @@
+package secure_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/metaserver/authority"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// joined is a cluster that requires keys, with a gateway on the machine web.
+type joined struct {
+	*own
+	// line starts the gateway without a token.
+	line string
+	// curl signs with a key for all buckets.
+	curl string
+}
+
+const gatewayFile = "web/" + join.FileName
+
+func startJoined(t *testing.T, flags string) *joined {
+	t.Helper()
+	tier.Need(t, tier.Full)
+	tier.NeedProgram(t, "curl")
+	j := &joined{own: startOwn(t, "--require-keys "+flags, "meta1", "block1", "web")}
+	j.start("block1", j.lines["blockserver"])
+	j.must(j.lines["login"])
+	var key struct{ ID, Secret string }
+	j.check(json.Unmarshal([]byte(j.must("ashlar key create --allow 'all:*' -o json 2>/dev/null")), &key))
+	j.curl = "curl -sS --fail-with-body --noproxy '*' --cacert ca.pem --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD" +
+		" --user " + key.ID + ":" + key.Secret + " https://" + j.hosts["web"].Address + ":7480"
+	j.line = "ashlar s3 --dir DIR --listen HOST --join " + j.hosts["meta1"].Address + ":7430"
+	j.must("ashlar certificate ca >ca.pem; head -c 100000 /dev/urandom >object")
+	j.start("web", j.lines["s3"]+" --dir DIR")
+	j.awaitSuccess(j.curl + "/docs -X PUT")
+	j.awaitServing()
+	return j
+}
+
+func (j *joined) check(err error) {
+	j.t.Helper()
+	if err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j *joined) tokenFlag(role string) string {
+	return " --token " + joinToken.FindString(j.must("ashlar token create --role "+role))
+}
+
+func (j *joined) awaitSuccess(script string) {
+	j.t.Helper()
+	wait.Within(j.t, j.ctx, script, func() bool {
+		var err error
+		j.last, err = j.try(script)
+		return err == nil
+	})
+}
+
+func (j *joined) awaitServing() {
+	j.t.Helper()
+	j.awaitSuccess(j.curl + "/docs/object -T object && " + j.curl + "/docs/object | cmp object")
+}
+
+// wantRefused starts the gateway, which must end with this message.
+func (j *joined) wantRefused(flags, says string) {
+	j.t.Helper()
+	line := strings.NewReplacer("DIR", "web", "HOST", j.hosts["web"].Address).Replace(j.line) + flags
+	out, err := j.command(j.hosts["web"].EnterCommand(), line).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), says) {
+		j.t.Fatalf("%s must fail with %q: %v: %s", line, says, err, out)
+	}
+}
+
+// expire replaces the gateway's certificate by one that ended a year ago.
+func (j *joined) expire() {
+	j.t.Helper()
+	path := filepath.Join(j.dir, gatewayFile)
+	pair, err := tls.LoadX509KeyPair(path, path)
+	j.check(err)
+	text, err := os.ReadFile(filepath.Join(j.dir, "meta1/ashlar-authority.pem"))
+	j.check(err)
+	ca, err := authority.Parse(text)
+	j.check(err)
+	old, err := ca.Revive(pair.Leaf, time.Now().Add(-400*24*time.Hour))
+	j.check(err)
+	j.check(os.WriteFile(filepath.Join(j.dir, "old.pem"), old, 0o600))
+	j.must("sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/d' " + gatewayFile + " >>old.pem; mv old.pem " + gatewayFile)
+}
+
+func (j *joined) gatewayKeys() []string {
+	return regexp.MustCompile(`(?m)^\w+(?: +gateway )`).FindAllString(j.must("ashlar key list"), -1)
+}
+
+// TestGatewayJoins: one token is enough for good, also after a year off. Other hosts and a revoked key need a new one.
+func TestGatewayJoins(t *testing.T) {
+	j := startJoined(t, "")
+	j.kills["web"]()
+	j.expire()
+	j.start("web", j.line)
+	j.awaitServing()
+	j.kills["web"]()
+
+	j.start("web", j.line+j.tokenFlag("gateway"))
+	j.awaitServing()
+	keys := j.gatewayKeys()
+	if len(keys) != 1 {
+		t.Fatalf("the gateway has the keys %q", keys)
+	}
+	j.kills["web"]()
+
+	j.wantRefused(" --domain s3.example.com", "has not joined for the host s3.example.com; start the gateway with --join and a --token")
+	j.must("ashlar key revoke " + strings.Fields(keys[0])[0])
+	j.wantRefused("", "ashlar token create --role gateway")
+	j.expire()
+	j.wantRefused("", "was revoked")
+	j.wantRefused(j.tokenFlag("client"), "needs one for the role gateway")
+	j.start("web", j.line+" --domain s3.example.com"+j.tokenFlag("gateway"))
+	j.awaitServing()
+	j.kills["web"]()
+
+	j.must("ashlar certificate replace-authority --log-in-again")
+	j.wantRefused("", "ashlar token create --role gateway")
+	j.must("ashlar login " + j.hosts["meta1"].Address + ":7430 --dir meta1; ashlar certificate ca >ca.pem")
+	j.start("web", j.line+j.tokenFlag("gateway"))
+	j.awaitServing()
+}
+
+// TestGatewayRenews: a running gateway renews both certificates.
+func TestGatewayRenews(t *testing.T) {
+	j := startJoined(t, "--certificate-lifetime 30s")
+	j.must("cp -r web first")
+	j.awaitSuccess("! cmp -s first/https.pem web/https.pem")
+	first := j.load("first/" + join.FileName)
+	wait.Within(t, j.ctx, "the end of the first certificate", func() bool { return !first.IsValid(time.Now()) })
+	j.awaitServing()
+}
+
+// TestRightsOfGateway: its token and its certificate are good for nothing else.
+func TestRightsOfGateway(t *testing.T) {
+	j := startJoined(t, "")
+	meta := j.hosts["meta1"].Address
+	flags := " --endpoints " + meta + ":7400 --tls-cert " + gatewayFile + " --tls-key " + gatewayFile + " --tls-ca " + gatewayFile
+	for _, command := range []string{
+		"get docs/object -" + flags, "put object docs/other" + flags, "rm docs/object" + flags,
+		"key create --allow all:docs" + flags, "key list" + flags, "token create --role gateway" + flags,
+		"login " + meta + ":7430 --save admin.pem" + j.tokenFlag("gateway"),
+		"login " + meta + ":7430 --save client.pem --role client" + j.tokenFlag("gateway"),
+	} {
+		if out, err := j.try("ashlar " + command); err == nil || !strings.Contains(out, "unauthorized") {
+			t.Errorf("%s: %v: %s", command, err, out)
+		}
+	}
+
+	c, err := client.Open(j.ctx, client.Config{Endpoints: []string{meta + ":7400"}, TLS: join.Names(filepath.Join(j.dir, gatewayFile))})
+	j.check(err)
+	defer func() { _ = c.Close() }()
+	key, err := join.NewKey()
+	j.check(err)
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	j.check(err)
+	for host, want := range map[string]protocol.Kind{j.hosts["web"].Address: 0, meta: protocol.Unauthorized, "*.localhost": protocol.Unauthorized} {
+		_, err := admin.New(c).HTTPSCertificate(j.ctx, &pb.CertificateHttpsRequest{Key: public, Hosts: []string{host}})
+		if protocol.KindOf(err) != want {
+			t.Errorf("an HTTPS certificate for %s: %v", host, err)
+		}
+	}
+
+	// A retry makes no second access key, and does not bring back a revoked one.
+	token, err := join.ParseToken(joinToken.FindString(j.tokenFlag("gateway")))
+	j.check(err)
+	enroll := func() error {
+		_, err := join.Enroll(j.ctx, []string{meta + ":7430"}, token, key, join.Request{Role: "gateway", Hosts: []string{"retried"}})
+		return err
+	}
+	j.check(enroll())
+	j.check(enroll())
+	if keys := j.gatewayKeys(); len(keys) != 2 {
+		t.Errorf("two gateways have the keys %q", keys)
+	}
+	j.must("ashlar key revoke $(ashlar key list | awk '/retried/ {print $1}')")
+	if err := enroll(); err == nil || !strings.Contains(err.Error(), "was revoked") {
+		t.Errorf("after a revocation: %v", err)
+	}
+}
