@@ -31,6 +31,8 @@ func Describe(r disks.Record, s Start) diagnosis.Machine {
 func ListPeers(addresses []string, host string, basePort int) []string {
 	return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
 		at, port := ports.SplitAddress(address)
-		return at == host && (basePort == 0 || port >= basePort+ports.Client && port < basePort+ports.Raft)
+		isOwnPort := port >= basePort+ports.Client && port < basePort+ports.Raft
+		mayBeOwnPort := basePort == 0 || isOwnPort
+		return at == host && mayBeOwnPort
 	})
 }

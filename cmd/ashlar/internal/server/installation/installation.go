@@ -3,7 +3,6 @@ package installation
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -17,15 +16,6 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-const (
-	// leastFree is the free space, in bytes, below which a stopped server's disk counts as full.
-	leastFree = 1 << 20
-	// rebuildMargin is the space, in bytes, that a rebuild needs beyond the size of the metadata.
-	rebuildMargin = 64 << 20
-	// maxOwnerChecks bounds the files of each role whose owner is checked.
-	maxOwnerChecks = 200
-)
-
 // Installation is a server that has run on this machine, or is set up to.
 type Installation struct {
 	// memory is zero if only the folders are known.
@@ -35,8 +25,8 @@ type Installation struct {
 	guards sync.Map
 }
 
-// List returns the servers that have left a record in these folders (Config.Memory). The first record of
-// a machine counts. It touches no disk.
+// List returns the servers that have left a record in these folders (disks.Config.Memory). The first record
+// of a machine counts. It touches no disk.
 func List(memories ...string) (all []*Installation) {
 	for _, dir := range memories {
 		for _, m := range disks.Recall(dir) {
@@ -95,14 +85,14 @@ func (in *Installation) Inspect(ctx context.Context) diagnosis.Machine {
 	return facts
 }
 
-// InspectStarting is Inspect for the server itself, until Open has returned.
+// InspectStarting is Inspect for the server itself, until it has opened its disks.
 func (in *Installation) InspectStarting(ctx context.Context) diagnosis.Machine {
 	facts, _ := in.inspect(ctx, false)
 	facts.IsRunning = true
 	return facts
 }
 
-// InspectFailed is Inspect for the server itself, after Close. It keeps the error for `ashlar doctor`. The result is
+// InspectFailed is Inspect for the server itself, after it has closed its disks. It keeps the error for `ashlar doctor`. The result is
 // zero if the folders have no store yet, or another server runs on them.
 func InspectFailed(ctx context.Context, s Start, memory string, cause error) diagnosis.Machine {
 	in := OfStart(s, memory)
@@ -115,49 +105,42 @@ func InspectFailed(ctx context.Context, s Start, memory string, cause error) dia
 	return facts
 }
 
+// inspect looks at all disks, and returns the facts and the id of the machine.
 func (in *Installation) inspect(ctx context.Context, checksLocks bool) (diagnosis.Machine, protocol.ID) {
-	s := in.start
 	r, hasMoved := in.findRecord()
-	facts := Describe(r, s)
-	facts.LastError, facts.IsClone = s.Error, s.IsClone
-	if s.IsDamaged {
-		facts.Damage = []string{s.Error}
+	facts := Describe(r, in.start)
+	facts.LastError, facts.IsClone = in.start.Error, in.start.IsClone
+	if in.start.IsDamaged {
+		facts.Damage = []string{in.start.Error}
 	}
-	results := make([]hung.Result[stoppedSight], len(r.Disks))
+	sights := make([]stoppedSight, len(r.Disks))
+	failures := make([]error, len(r.Disks))
 	var looking sync.WaitGroup
 	for i, e := range r.Disks {
 		// The paths in the record of a copy lead to the original.
 		if hasMoved && !slices.Contains(in.Folders(), e.Path) {
 			facts.Disks[i].IsUnnamed = true
-			results[i].Err = protocol.Errorf(protocol.Disk, "%w: it is in none of the folders that were named", diagnosis.ErrMissing)
+			failures[i] = protocol.Errorf(protocol.Disk, "%w: it is in none of the folders that were named", diagnosis.ErrMissing)
 			continue
 		}
-		looking.Go(func() {
-			results[i].Value, results[i].Err = hung.Call(in.guard(e.Path), disks.SurveyTimeout, func() (stoppedSight, error) { return s.lookAt(e, checksLocks) })
-		})
+		look := func() (stoppedSight, error) { return in.start.lookAt(e, checksLocks) }
+		looking.Go(func() { sights[i], failures[i] = hung.Call(in.guard(e.Path), disks.SurveyTimeout, look) })
 	}
-	facts.CheckListen(ctx, s.Listen)
+	facts.CheckListen(ctx, in.start.Listen)
 	looking.Wait()
-	for i, result := range results {
-		d, seen := &facts.Disks[i], result.Value
-		if disks.IsHung(result.Err) {
-			result.Err = disks.NewHungError(d.Path)
-		}
-		d.HasMetadata, d.LacksSpace = seen.HasMetadata, seen.lacksSpace
-		// Without a record, an empty folder may never have had a disk.
-		if d.ID != "" || !errors.Is(result.Err, diagnosis.ErrMissing) {
-			d.SetError(result.Err)
-		}
-		if d.Fault == diagnosis.Denied {
+
+	mayRunAsOtherUser := !in.start.isKnown() || in.start.UID != 0
+	for i, seen := range sights {
+		d := &facts.Disks[i]
+		seen.describeDisk(d, failures[i])
+		if d.Fault == diagnosis.Denied || d.Fault == diagnosis.Hidden {
 			facts.User = seen.user.String()
-			if os.Geteuid() != 0 && os.Geteuid() != seen.user.UID {
-				d.Fault = diagnosis.Hidden
-			}
 		}
 		facts.IsRunning = facts.IsRunning || seen.isLocked
 		facts.IsClockBehind = facts.IsClockBehind || time.Now().Before(seen.Login.From)
-		facts.Peers = union.Of(facts.Peers, ListPeers(seen.Login.Servers.Client, r.Host, s.BasePort))
-		if d.Fault != diagnosis.Hung && !d.IsUnnamed && facts.Place.Owner == "" && (s.BasePort == 0 || s.UID != 0) {
+		facts.Peers = union.Of(facts.Peers, ListPeers(seen.Login.Servers.Client, r.Host, in.start.BasePort))
+		canReadOwner := d.Fault != diagnosis.Hung && !d.IsUnnamed
+		if mayRunAsOtherUser && canReadOwner && facts.Place.Owner == "" {
 			facts.Place = facts.Place.WithFolders(d.Path)
 		}
 	}
@@ -169,7 +152,7 @@ func (in *Installation) guard(path string) *hung.Guard {
 	return guard.(*hung.Guard)
 }
 
-// FindRecord returns the newest machine record, with the paths at which its disks are now. If there is none, the result
+// findRecord returns the newest machine record, with the paths at which its disks are now. If there is none, the result
 // lists the folders without ids.
 func (in *Installation) findRecord() (r disks.Record, hasMoved bool) {
 	paths := in.Folders()
@@ -217,11 +200,12 @@ func (in *Installation) findDamage(ctx context.Context, facts diagnosis.Machine)
 	if in.memory.File != "" {
 		s.Memory = filepath.Dir(in.memory.File)
 	}
-	switch e, err := hung.Call(new(hung.Guard), disks.BriefTimeout, func() (repair.Examination, error) { return repair.Examine(ctx, s) }); {
+	found, err := hung.Call(new(hung.Guard), disks.BriefTimeout, func() (repair.Examination, error) { return repair.Examine(ctx, s) })
+	switch {
 	case err != nil:
 		return facts.Damage
-	case e.NeedsRebuild:
-		return e.Faults
+	case found.NeedsRebuild:
+		return found.Faults
 	}
 	return nil
 }

@@ -16,6 +16,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
+const (
+	// leastFree is the free space, in bytes, below which a stopped server's disk counts as full.
+	leastFree = 1 << 20
+	// rebuildMargin is the space, in bytes, that a rebuild needs beyond the size of the metadata.
+	rebuildMargin = 64 << 20
+	// maxOwnerChecks bounds the files of each role whose owner is checked.
+	maxOwnerChecks = 200
+)
+
 // Sight is what a look at a disk's folder shows.
 type Sight struct {
 	HasMetadata bool
@@ -28,10 +37,11 @@ func LookAt(path, id string, probe bool) (seen Sight, err error) {
 	seen.Login, _ = join.Load(filepath.Join(path, disks.LoginFile)) // the server replaces a damaged one
 	_, err = os.Stat(filepath.Join(path, disks.MetaFolder))
 	seen.HasMetadata = err == nil && !metaserver.IsEmpty(filepath.Join(path, disks.MetaFolder))
+	hasData := func() bool { return seen.HasMetadata || disks.HasStore(filepath.Join(path, disks.BlocksFolder)) }
 	switch {
 	case f.Err != nil:
 		return seen, f.Err
-	case f.Marker == nil && (seen.HasMetadata || disks.HasStore(filepath.Join(path, disks.BlocksFolder))):
+	case f.Marker == nil && hasData():
 		return seen, protocol.Errorf(protocol.Corrupt, "%s has data, but no %s", path, disks.MarkerFile)
 	case f.Marker == nil:
 		return seen, protocol.Errorf(protocol.Disk, "%w: %s has no %s, and is on the file system of %s", diagnosis.ErrMissing, path, disks.MarkerFile, f.Mount)
@@ -47,7 +57,8 @@ func CheckWritable(path string, probe bool) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	defer f.Close()
@@ -58,6 +69,7 @@ func CheckWritable(path string, probe bool) error {
 	return f.Sync()
 }
 
+// stoppedSight is what a look from outside the server shows.
 type stoppedSight struct {
 	Sight
 	isLocked, lacksSpace bool
@@ -65,20 +77,50 @@ type stoppedSight struct {
 	user disks.Owner
 }
 
-// LookAt adds the checks for which a running server has the errors of its roles.
+// lookAt is LookAt, with the checks for which a running server has the errors of its roles.
 func (s Start) lookAt(e disks.Entry, checksLock bool) (seen stoppedSight, err error) {
-	seen.user = disks.Owner{UID: s.UID, GID: s.GID}
-	if info, err := os.Stat(e.Path); err == nil && s.BasePort == 0 {
-		seen.user = disks.OwnerOf(info)
-	}
+	seen.user = s.findUser(e.Path)
 	seen.isLocked = checksLock && disks.IsLocked(e.Path)
 	seen.Sight, err = LookAt(e.Path, e.ID, true)
 	if err != nil || seen.isLocked {
 		return seen, err
 	}
-	seen.lacksSpace = seen.HasMetadata && protocol.KindOf(CheckFreeSpace(e.Path, measureMetadata(e.Path)+rebuildMargin)) == protocol.Full
-	wrongOwner := CheckOwners(e.Path, seen.user, disks.MarkerFile, disks.LoginFile, disks.MetaFolder, disks.BlocksFolder)
-	return seen, cmp.Or(wrongOwner, CheckFreeSpace(e.Path, leastFree))
+	if seen.HasMetadata {
+		err = CheckFreeSpace(e.Path, measureMetadata(e.Path)+rebuildMargin)
+		seen.lacksSpace = protocol.KindOf(err) == protocol.Full
+	}
+	err = CheckOwners(e.Path, seen.user, disks.MarkerFile, disks.LoginFile, disks.MetaFolder, disks.BlocksFolder)
+	if err != nil {
+		return seen, err
+	}
+	return seen, CheckFreeSpace(e.Path, leastFree)
+}
+
+// findUser returns the user of the last start, or else the owner of the folder at path.
+func (s Start) findUser(path string) disks.Owner {
+	info, err := os.Stat(path)
+	if err == nil && !s.isKnown() {
+		return disks.OwnerOf(info)
+	}
+	return disks.Owner{UID: s.UID, GID: s.GID}
+}
+
+// describeDisk fills in d from a look that has ended with err.
+func (seen stoppedSight) describeDisk(d *diagnosis.Disk, err error) {
+	d.HasMetadata, d.LacksSpace = seen.HasMetadata, seen.lacksSpace
+	if disks.IsHung(err) {
+		err = disks.NewHungError(d.Path)
+	}
+	// Without a record, an empty folder may never have had a disk.
+	if d.ID == "" && errors.Is(err, diagnosis.ErrMissing) {
+		return
+	}
+	d.SetError(err)
+	// What is denied to a third user may be open to the server.
+	isThirdUser := os.Geteuid() != 0 && os.Geteuid() != seen.user.UID
+	if d.Fault == diagnosis.Denied && isThirdUser {
+		d.Fault = diagnosis.Hidden
+	}
 }
 
 // measureMetadata returns the bytes in the metaserver's folder on a disk, as far as it can be read.
@@ -99,7 +141,8 @@ func CheckFreeSpace(path string, least uint64) error {
 		return err
 	}
 	defer root.Close()
-	if space, err := root.Space(); err == nil && space.Total > 0 && space.Free < least {
+	space, err := root.Space()
+	if err == nil && space.Total > 0 && space.Free < least {
 		return protocol.Errorf(protocol.Full, "%s has %d bytes free", path, space.Free)
 	}
 	return nil

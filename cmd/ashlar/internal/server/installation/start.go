@@ -68,3 +68,6 @@ func readStart(m disks.Remembered) (s Start) {
 	}
 	return s
 }
+
+// isKnown reports whether s was read from a file, or describes this process.
+func (s Start) isKnown() bool { return s.BasePort != 0 }
