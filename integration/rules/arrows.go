@@ -73,7 +73,7 @@ var rooms = []room{
 		program + "server/machine",
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"convert", program+"giveup",
 			program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair",
-			program+"server/diagnosis", program+"server/lostlines", program+"server/peers"),
+			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers"),
 	},
 	{program + "server/installation", withSDK("blockserver/durable", "metaserver", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair")},
 	{
@@ -81,6 +81,7 @@ var rooms = []room{
 		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
+	{program + "server/monitor", withSDK("metaserver/replica", program+"server/diagnosis", program+"server/disks", program+"server/installation")},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/control", []string{"protocol"}},
 	{program + "server/diagnosis", withSDK(program + "server/verdict")},

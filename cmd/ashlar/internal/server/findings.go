@@ -22,7 +22,7 @@ func (s *runningServer) findings(ctx context.Context) (found []*pb.Finding, isCo
 
 func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, facts diagnosis.Facts) {
 	if m := s.opened.Load(); m != nil {
-		found, facts = m.Findings(ctx)
+		found, facts = m.Monitor().Findings(ctx)
 	} else {
 		facts.Machine = s.installation.InspectStarting(ctx)
 		found = diagnosis.Diagnose(facts).Complete(facts.Place).Causes

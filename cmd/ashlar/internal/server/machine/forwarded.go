@@ -1,7 +1,11 @@
 package machine
 
 import (
+	"context"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 )
 
@@ -13,3 +17,11 @@ func ShortAddress(address string) string { return ports.Shorten(address) }
 
 // WasDisk is disks.WasDisk.
 func WasDisk(memoryDir, dir string) bool { return disks.WasDisk(memoryDir, dir) }
+
+// PathFacts is monitor.PathFacts.
+const PathFacts = monitor.PathFacts
+
+// Facts is monitor.Monitor.Facts.
+func (m *Machine) Facts(_ context.Context, probe bool) (diagnosis.Machine, error) {
+	return m.monitor.Facts(probe), nil
+}

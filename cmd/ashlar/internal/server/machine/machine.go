@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/direct"
@@ -55,8 +56,8 @@ type Machine struct {
 	disks *disks.Set
 	// roles has the *diskRoles of each disk.
 	roles sync.Map
-	// probes has a *hung.Guard for the id of each disk that Facts has looked at.
-	probes sync.Map
+	// monitor is set at the end of Open.
+	monitor *monitor.Monitor
 
 	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
 	// lost servers are removed from the cluster. They are locked in this order. Disks are added and released only under changing.
@@ -186,7 +187,7 @@ func (m *Machine) Run(parent context.Context) error {
 	}
 	ctx, fail := context.WithCancelCause(parent)
 	m.fail = fail
-	go m.keepAdvising(ctx) // The stop does not wait for it, because it may wait for a disk.
+	go m.monitor.KeepLogging(ctx) // The stop does not wait for it, because it may wait for a disk.
 	m.watching.Go(func() { m.replica.Witness.KeepSaved(ctx) })
 	err := m.start(ctx)
 	if err == nil {

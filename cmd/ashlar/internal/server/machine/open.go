@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -38,6 +39,7 @@ func openWith(cfg Config, survey *disks.Survey) (*Machine, error) {
 		m.disks = disks.NewSet(m.cfg.diskConfig(), survey)
 		err := m.open()
 		if err == nil {
+			m.monitor = monitor.New(m, m.disks, m.cfg.newStart(), m.opened)
 			return m, nil
 		}
 		m.Close()

@@ -12,6 +12,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/lostlines"
 )
 
+// repeatEvery is the least time between two equal warnings of Raft.
+const repeatEvery = time.Minute
+
 // quietHandler is the log handler for the machine's servers. During startup and shutdown they log every step, and Raft
 // logs an error for each peer that is not running. These lines would bury the machine's own output, so they are demoted
 // to Debug.
@@ -26,16 +29,26 @@ type quietHandler struct {
 
 // Handle implements slog.Handler.
 func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
-	if !h.steady.Load() && (h.isRaft || r.Level <= slog.LevelInfo) || h.isRaft && r.Level > slog.LevelInfo && h.isRepeated(r) {
-		if r.Level = slog.LevelDebug; !h.Enabled(ctx, r.Level) {
+	if h.isRoutine(r) {
+		r.Level = slog.LevelDebug
+		if !h.Enabled(ctx, r.Level) {
 			return nil
 		}
 	}
 	return h.Handler.Handle(ctx, r)
 }
 
+func (h quietHandler) isRoutine(r slog.Record) bool {
+	isWarning := r.Level > slog.LevelInfo
+	if !h.steady.Load() {
+		return h.isRaft || !isWarning
+	}
+	return h.isRaft && isWarning && h.isRepeated(r)
+}
+
 func (h quietHandler) isRepeated(r slog.Record) bool {
-	if last, seen := h.said.Load(r.Message); seen && r.Time.Sub(last.(time.Time)) < repeatEvery {
+	last, seen := h.said.Load(r.Message)
+	if seen && r.Time.Sub(last.(time.Time)) < repeatEvery {
 		return true
 	}
 	h.said.Store(r.Message, r.Time)
