@@ -16,10 +16,14 @@ const (
 	SecondRelease = "11bdf3a3"
 	// ThirdRelease has no encryption at rest and no coded writes.
 	ThirdRelease = "206c23f9"
+	// FifthRelease, 0.5, is the oldest that a cluster can go back to. It has no checksums in its log, and only flat exports.
+	FifthRelease = "a44fbc3a"
+	// SixthRelease, 0.6, keeps the flags that decide access in each process.
+	SixthRelease = "514f19ef"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", "a44fbc3a"}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]

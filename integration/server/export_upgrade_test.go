@@ -12,7 +12,7 @@ import (
 // Both releases continue one export until the upgrade is finalized, and all its runs restore afterwards.
 func TestExportOutlastsAnUpgrade(t *testing.T) {
 	needMachines(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
 	m := newMachines(t, "one")[0]
 	must(t, os.Mkdir(filepath.Join(m.Dir, "usb"), 0o700))
 	runs := 0

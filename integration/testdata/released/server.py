@@ -2,6 +2,7 @@
 """The folders of an `ashlar server` with one thing of each kind that feature level 3 keeps.
 A SET with a file root.key, a key made for it alone, is encrypted and also has what level 4 keeps.
 A SET with a file has-level5 also has what level 5 keeps.
+A SET with a file has-level6 has that in the formats of level 6, and two exports; making it needs age-keygen.
 
 server.py make BINARY SET   stores them, and writes SET/server.tar.zst and SET/server.json
 server.py check BINARY SET  opens them, and compares all that clients see with server.json
@@ -16,6 +17,8 @@ PORT, DISKS = 18700, ["data/d1", "data/d2", "data/d3", "data/d4"]
 ROOT, READER = ("released", "a-secret-for-this-check-only"), ("reader", "another-secret-for-this-check")
 LEVEL4 = os.path.exists(f"{folder}/root.key")
 LEVEL5 = os.path.exists(f"{folder}/has-level5")
+LEVEL6 = os.path.exists(f"{folder}/has-level6")
+EXPORTS = {"plain": [], "age": ["--age-identity", "data/export.key"]}
 OWN_KEY = dict(SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
 work = tempfile.TemporaryDirectory()
 os.chdir(work.name)
@@ -155,9 +158,35 @@ def survey_level5():
         "limit": [word in ashlar("limit", "list", "-o", "json") for word in ("finance", str(2 << 40))]}
 
 
+def make_level6():
+    rng = random.Random(9)
+    subprocess.run(["age-keygen", "-o", "data/export.key"], check=True, capture_output=True)
+    ashlar("bucket", "create", "large", "--code", "2+1", "--code-writes", "on", "--compression", "better")
+    s3.put_object(Bucket="large", Key="text", Body=b"".join(b"course %d of the wall\n" % n * 999 for n in range(1700)))
+    s3.put_object(Bucket="large", Key="noise", Body=rng.randbytes(600000))
+    ashlar("limit", "set", "--owner", "finance", "--quota", "1GiB", "--quota-buckets", "3", "--requests", "517")
+    for name, flags in EXPORTS.items():
+        os.mkdir(f"data/export-{name}")
+        for body in (b"of the first run", b"of the second run"):
+            s3.put_object(Bucket="versions", Key="exported", Body=body)
+            ashlar("export", f"data/export-{name}", "--bucket", "versions,locked,own-key", "--keys", "--keep", "36500d", *(flags or ["--allow-unencrypted"]))
+
+
+def survey_level6():
+    seen = {"ranges": [hashlib.sha256(s3.get_object(Bucket="large", Key=key, Range=f"bytes={at}-{at + 20000}")["Body"].read()).hexdigest()
+                       for key, at in (("text", 4190000), ("noise", 290000))],
+            "limits": [word for word in ("finance", "1073741824", "517") if word in ashlar("limit", "list", "-o", "json")]}
+    for name, flags in EXPORTS.items():
+        ashlar("export", "verify", f"data/export-{name}", *flags)
+        into = f"{mode}-{name}"
+        ashlar("import", f"data/export-{name}", "versions", "--at", "1", "--into", into, "--accept-wider-access", *flags)
+        seen[f"export {name}"] = [[v["Key"], v["VersionId"], v["ETag"]] for v in s3.list_object_versions(Bucket=into)["Versions"]]
+    return seen
+
+
 def survey():
-    seen = (survey_level4() if LEVEL4 else {}) | (survey_level5() if LEVEL5 else {})
-    for bucket in ("versions", "locked", "plain", "plain-monday", "coded") + ("born", "dumps", "forked", "www") * LEVEL4:
+    seen = (survey_level4() if LEVEL4 else {}) | (survey_level5() if LEVEL5 else {}) | (survey_level6() if LEVEL6 else {})
+    for bucket in ("versions", "locked", "plain", "plain-monday", "coded") + ("born", "dumps", "forked", "www") * LEVEL4 + ("large",) * LEVEL6:
         page = s3.list_object_versions(Bucket=bucket)
         for v in page.get("Versions", []):
             where = dict(Bucket=bucket, Key=v["Key"], **({} if v["VersionId"] == "null" else {"VersionId": v["VersionId"]}))
@@ -196,6 +225,8 @@ try:
         make_level4()
     if mode == "make" and LEVEL5:
         make_level5()
+    if mode == "make" and LEVEL6:
+        make_level6()
     seen = survey()
     s3.put_object(Bucket="coded", Key="new", Body=os.urandom(40000)) if mode == "check" else None
 finally:
@@ -214,4 +245,4 @@ else:
         if seen.get(name) != wanted.get(name):
             sys.exit(f"{name}: was {wanted.get(name)}, is {seen.get(name)}")
     print(f"{os.path.basename(folder)}: versions, locks, snapshot, policy, quota, keys and stripes are whole"
-          + ", and so are encryption, users, forks and websites" * LEVEL4)
+          + ", and so are encryption, users, forks and websites" * LEVEL4 + "; also large blocks, limits and exports" * LEVEL6)
