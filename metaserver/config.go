@@ -121,7 +121,10 @@ type Config struct {
 	RequireKeys bool
 	// MinIOAccess applies MinIO's rules of access to all requests. Above all, ACLs then allow nothing.
 	MinIOAccess bool
-	Logger      *slog.Logger
+	// The cluster keeps each of the two rules above as soon as one metaserver has it. NoRequireKeys and NoMinIOAccess end
+	// a rule, once every metaserver has them.
+	NoRequireKeys, NoMinIOAccess bool
+	Logger                       *slog.Logger
 
 	// Concurrency bounds the requests of clients in progress, and ConnsPerAddress the connections of one
 	// IP address. 0 means the default of protocol/rpc.

@@ -57,6 +57,9 @@ func (s *Server) adoptLevelOf(ctx context.Context, addr string) error {
 	if err != nil || h.Cluster != s.identity.Cluster {
 		return err // Another cluster refuses the join.
 	}
+	if err := s.cfg.refuseInsecure(h.KeysRequired); err != nil {
+		return err
+	}
 	return s.raiseFormat(min(h.FeatureLevel, identityFormat))
 }
 

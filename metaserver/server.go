@@ -1,6 +1,7 @@
 package metaserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
@@ -47,6 +49,7 @@ type Server struct {
 	nodes      nodes
 	admin      *admin.Client
 	api        *api.API
+	peerFlags  *peerflags.Watcher
 	dispatcher *dispatch.Dispatcher
 	leading    atomic.Bool
 	met        atomic.Uint32 // the highest generation that a blockserver had met at the start
@@ -208,7 +211,7 @@ func (s *Server) openReplica() error {
 		// These kinds mean that the identity file and the log name different members or clusters.
 		return s.markIfCopy(s.cfg.markOwnFiles(err, protocol.WrongCluster, protocol.InvalidArgument))
 	}
-	if err := s.cfg.refusePlainState(r); err != nil {
+	if err := cmp.Or(s.cfg.refusePlainState(r), s.cfg.refuseInsecureState(r)); err != nil {
 		return errors.Join(err, r.Close(context.Background()), s.discardRestored())
 	}
 	if err := s.updateKeyFiles(); err != nil {
@@ -240,6 +243,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.watchClientPort(ctx) })
 		s.background.Go(func() { s.rememberNames(ctx) })
 		s.background.Go(func() { s.noteKeyUses(ctx) })
+		s.background.Go(func() { s.peerFlags.Run(ctx) })
 		if s.cfg.Replica.Witness != nil {
 			s.background.Go(func() { s.watchService(ctx) })
 		}

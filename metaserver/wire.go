@@ -29,6 +29,7 @@ func (s *Server) wire() {
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
 		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta,
 	})
+	s.peerFlags = s.newPeerFlags()
 	s.nodes.client = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.Cluster(), Timeout: dispatch.DefaultOrderTimeout, MaxConnsPerHost: 4, MaxAnswer: maxNodeResponse, Trust: s.cfg.trust, Servers: trust.Block,
 	})
@@ -74,7 +75,7 @@ func (s *Server) wire() {
 		Log: clientLog{s.replica, s}, WhyReadOnly: s.WhyReadOnly, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed,
 		Ended: s.dispatcher.WakeLoops, AwaitUnreference: s.dispatcher.AwaitUnreference, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, MinIOAccess: s.cfg.MinIOAccess,
-		WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
+		PeerFlags: s.peerFlags, WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 	})

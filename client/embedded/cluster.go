@@ -202,7 +202,8 @@ func (c *Cluster) startMeta(ctx context.Context, i int, ports [3]net.Listener) e
 		Bootstrap: i == 0 && (len(used) == 0 || used[0] == 0), Redundancy: redundancy, Quorum: redundancy/2 + 1,
 		Logger: c.cfg.Logger.With("member", fmt.Sprintf("meta-%d", i+1)), Replica: c.cfg.Replica,
 		Timing: c.cfg.Timing, Grace: c.cfg.Grace, BlockSize: c.cfg.BlockSize, TLS: c.cfg.MetaTLS, RequireKeys: c.cfg.RequireKeys,
-		Keys: c.cfg.Keys, DisksAreEncrypted: c.cfg.DisksAreEncrypted,
+		NoRequireKeys: !c.cfg.RequireKeys,
+		Keys:          c.cfg.Keys, DisksAreEncrypted: c.cfg.DisksAreEncrypted,
 	}
 	for _, other := range used {
 		if other != i && !cfg.Bootstrap {

@@ -28,7 +28,9 @@ type privileges struct {
 	// metaservers under its own identity.
 	delegates  bool
 	isOperator bool
-	asked      time.Time
+	// minioAccess is set if the cluster has MinIO's rules of access.
+	minioAccess bool
+	asked       time.Time
 }
 
 // privilegesCache caches the gateway's privileges for keyMemory.
@@ -42,7 +44,10 @@ func (k *privilegesCache) find(ctx context.Context, c *client.Client) (*privileg
 	if err != nil && protocol.KindOf(err) != protocol.Unsupported {
 		return nil, err
 	}
-	s := &privileges{delegates: err == nil && ans.GetOutcome() == pb.KeyTicketAnswer_NONE, isOperator: ans.GetIsOperator(), asked: time.Now()}
+	s := &privileges{
+		delegates: err == nil && ans.GetOutcome() == pb.KeyTicketAnswer_NONE, isOperator: ans.GetIsOperator(),
+		minioAccess: ans.GetMinioAccess(), asked: time.Now(),
+	}
 	k.last.Store(s)
 	return s, nil
 }

@@ -14,15 +14,27 @@ import (
 
 const grantHeaders = "X-Amz-Grant-"
 
+// ignoresACLs reports whether MinIO's rules apply. A ticket says so for its key, and the gateway's privileges for the
+// whole cluster.
 func (q *request) ignoresACLs() bool {
-	return q.gateway.cfg.MinIOAccess || q.ticket != nil && q.ticket.minioAccess || q.hasImportedPolicy
+	switch {
+	case q.gateway.cfg.MinIOAccess || q.hasImportedPolicy:
+		return true
+	case q.ticket != nil:
+		return q.ticket.minioAccess
+	}
+	known := q.gateway.privileges.last.Load()
+	return known != nil && known.minioAccess
 }
 
 // findImportedPolicy checks whether an anonymous request goes to a bucket whose policy is from MinIO. That costs a call, so
 // it is done only for requests that the gateway would treat differently.
 func (q *request) findImportedPolicy() error {
-	if !q.anonymous || q.bucket == "" || q.ignoresACLs() || !isForm(q.http) && !q.sendsACL() {
+	if !q.anonymous || q.bucket == "" || !isForm(q.http) && !q.sendsACL() {
 		return nil
+	}
+	if _, err := q.gateway.privileges.find(asGateway(q.ctx()), q.gateway.client); err != nil || q.ignoresACLs() {
+		return err
 	}
 	b, err := q.gateway.describeBucket(asGateway(q.ctx()), q.bucket, policySetting)
 	if s, found := b.Setting(policySetting); found {

@@ -30,5 +30,7 @@ func TestIgnoredACLIsReported(t *testing.T) {
 	wait.Until(t, "the log warns of the ACL", func() bool { return strings.Contains(m.Log(), "no effect with --minio-access") })
 	expectBadge(first.Console, false)
 	m.Stop()
-	expectBadge(m.Start("data", "--allow-public").Console, true)
+	expectBadge(m.Start("data", "--allow-public").Console, false)
+	m.Stop()
+	expectBadge(m.Start("data", "--allow-public", "--minio-access=false").Console, true)
 }

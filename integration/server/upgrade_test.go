@@ -10,7 +10,6 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/release"
 )
 
@@ -28,11 +27,8 @@ func awaitUpgrade(m *Machine, state string) {
 		text, _ := m.Try("status", "-o", "json")
 		return json.Unmarshal([]byte(text), &s) == nil && s.Upgrade.State == state
 	})
-	level := featurelevel.Automatic
-	if state == "finalized" {
-		level = release.FeatureLevel
-	}
-	if s.Level != level || s.Upgrade.CanGoBack != (state == "pending" || state == "held") {
+	isAtNewLevel, mayGoBack := s.Level == release.FeatureLevel, state == "pending" || state == "held"
+	if isAtNewLevel != (state == "finalized") || s.Upgrade.CanGoBack != mayGoBack {
 		m.t.Fatalf("the status is %+v", s)
 	}
 }
@@ -54,13 +50,17 @@ func awaitPrinted(m *Machine, part string, args ...string) {
 func TestUpgradeCanBeUndone(t *testing.T) {
 	needMachines(t)
 	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
-	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, false) })
-	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, true) })
+	skipping := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
+	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, "0.6", false) })
+	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, "0.6", true) })
+	t.Run("skipping a release", func(t *testing.T) { testUpgradeAndBack(t, skipping, "0.5", false) })
 	t.Run("new folders", func(t *testing.T) { testNewFoldersGoBack(t, released) })
+	t.Run("new folders, skipping a release", func(t *testing.T) { testNewFoldersGoBack(t, skipping) })
+	t.Run("the hold of the last release", func(t *testing.T) { testEarlierHold(t, skipping, released) })
 	t.Run("interrupted finalization", func(t *testing.T) { testInterruptedFinalization(t, released) })
 }
 
-func testUpgradeAndBack(t *testing.T, released string, isEncrypted bool) {
+func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool) {
 	all := newMachines(t, "one", "two", "three", "four")
 	t.Parallel()
 	one, four := all[0], all[3]
@@ -92,12 +92,12 @@ func testUpgradeAndBack(t *testing.T, released string, isEncrypted bool) {
 	}
 
 	install(ashlar, one)
-	awaitUpgrade(one, "pending")
 	expectFailure(one, "earlier release", "cluster", "upgrade", "finalize")
 	install(ashlar, all[1:3]...)
+	awaitUpgrade(one, "pending")
 	four.SetBinary(ashlar)
 	join(four)
-	awaitPrinted(one, "will be finalized in 6 days; the servers can go back to release "+release.Previous, "status")
+	awaitPrinted(one, "will be finalized in 6 days; the servers can go back to release "+version, "status")
 	one.Run("cluster", "upgrade", "hold")
 
 	install(released, all...)
@@ -164,6 +164,23 @@ func testNewFoldersGoBack(t *testing.T, released string) {
 		load.Write(c, 4)
 	}
 	load.Verify(c)
+}
+
+// testEarlierHold: a cluster whose last upgrade is held goes on to this release, and then back to where it came from.
+func testEarlierHold(t *testing.T, oldest, released string) {
+	m := newMachines(t, "one")[0]
+	t.Parallel()
+	restart := func(binary string) {
+		m.Kill()
+		m.SetBinary(binary)
+		m.Start("a")
+	}
+	restart(oldest)
+	restart(released)
+	m.Run("cluster", "upgrade", "hold")
+	restart(ashlar)
+	awaitPrinted(m, "held; the servers can go back to release 0.5", "status")
+	restart(oldest)
 }
 
 // testInterruptedFinalization: the level waits for a folder that cannot be marked, and rises after a crash.

@@ -5,7 +5,8 @@ package featurelevel
 import "github.com/ashlar/ashlar/protocol"
 
 // Automatic is the highest level that a cluster enters as soon as all its metaservers support it. A higher one waits
-// until the upgrade is finalized, so that the servers can go back to the previous release.
+// until the upgrade is finalized, so that the servers can go back to the release that they came from. It does not rise
+// with new releases, because a cluster may skip one.
 const Automatic = 5
 
 // Check returns an error of the kind Unsupported, with the next step, if current is below needed. what is the subject of

@@ -5,13 +5,19 @@ package release
 import "sync/atomic"
 
 // Number is the version that this source has, or will have when it is tagged. deploy/package/build reads this line.
-const Number = "0.6.0"
+const Number = "0.7.0"
 
-// Previous is the release that servers can go back to until the upgrade is finalized.
-const Previous = "0.5"
+// Previous returns the oldest release that servers can go back to until the upgrade is finalized, if their folders have
+// this feature level. A cluster that has skipped release 0.6, or never finalized it, can still go back to 0.5.
+func Previous(level uint32) string {
+	if level < 6 {
+		return "0.5"
+	}
+	return "0.6"
+}
 
 // FeatureLevel is state.FeatureLevel for blockservers, which must not import that package.
-const FeatureLevel = 6
+const FeatureLevel = 7
 
 var commit atomic.Pointer[string]
 

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
 	"github.com/ashlar/ashlar/metaserver/internal/minioadmin"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/internal/reservation"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -134,6 +135,8 @@ type Config struct {
 	RequireKeys bool
 	// MinIOAccess applies MinIO's rules of access to all requests. Above all, ACLs then allow nothing.
 	MinIOAccess bool
+	// PeerFlags, if it is set, adds the two settings above from the other metaservers.
+	PeerFlags *peerflags.Watcher
 	// Sealer returns the holder of the key that encrypts the secrets of access keys and protects access to blocks. nil
 	// selects the sealer of a cluster without TLS.
 	Sealer func() (*keys.Sealer, error)

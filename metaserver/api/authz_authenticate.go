@@ -24,10 +24,11 @@ func (a *API) FindKey(ctx context.Context, shown rpc.KeyShown) (key any, roles t
 		return nil, 0, nil
 	case access.LooksLikeID(shown.Certificate.ID): // a mistake in the id must not give the whole role
 		holder, err = a.keys.CheckNamed(ctx, shown.Certificate.ID)
-	case a.cfg.RequireKeys:
-		err = protocol.RefusedKey.Errorf("metaserver %s requires an access key from every client; name one with --use-key, or in the certificate", a.cfg.Self)
 	default:
-		return nil, 0, nil
+		err = a.admitWithoutKey(ctx)
+		if err == nil {
+			return nil, 0, nil
+		}
 	}
 	if err != nil {
 		err = a.explainNotLeader(ctx, err)

@@ -28,12 +28,16 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 	if holder, ok := rpc.KeyOf(ctx).(*keys.Holder); ok && err == nil && q.GetId() == "" {
 		subjects, err = a.keys.LimitSubjects(ctx, holder)
 	}
+	if err != nil {
+		return nil, err
+	}
+	rules, err := a.AccessRules(ctx)
 	sender := senderOf(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case !sender.IsGateway():
-		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY, LimitSubjects: subjects, MinioAccess: a.cfg.MinIOAccess}
+		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY, LimitSubjects: subjects, MinioAccess: rules.GetMinioAccess()}
 		if q.GetId() == "" {
 			for _, g := range listOwnGrants(&sender) {
 				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
@@ -52,7 +56,7 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 		}
 	}
 	ans.IsOperator = sender.IsOperator()
-	ans.MinioAccess = ans.MinioAccess || a.cfg.MinIOAccess
+	ans.MinioAccess = ans.MinioAccess || rules.GetMinioAccess()
 	return ans, nil
 }
 

@@ -93,7 +93,7 @@ func (d *decider) refuseWiderFork(f *access.Fork) error {
 	switch c := &d.caller; {
 	case err != nil:
 		return err
-	case reader == nil && !d.api.cfg.RequireKeys && f.Opens(&access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfClient}):
+	case reader == nil && !d.api.requiresKeys(d.cluster) && f.Opens(&access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfClient}):
 		who = "a client with only a certificate"
 	case reader == nil:
 		return nil

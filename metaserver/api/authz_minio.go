@@ -8,10 +8,10 @@ import (
 )
 
 // followsMinIO reports whether MinIO's rules of access apply to the caller in a bucket with this policy, which may be
-// nil. A server or its gateway can ask for them. Imported users and bucket policies have them on every server.
+// nil. The cluster or a gateway can ask for them. Imported users and bucket policies have them on every server.
 func (d *decider) followsMinIO(policy *access.Policy) bool {
 	c := &d.caller
-	return d.api.cfg.MinIOAccess || slices.Contains(c.Facts, miniopolicy.FactOfRules) ||
+	return d.api.hasMinIOAccess(d.cluster) || slices.Contains(c.Facts, miniopolicy.FactOfRules) ||
 		c.Actor != nil && c.Actor.IsFromMinIO || c.IsAnonymous() && policy.ID() == miniopolicy.Imported
 }
 
@@ -19,7 +19,7 @@ func (d *decider) followsMinIO(policy *access.Policy) bool {
 // replication and restores must keep it.
 func (d *decider) warnOfIgnoredACL(bucket, owner string, entries []access.ACLEntry) {
 	isOther := func(e access.ACLEntry) bool { return e.Grantee != owner && e.Grantee != d.caller.Owner }
-	if d.api.cfg.MinIOAccess && slices.ContainsFunc(entries, isOther) {
+	if d.api.hasMinIOAccess(d.cluster) && slices.ContainsFunc(entries, isOther) {
 		d.api.ignoredACLWarning.Do(func() {
 			d.api.cfg.Logger.Warn("a client sets ACLs, which have no effect with --minio-access; give access with a bucket policy", "bucket", bucket)
 		})

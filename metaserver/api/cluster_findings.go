@@ -82,7 +82,7 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 		return nil, err
 	}
 	facts.AutoLayout = cluster.GetSettings().GetAutoLayout()
-	if !a.cfg.Open && !a.cfg.RequireKeys { // an open cluster has no logins, and cannot require keys
+	if !a.cfg.Open && !a.requiresKeys(cluster) { // an open cluster has no logins, and cannot require keys
 		facts.OptionalKeys = cluster.GetKeys()
 	}
 	if facts.Adopting, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]string, error) {
@@ -164,6 +164,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}
 	var asking sync.WaitGroup
 	asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
+	asking.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+		defer cancel()
+		facts.AccessFlags = a.cfg.PeerFlags.Survey(ctx)
+	})
 	var haveCopiesArrived bool
 	if max(status.GetAtRiskBlocks(), status.GetCounters().GetUnderReplicatedBlocks()) > 0 {
 		// After an error, the finding stays.
@@ -176,7 +181,7 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 		status.AtRiskBlocks, status.Counters.UnderReplicatedBlocks = 0, 0
 	}
 	a.addDiskFacts(&facts)
-	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
+	facts.Unguarded, facts.PlainNodes = a.unguardedNodes(nodes.GetNodes()), a.listPlainNodes(nodes.GetNodes())
 	return &pb.FindingsAnswer{
 		Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion(), Release: release.Name(), Exports: facts.Exports,
 	}, nil
@@ -208,6 +213,18 @@ func (a *API) unguardedNodes(nodes []*pb.NodeInfo) (out []string) {
 		}
 	}
 	return out
+}
+
+// listPlainNodes names the blockservers that run with --insecure.
+func (a *API) listPlainNodes(nodes []*pb.NodeInfo) (names []string) {
+	for _, info := range nodes {
+		n := info.GetNode()
+		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
+		if seen.Reachable && seen.AcceptsPlain && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+			names = append(names, fmt.Sprintf("blockserver %d (%s)", n.GetNode(), n.GetAddress()))
+		}
+	}
+	return names
 }
 
 // OwnFindings returns the cluster's health problems for export as metrics. It returns nil on a follower.

@@ -30,6 +30,9 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 		waits, known := a.cfg.Authority.WaitsFor()
 		ans.AuthorityChange.WaitsFor, ans.AuthorityChange.Complete = waits, known && len(waits) == 0
 	}
+	if ans.AccessRules, err = a.AccessRules(ctx); err != nil {
+		return nil, err
+	}
 	ans.AnsweredBy = a.cfg.Self
 	ans.Reports = a.reports.count()
 	if !isOperator(ctx) {

@@ -75,6 +75,8 @@ type Sighting struct {
 	FailedDisks []*pb.DiskStatus
 	// SealsClaims means that the node authenticates its write acknowledgements with a MAC (package access).
 	SealsClaims bool
+	// AcceptsPlain means that the node has TLS, and accepts clients without it too.
+	AcceptsPlain bool
 	// LacksPieces is set if the node has responded, and its release does not support erasure coding operations.
 	LacksPieces bool
 	// memory is the node's limit for blocks in flight, in bytes.
@@ -109,7 +111,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices, s.Disks = nil, st.GetSealsClaims(), 0, nil, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces, s.ParityFormat, s.Release = !st.GetMakesPieces(), st.GetParityFormat(), st.GetRelease()
-	s.supportedLevel, s.memory = st.GetSupportedLevel(), st.GetMemoryBytes()
+	s.supportedLevel, s.memory, s.AcceptsPlain = st.GetSupportedLevel(), st.GetMemoryBytes(), st.GetAcceptsPlain()
 	s.FailedDisks = nil
 	s.updateEncryption(st)
 	for _, d := range st.GetDisks() {

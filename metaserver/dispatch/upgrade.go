@@ -140,7 +140,7 @@ func (d *Dispatcher) PlanUpgrade(ctx context.Context, to pb.Upgrade_State) (*rec
 		return nil, protocol.Errorf(protocol.InvalidArgument, "an upgrade can be set to PENDING, HELD or FINALIZING, not to %s", to)
 	case isFinal && to == pb.Upgrade_HELD:
 		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"there is no upgrade to hold: the servers can no longer go back to release %s; hold the next upgrade after you have installed it", release.Previous)
+			"there is no upgrade to hold: the servers can no longer go back to release %s; hold the next upgrade after you have installed it", v.PreviousRelease())
 	case isFinal, to == v.State():
 		return nil, nil
 	case to == pb.Upgrade_FINALIZING:
@@ -153,7 +153,7 @@ func (d *Dispatcher) PlanUpgrade(ctx context.Context, to pb.Upgrade_State) (*rec
 
 // describeUpgrade adds the state of the upgrade to s. l is nil on a follower.
 func (d *Dispatcher) describeUpgrade(ctx context.Context, l *leading, s *pb.ClusterStatus) error {
-	s.Upgrade = &pb.Upgrade{State: pb.Upgrade_FINALIZED, PreviousRelease: release.Previous}
+	s.Upgrade = &pb.Upgrade{State: pb.Upgrade_FINALIZED, PreviousRelease: release.Previous(s.GetFeatureLevel())}
 	if s.GetFeatureLevel() >= state.FeatureLevel {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (d *Dispatcher) describeUpgrade(ctx context.Context, l *leading, s *pb.Clus
 		if err != nil {
 			return err
 		}
-		s.FeatureLevel, s.Upgrade.State = p.Level(), p.State()
+		s.FeatureLevel, s.Upgrade.State, s.Upgrade.PreviousRelease = p.Level(), p.State(), p.PreviousRelease()
 		now := int64(p.Cluster.GetElapsedMs())
 		if l != nil && p.State() != pb.Upgrade_FINALIZED {
 			now = l.elapsed(p.Cluster)

@@ -201,6 +201,44 @@ func TestFinalization(t *testing.T) {
 			}
 		})
 	})
+	t.Run("keeps the hold of release 0.6", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.stop()
+			b.mustApply(&record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{
+				Bucket: protocol.BackupBucket, Items: []*pb.DeleteItem{{Name: "upgrade-to-level-7"}},
+			}}})
+			b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
+				Bucket: protocol.BackupBucket, Name: "upgrade-to-level-6", UserMetadata: []*pb.Meta{{Key: "record1", Value: `{"generation":1,"held":true}`}},
+			}}})
+			b.changeLeader()
+			if u := b.expectAfter(time.Hour, pb.Upgrade_HELD); u.GetPreviousRelease() != "0.5" {
+				t.Fatalf("the way back is not that to 0.5: %v", u)
+			}
+			b.mustApply(b.plan(pb.Upgrade_PENDING))
+			b.expectNewWeek()
+			b.announce("a", state.FeatureLevel)
+			b.announce("b", state.FeatureLevel)
+			b.expectAfter(time.Hour, pb.Upgrade_FINALIZED)
+			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetCounters().GetObjects() != 0 {
+				t.Fatalf("a record is left: %v, %v", row.GetCounters(), err)
+			}
+		})
+	})
+	t.Run("completes that of release 0.6, and keeps the way back to it", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUpgradeBed(t)
+			b.announce("a", 6)
+			if u := b.expectAfter(time.Hour, pb.Upgrade_PENDING); u.GetPreviousRelease() != "0.6" || !strings.Contains(u.GetObstacle(), "b:1") {
+				t.Fatalf("b is not asked to follow a: %v", u)
+			}
+			b.announce("b", 6)
+			b.expectAfter(time.Hour, pb.Upgrade_PENDING)
+			if row, err := state.ClusterRow(b.rows.View()); err != nil || row.GetSettings().GetFeatureLevel() != 6 {
+				t.Fatalf("the settings are %v: %v", row.GetSettings(), err)
+			}
+		})
+	})
 	t.Run("loses to an earlier hold", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newUpgradeBed(t)

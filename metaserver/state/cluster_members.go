@@ -22,6 +22,9 @@ func validatePutMetaMember(q *record.PutMetaMember) error {
 	if err := validateFolderEncryption(m.Encryption); err != nil {
 		return err
 	}
+	if err := validateAccessFlags(m.AccessFlags); err != nil {
+		return err
+	}
 	return ValidateMachine(m.Machine)
 }
 
@@ -55,7 +58,8 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 	member := &record.MetaMember{
 		Id: q.Member.Id, ClientAddress: q.Member.ClientAddress, RaftAddress: q.Member.RaftAddress,
 		AdminAddress: q.Member.AdminAddress, FeatureLevel: q.Member.FeatureLevel, Machine: q.Member.Machine,
-		Encryption: folderEncryption(q.Member.Encryption.GetState(), q.Member.Encryption.GetRecoveryKey()),
+		Encryption:  folderEncryption(q.Member.Encryption.GetState(), q.Member.Encryption.GetRecoveryKey()),
+		AccessFlags: copyAccessFlags(q.Member.AccessFlags),
 	}
 	if member.Encryption != nil && a.level() >= RootKeyPlaceLevel {
 		member.Encryption.RootKeyOnDisk = q.Member.Encryption.RootKeyOnDisk
@@ -82,6 +86,7 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 	if known < 0 {
 		a.auditMetaMember(pb.AuditKind_AUDIT_KIND_METASERVER_ADDED, member)
 	}
+	a.updateAccessRules()
 	return a.success()
 }
 
@@ -96,7 +101,7 @@ func sameMember(x, y *record.MetaMember) bool {
 	return x.ClientAddress == y.ClientAddress && x.RaftAddress == y.RaftAddress &&
 		x.AdminAddress == y.AdminAddress && x.FeatureLevel == y.FeatureLevel && x.Machine == y.Machine &&
 		x.Encryption.GetState() == y.Encryption.GetState() && x.Encryption.GetRecoveryKey() == y.Encryption.GetRecoveryKey() &&
-		x.Encryption.GetRootKeyOnDisk() == y.Encryption.GetRootKeyOnDisk()
+		x.Encryption.GetRootKeyOnDisk() == y.Encryption.GetRootKeyOnDisk() && sameAccessFlags(x.AccessFlags, y.AccessFlags)
 }
 
 func (a *applier) removeMetaMember(q *record.RemoveMetaMember) *record.Result {
@@ -107,6 +112,7 @@ func (a *applier) removeMetaMember(q *record.RemoveMetaMember) *record.Result {
 	a.delete(key)
 	a.takeVersion()
 	a.auditMetaMember(pb.AuditKind_AUDIT_KIND_METASERVER_REMOVED, member)
+	a.updateAccessRules()
 	return a.success()
 }
 

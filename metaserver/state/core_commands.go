@@ -8,7 +8,7 @@ import (
 )
 
 // commands lists every command of the log. To add a command, add a line here with the
-// feature level that introduces it, a file with its feature's prefix, and a sample in core_goldenlevel4_test.go.
+// feature level that introduces it, a file with its feature's prefix, and a sample in core_goldenlevel7_test.go.
 // The order matters only for speed: the most frequent commands come first.
 var commands = []command{
 	&kind[pb.CommitRequest]{

@@ -212,6 +212,9 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 	t.Run("level 5", func(t *testing.T) {
 		testIgnoresLaterFields(t, 5, samplesAt(5, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5()))
 	})
+	t.Run("level 6", func(t *testing.T) {
+		testIgnoresLaterFields(t, 6, samplesAt(6, sampleLevel2(), sampleLevel3(), sampleLevel4(), sampleLevel5(), sampleLevel6()))
+	})
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.

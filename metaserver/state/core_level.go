@@ -76,15 +76,17 @@ import (
 //	   with quotas, a bucket is deleted after its multipart uploads (bucket_apply.go), and a part needs its upload (quota_enforce.go)
 //	6  a member that does not support it is refused, as at every level
 //	   keys name their makers (key_makers.go), and the sessions and jobs of a person end with a later user (identity_person.go)
-const FeatureLevel = 6
+//	7  a member that does not support it is refused, as at every level
+//	   the rows of metaservers have their flags that decide access, and the cluster keeps the resulting rules (access_rules.go)
+const FeatureLevel = 7
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 6 has this
+// level returns the current feature level. A command that changed with level 7 has this
 // form:
 //
-//	if a.level() >= 6 { ... }
+//	if a.level() >= 7 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a

@@ -55,7 +55,7 @@
 //   - layout: where blocks belong, zones, and the sweeps that move blocks there.
 //   - key: access keys.
 //   - identity: users, groups, roles, named policies and providers, sign-ins, and the revocation of STS sessions.
-//   - access: bucket policies and ACLs, as authorization reads them and apply checks them again.
+//   - access: bucket policies and ACLs, as authorization reads them and apply checks them again; the cluster's rules of access.
 //   - cert: certificates, the certificate authority (CA) and join tokens.
 //   - encryption: which members encrypt their folders, and the requirement that all do.
 //   - backup: metadata backups, and recovery from them.

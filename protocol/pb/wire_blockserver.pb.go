@@ -1191,6 +1191,8 @@ type BlockserverStatus struct {
 	MemoryBytes uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// Its claims have seals.
 	SealsClaims bool `protobuf:"varint,9,opt,name=seals_claims,json=sealsClaims,proto3" json:"seals_claims,omitempty"`
+	// It has TLS, and accepts clients without it too. Releases before 0.7 do not tell.
+	AcceptsPlain bool `protobuf:"varint,1000,opt,name=accepts_plain,json=acceptsPlain,proto3" json:"accepts_plain,omitempty"`
 	// As in RegisterRequest.
 	FirstLock *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
 	// It carries out the orders survey and make, and answers as a stand-in.
@@ -1308,6 +1310,13 @@ func (x *BlockserverStatus) GetMemoryBytes() uint64 {
 func (x *BlockserverStatus) GetSealsClaims() bool {
 	if x != nil {
 		return x.SealsClaims
+	}
+	return false
+}
+
+func (x *BlockserverStatus) GetAcceptsPlain() bool {
+	if x != nil {
+		return x.AcceptsPlain
 	}
 	return false
 }
@@ -1898,7 +1907,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xa2\x05\n" +
+	"\x10ForgetDiskAnswer\"\xc8\x05\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -1912,7 +1921,8 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\n" +
 	"free_slots\x18\b \x01(\rR\tfreeSlots\x12\"\n" +
 	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytes\x12!\n" +
-	"\fseals_claims\x18\t \x01(\bR\vsealsClaims\x121\n" +
+	"\fseals_claims\x18\t \x01(\bR\vsealsClaims\x12$\n" +
+	"\raccepts_plain\x18\xe8\a \x01(\bR\facceptsPlain\x121\n" +
 	"\n" +
 	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12!\n" +
 	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\x12$\n" +

@@ -911,6 +911,18 @@ func (m *BlockserverStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AcceptsPlain {
+		i--
+		if m.AcceptsPlain {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3e
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.SupportedLevel != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SupportedLevel))
 		i--
@@ -1859,6 +1871,9 @@ func (m *BlockserverStatus) SizeVT() (n int) {
 	}
 	if m.SupportedLevel != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.SupportedLevel))
+	}
+	if m.AcceptsPlain {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4842,6 +4857,26 @@ func (m *BlockserverStatus) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1000:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AcceptsPlain", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AcceptsPlain = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

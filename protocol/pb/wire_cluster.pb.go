@@ -23,6 +23,57 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type AccessFlags_Value int32
+
+const (
+	// The flag is not given, so the metaserver follows the cluster.
+	AccessFlags_UNSET AccessFlags_Value = 0
+	AccessFlags_ON    AccessFlags_Value = 1
+	// The flag is given as false.
+	AccessFlags_OFF AccessFlags_Value = 2
+)
+
+// Enum value maps for AccessFlags_Value.
+var (
+	AccessFlags_Value_name = map[int32]string{
+		0: "UNSET",
+		1: "ON",
+		2: "OFF",
+	}
+	AccessFlags_Value_value = map[string]int32{
+		"UNSET": 0,
+		"ON":    1,
+		"OFF":   2,
+	}
+)
+
+func (x AccessFlags_Value) Enum() *AccessFlags_Value {
+	p := new(AccessFlags_Value)
+	*p = x
+	return p
+}
+
+func (x AccessFlags_Value) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AccessFlags_Value) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (AccessFlags_Value) Type() protoreflect.EnumType {
+	return &file_wire_cluster_proto_enumTypes[0]
+}
+
+func (x AccessFlags_Value) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AccessFlags_Value.Descriptor instead.
+func (AccessFlags_Value) EnumDescriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{5, 0}
+}
+
 type Upgrade_State int32
 
 const (
@@ -66,11 +117,11 @@ func (x Upgrade_State) String() string {
 }
 
 func (Upgrade_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_cluster_proto_enumTypes[0].Descriptor()
+	return file_wire_cluster_proto_enumTypes[1].Descriptor()
 }
 
 func (Upgrade_State) Type() protoreflect.EnumType {
-	return &file_wire_cluster_proto_enumTypes[0]
+	return &file_wire_cluster_proto_enumTypes[1]
 }
 
 func (x Upgrade_State) Number() protoreflect.EnumNumber {
@@ -79,7 +130,7 @@ func (x Upgrade_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Upgrade_State.Descriptor instead.
 func (Upgrade_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{4, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type LossOutcome_Data int32
@@ -117,11 +168,11 @@ func (x LossOutcome_Data) String() string {
 }
 
 func (LossOutcome_Data) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_cluster_proto_enumTypes[1].Descriptor()
+	return file_wire_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (LossOutcome_Data) Type() protoreflect.EnumType {
-	return &file_wire_cluster_proto_enumTypes[1]
+	return &file_wire_cluster_proto_enumTypes[2]
 }
 
 func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
@@ -130,7 +181,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type Finding_Severity int32
@@ -171,11 +222,11 @@ func (x Finding_Severity) String() string {
 }
 
 func (Finding_Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_cluster_proto_enumTypes[2].Descriptor()
+	return file_wire_cluster_proto_enumTypes[3].Descriptor()
 }
 
 func (Finding_Severity) Type() protoreflect.EnumType {
-	return &file_wire_cluster_proto_enumTypes[2]
+	return &file_wire_cluster_proto_enumTypes[3]
 }
 
 func (x Finding_Severity) Number() protoreflect.EnumNumber {
@@ -184,7 +235,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -904,7 +955,9 @@ type ClusterStatus struct {
 	NewBuckets  *NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	WrongParity *WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
 	// Absent if the responding metaserver runs a release before 0.6.
-	Upgrade       *Upgrade `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
+	Upgrade *Upgrade `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
+	// What the responding metaserver enforces. Absent if it runs a release before 0.7.
+	AccessRules   *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1226,6 +1279,130 @@ func (x *ClusterStatus) GetUpgrade() *Upgrade {
 	return nil
 }
 
+func (x *ClusterStatus) GetAccessRules() *AccessRules {
+	if x != nil {
+		return x.AccessRules
+	}
+	return nil
+}
+
+// AccessRules are the settings that decide access in the whole cluster.
+type AccessRules struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A client certificate allows nothing without an access key.
+	KeysRequired bool `protobuf:"varint,1,opt,name=keys_required,json=keysRequired,proto3" json:"keys_required,omitempty"`
+	// MinIO's rules of access apply to all requests.
+	MinioAccess   bool `protobuf:"varint,2,opt,name=minio_access,json=minioAccess,proto3" json:"minio_access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessRules) Reset() {
+	*x = AccessRules{}
+	mi := &file_wire_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRules) ProtoMessage() {}
+
+func (x *AccessRules) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRules.ProtoReflect.Descriptor instead.
+func (*AccessRules) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AccessRules) GetKeysRequired() bool {
+	if x != nil {
+		return x.KeysRequired
+	}
+	return false
+}
+
+func (x *AccessRules) GetMinioAccess() bool {
+	if x != nil {
+		return x.MinioAccess
+	}
+	return false
+}
+
+// AccessFlags are the flags of one metaserver that decide access.
+type AccessFlags struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	RequireKeys AccessFlags_Value      `protobuf:"varint,1,opt,name=require_keys,json=requireKeys,proto3,enum=ashlar.v1.AccessFlags_Value" json:"require_keys,omitempty"`
+	MinioAccess AccessFlags_Value      `protobuf:"varint,2,opt,name=minio_access,json=minioAccess,proto3,enum=ashlar.v1.AccessFlags_Value" json:"minio_access,omitempty"`
+	// It accepts clients without TLS, who can do everything.
+	AcceptsPlain  bool `protobuf:"varint,3,opt,name=accepts_plain,json=acceptsPlain,proto3" json:"accepts_plain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessFlags) Reset() {
+	*x = AccessFlags{}
+	mi := &file_wire_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessFlags) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessFlags) ProtoMessage() {}
+
+func (x *AccessFlags) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessFlags.ProtoReflect.Descriptor instead.
+func (*AccessFlags) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AccessFlags) GetRequireKeys() AccessFlags_Value {
+	if x != nil {
+		return x.RequireKeys
+	}
+	return AccessFlags_UNSET
+}
+
+func (x *AccessFlags) GetMinioAccess() AccessFlags_Value {
+	if x != nil {
+		return x.MinioAccess
+	}
+	return AccessFlags_UNSET
+}
+
+func (x *AccessFlags) GetAcceptsPlain() bool {
+	if x != nil {
+		return x.AcceptsPlain
+	}
+	return false
+}
+
 // Upgrade says whether the servers can still go back to the previous release.
 type Upgrade struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1242,7 +1419,7 @@ type Upgrade struct {
 
 func (x *Upgrade) Reset() {
 	*x = Upgrade{}
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1431,7 @@ func (x *Upgrade) String() string {
 func (*Upgrade) ProtoMessage() {}
 
 func (x *Upgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1444,7 @@ func (x *Upgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upgrade.ProtoReflect.Descriptor instead.
 func (*Upgrade) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Upgrade) GetState() Upgrade_State {
@@ -1320,7 +1497,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1509,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1522,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -1422,7 +1599,7 @@ type ClusterSetAnswer struct {
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1611,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1624,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -1520,7 +1697,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1709,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1722,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -1592,7 +1769,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1781,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1794,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -1640,14 +1817,16 @@ type MemberListAnswer struct {
 	Release        string `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
 	SupportedLevel uint32 `protobuf:"varint,900,opt,name=supported_level,json=supportedLevel,proto3" json:"supported_level,omitempty"`
 	// The latest repairs of the responding metaserver's files, the oldest first. Only operators and servers get them.
-	Repairs       []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
+	Repairs []*MetadataRepair `protobuf:"bytes,950,rep,name=repairs,proto3" json:"repairs,omitempty"`
+	// Those of the responding metaserver. Absent if it runs a release before 0.7.
+	AccessFlags   *AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1838,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1851,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -1717,6 +1896,13 @@ func (x *MemberListAnswer) GetRepairs() []*MetadataRepair {
 	return nil
 }
 
+func (x *MemberListAnswer) GetAccessFlags() *AccessFlags {
+	if x != nil {
+		return x.AccessFlags
+	}
+	return nil
+}
+
 // MetadataRepair is damage in a metaserver's files that it has overcome by itself.
 type MetadataRepair struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1732,7 +1918,7 @@ type MetadataRepair struct {
 
 func (x *MetadataRepair) Reset() {
 	*x = MetadataRepair{}
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1930,7 @@ func (x *MetadataRepair) String() string {
 func (*MetadataRepair) ProtoMessage() {}
 
 func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1943,7 @@ func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataRepair.ProtoReflect.Descriptor instead.
 func (*MetadataRepair) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MetadataRepair) GetUnixMs() int64 {
@@ -1801,7 +1987,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1999,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +2012,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -1856,7 +2042,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2054,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2067,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -1916,7 +2102,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2114,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2127,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -1962,7 +2148,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1974,7 +2160,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2173,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -2014,7 +2200,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2212,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2225,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -2071,7 +2257,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2269,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2282,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -2187,7 +2373,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2385,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2398,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2335,7 +2521,7 @@ type ShrunkBucket struct {
 
 func (x *ShrunkBucket) Reset() {
 	*x = ShrunkBucket{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2533,7 @@ func (x *ShrunkBucket) String() string {
 func (*ShrunkBucket) ProtoMessage() {}
 
 func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2546,7 @@ func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShrunkBucket.ProtoReflect.Descriptor instead.
 func (*ShrunkBucket) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShrunkBucket) GetBucket() string {
@@ -2411,7 +2597,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2609,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2622,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2467,7 +2653,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2665,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2678,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2534,7 +2720,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2732,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2745,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Survival) GetText() string {
@@ -2610,7 +2796,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2808,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2821,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2680,7 +2866,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2878,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2891,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -2790,7 +2976,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2988,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +3001,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Step) GetAction() string {
@@ -2986,7 +3172,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\xe6\r\n" +
+	"encryption\"\xa2\x0e\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3037,8 +3223,20 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12:\n" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12-\n" +
-	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgradeB\x0e\n" +
-	"\f_lost_blocks\"\xf6\x01\n" +
+	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgrade\x12:\n" +
+	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRulesB\x0e\n" +
+	"\f_lost_blocks\"U\n" +
+	"\vAccessRules\x12#\n" +
+	"\rkeys_required\x18\x01 \x01(\bR\fkeysRequired\x12!\n" +
+	"\fminio_access\x18\x02 \x01(\bR\vminioAccess\"\xd9\x01\n" +
+	"\vAccessFlags\x12?\n" +
+	"\frequire_keys\x18\x01 \x01(\x0e2\x1c.ashlar.v1.AccessFlags.ValueR\vrequireKeys\x12?\n" +
+	"\fminio_access\x18\x02 \x01(\x0e2\x1c.ashlar.v1.AccessFlags.ValueR\vminioAccess\x12#\n" +
+	"\raccepts_plain\x18\x03 \x01(\bR\facceptsPlain\"#\n" +
+	"\x05Value\x12\t\n" +
+	"\x05UNSET\x10\x00\x12\x06\n" +
+	"\x02ON\x10\x01\x12\a\n" +
+	"\x03OFF\x10\x02\"\xf6\x01\n" +
 	"\aUpgrade\x12.\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x18.ashlar.v1.Upgrade.StateR\x05state\x12)\n" +
 	"\x10previous_release\x18\x02 \x01(\tR\x0fpreviousRelease\x12\x1c\n" +
@@ -3086,7 +3284,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"autoQuorum\x12!\n" +
 	"\fquorum_zones\x18\x05 \x01(\rR\vquorumZones\";\n" +
 	"\x11MemberListRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf7\x01\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xb3\x02\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3095,7 +3293,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\x06device\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x12(\n" +
 	"\x0fsupported_level\x18\x84\a \x01(\rR\x0esupportedLevel\x124\n" +
-	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\"v\n" +
+	"\arepairs\x18\xb6\a \x03(\v2\x19.ashlar.v1.MetadataRepairR\arepairs\x12:\n" +
+	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlags\"v\n" +
 	"\x0eMetadataRepair\x12\x17\n" +
 	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x16\n" +
@@ -3217,95 +3416,102 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 	return file_wire_cluster_proto_rawDescData
 }
 
-var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_wire_cluster_proto_goTypes = []any{
-	(Upgrade_State)(0),            // 0: ashlar.v1.Upgrade.State
-	(LossOutcome_Data)(0),         // 1: ashlar.v1.LossOutcome.Data
-	(Finding_Severity)(0),         // 2: ashlar.v1.Finding.Severity
-	(*ClusterStatusRequest)(nil),  // 3: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),              // 4: ashlar.v1.Counters
-	(*MetaMember)(nil),            // 5: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),         // 6: ashlar.v1.ClusterStatus
-	(*Upgrade)(nil),               // 7: ashlar.v1.Upgrade
-	(*ClusterSetRequest)(nil),     // 8: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),      // 9: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),    // 10: ashlar.v1.RedundancySettings
-	(*MemberListRequest)(nil),     // 11: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),      // 12: ashlar.v1.MemberListAnswer
-	(*MetadataRepair)(nil),        // 13: ashlar.v1.MetadataRepair
-	(*MemberRemoveRequest)(nil),   // 14: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),    // 15: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil), // 16: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),  // 17: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),       // 18: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),        // 19: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 20: ashlar.v1.LastExport
-	(*ShrunkBucket)(nil),          // 21: ashlar.v1.ShrunkBucket
-	(*FreeSpace)(nil),             // 22: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 23: ashlar.v1.Fit
-	(*Survival)(nil),              // 24: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 25: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 26: ashlar.v1.Finding
-	(*Step)(nil),                  // 27: ashlar.v1.Step
-	(Level)(0),                    // 28: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 29: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 30: ashlar.v1.Version
-	(*BlockNode)(nil),             // 31: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 32: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 33: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 34: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 35: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 36: ashlar.v1.WrongParity
+	(AccessFlags_Value)(0),        // 0: ashlar.v1.AccessFlags.Value
+	(Upgrade_State)(0),            // 1: ashlar.v1.Upgrade.State
+	(LossOutcome_Data)(0),         // 2: ashlar.v1.LossOutcome.Data
+	(Finding_Severity)(0),         // 3: ashlar.v1.Finding.Severity
+	(*ClusterStatusRequest)(nil),  // 4: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),              // 5: ashlar.v1.Counters
+	(*MetaMember)(nil),            // 6: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),         // 7: ashlar.v1.ClusterStatus
+	(*AccessRules)(nil),           // 8: ashlar.v1.AccessRules
+	(*AccessFlags)(nil),           // 9: ashlar.v1.AccessFlags
+	(*Upgrade)(nil),               // 10: ashlar.v1.Upgrade
+	(*ClusterSetRequest)(nil),     // 11: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),      // 12: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),    // 13: ashlar.v1.RedundancySettings
+	(*MemberListRequest)(nil),     // 14: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),      // 15: ashlar.v1.MemberListAnswer
+	(*MetadataRepair)(nil),        // 16: ashlar.v1.MetadataRepair
+	(*MemberRemoveRequest)(nil),   // 17: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),    // 18: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil), // 19: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),  // 20: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),       // 21: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),        // 22: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 23: ashlar.v1.LastExport
+	(*ShrunkBucket)(nil),          // 24: ashlar.v1.ShrunkBucket
+	(*FreeSpace)(nil),             // 25: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 26: ashlar.v1.Fit
+	(*Survival)(nil),              // 27: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 28: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 29: ashlar.v1.Finding
+	(*Step)(nil),                  // 30: ashlar.v1.Step
+	(Level)(0),                    // 31: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 32: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 33: ashlar.v1.Version
+	(*BlockNode)(nil),             // 34: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 35: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 36: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 37: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 38: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 39: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	28, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	29, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	30, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	30, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	30, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	4,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	5,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	31, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	30, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	32, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	33, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	34, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	35, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	36, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	7,  // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
-	0,  // 15: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	35, // 16: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
-	0,  // 17: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
-	10, // 18: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	10, // 19: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	30, // 20: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	35, // 21: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	7,  // 22: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	28, // 23: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	5,  // 24: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	13, // 25: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	28, // 26: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	26, // 27: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	30, // 28: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	24, // 29: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	24, // 30: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	22, // 31: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	20, // 32: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	21, // 33: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	23, // 34: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	25, // 35: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	25, // 36: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	25, // 37: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	25, // 38: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	1,  // 39: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	2,  // 40: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	27, // 41: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	31, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	32, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	33, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	33, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	33, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	5,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	6,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	34, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	33, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	35, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	36, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	37, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	38, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	39, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	10, // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
+	8,  // 15: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
+	0,  // 16: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
+	0,  // 17: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
+	1,  // 18: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
+	38, // 19: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	1,  // 20: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
+	13, // 21: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	13, // 22: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	33, // 23: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	38, // 24: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	10, // 25: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
+	31, // 26: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	6,  // 27: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	16, // 28: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
+	9,  // 29: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
+	31, // 30: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	29, // 31: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	33, // 32: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	27, // 33: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	27, // 34: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	25, // 35: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	23, // 36: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	24, // 37: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	26, // 38: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	28, // 39: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	28, // 40: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	28, // 41: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	28, // 42: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 43: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 44: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	30, // 45: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3319,14 +3525,14 @@ func file_wire_cluster_proto_init() {
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()
 	file_wire_cluster_proto_msgTypes[3].OneofWrappers = []any{}
-	file_wire_cluster_proto_msgTypes[4].OneofWrappers = []any{}
+	file_wire_cluster_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   25,
+			NumEnums:      4,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -63,6 +63,8 @@ type Hello struct {
 	// the recovery key, in hex; empty if the cluster has none. With FeatureLevel 0, Encrypted means that the member cannot tell.
 	Encrypted         bool   `json:"encrypted,omitempty"`
 	RecoveryPublicKey string `json:"recovery_public_key,omitempty"`
+	// KeysRequired is the cluster's rule, which the state has from feature level 7 on.
+	KeysRequired bool `json:"keys_required,omitempty"`
 }
 
 // Member is a metaserver and its addresses.
@@ -83,6 +85,8 @@ type Member struct {
 	// RootKeyOnDisk mirrors the field of pb.FolderEncryption for the member's data folder. It requires cluster feature
 	// level 5.
 	RootKeyOnDisk bool `json:"root_key_on_disk,omitempty"`
+	// AccessFlags are the member's flags that decide access. They require cluster feature level 7.
+	AccessFlags *pb.AccessFlags `json:"access_flags,omitempty"`
 }
 
 // Meeting is the response to a member that has reported its addresses.

@@ -28,7 +28,7 @@ func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 	h.Encrypted = true // A state that cannot be read must not lead to a plain backup file.
 	if row, err := s.clusterRow(ctx); err == nil {
 		h.Generation, h.FeatureLevel = row.GetGeneration(), row.GetSettings().GetFeatureLevel()
-		h.Applied = row.GetAppliedIndex()
+		h.Applied, h.KeysRequired = row.GetAppliedIndex(), row.GetAccessRules().GetKeysRequired()
 		if err := s.addEncryption(ctx, &h); err != nil {
 			return Hello{}, err
 		}
@@ -180,7 +180,7 @@ func (s *server) checkedPutCommand(ctx context.Context, m Member) (*record.Comma
 func PutMemberCommand(m Member) *record.Command {
 	return &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
 		Id: m.ID, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, FeatureLevel: m.FeatureLevel, Machine: m.Machine,
-		Encryption: m.folderEncryption(),
+		Encryption: m.folderEncryption(), AccessFlags: m.AccessFlags,
 	}}}}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -84,6 +85,10 @@ type Facts struct {
 	RefusedJoins []RefusedJoin
 	// Unguarded are the addresses of blockservers that should require block access tokens (passes), and do not.
 	Unguarded []string
+	// PlainNodes names the blockservers that have TLS, and accept clients without it too.
+	PlainNodes []string
+	// AccessFlags has the metaservers whose flags are known.
+	AccessFlags []peerflags.Member
 	// OptionalKeys is the number of client access keys. It is set only if the responding server also accepts client
 	// certificates without an access key.
 	OptionalKeys uint32
@@ -197,6 +202,8 @@ func List(f Facts) []*pb.Finding {
 	j.judgeReplicas()
 	j.judgeExports()
 	j.judgeKeys()
+	j.judgeAccessFlags()
+	j.judgePlainPorts()
 	j.judgeRoles()
 	j.judgeSecrets()
 	j.judgeWellKnownKeys()

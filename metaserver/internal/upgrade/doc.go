@@ -1,5 +1,5 @@
-// Package upgrade decides when an upgrade is finalized. Until then, the cluster stays at the feature level of the
-// previous release, and every server can go back to that release.
+// Package upgrade decides when an upgrade is finalized. Until then, the cluster stays at its feature level, and
+// every server can go back to the release that it came from.
 //
 // Finalization has three steps, and any leader continues it:
 //

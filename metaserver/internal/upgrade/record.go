@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/release"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -15,7 +16,7 @@ import (
 // metadataKey is the key of the object's user metadata that has the Record as JSON.
 const metadataKey = "record1"
 
-func objectName() string { return fmt.Sprint("upgrade-to-level-", state.FeatureLevel) }
+func objectName(level uint32) string { return fmt.Sprint("upgrade-to-level-", level) }
 
 // Record is what the cluster stores about the upgrade to this release.
 type Record struct {
@@ -37,6 +38,8 @@ type Progress struct {
 	Members []*record.MetaMember
 	// version is that of the record's object; nil if there is none.
 	version *pb.Version
+	// stored has the names of the records that exist, including those of earlier releases.
+	stored []string
 }
 
 // Read returns the state of the upgrade.
@@ -47,24 +50,62 @@ func Read(r state.Reader) (p Progress, err error) {
 	if p.Members, err = state.MetaMembers(r); err != nil {
 		return p, err
 	}
-	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: objectName()})
-	if err != nil && protocol.KindOf(err) != protocol.NotFound {
-		return p, err
-	}
-	p.version = found.GetObject().GetVersion()
-	for _, m := range found.GetObject().GetUserMetadata() {
-		if m.GetKey() == metadataKey && json.Unmarshal([]byte(m.GetValue()), &p.Record) != nil {
-			p.Record = Record{Held: true} // It may have been a hold, and an operator can replace it.
+	for level := uint32(featurelevel.Automatic + 1); level <= state.FeatureLevel; level++ {
+		if err := p.readRecord(r, level); err != nil {
+			return p, err
 		}
 	}
 	if generation := p.Cluster.GetGeneration(); p.Generation != generation {
 		p.Record = Record{Generation: generation, Held: p.Held}
 	}
 	// A member that has marked its folder cannot go back, even after a recovery.
-	if slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetFeatureLevel() >= state.FeatureLevel }) {
+	if p.markedLevel() >= state.FeatureLevel {
 		p.Finalizing = true
 	}
 	return p, nil
+}
+
+// readRecord reads the record of the upgrade to a level, if it exists. Of an earlier release's record, only the hold
+// counts, and only until this release has written its own.
+func (p *Progress) readRecord(r state.Reader, level uint32) error {
+	found, err := state.LookupObject(r, &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: objectName(level)})
+	if protocol.KindOf(err) == protocol.NotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	p.stored = append(p.stored, objectName(level))
+	var stored Record
+	for _, m := range found.GetObject().GetUserMetadata() {
+		if m.GetKey() == metadataKey && json.Unmarshal([]byte(m.GetValue()), &stored) != nil {
+			stored = Record{Held: true} // It may have been a hold, and an operator can replace it.
+		}
+	}
+	switch {
+	case level == state.FeatureLevel:
+		p.Record, p.version = stored, found.GetObject().GetVersion()
+	case level > p.Level():
+		p.Record = Record{Held: stored.Held}
+	}
+	return nil
+}
+
+// markedLevel returns the highest level that the cluster, or the folder of one of its members, has.
+func (p Progress) markedLevel() uint32 {
+	level := p.Level()
+	for _, m := range p.Members {
+		level = max(level, m.GetFeatureLevel())
+	}
+	return level
+}
+
+// PreviousRelease returns the oldest release that the servers can go back to; or could, before the finalization began.
+func (p Progress) PreviousRelease() string {
+	if p.Finalizing {
+		return release.Previous(p.Level())
+	}
+	return release.Previous(p.markedLevel())
 }
 
 // Level returns the cluster's feature level.
@@ -85,11 +126,15 @@ func (p Progress) State() pb.Upgrade_State {
 
 // LevelToAnnounce returns the feature level that a metaserver of this release must mark its folder with, and announce.
 func (p Progress) LevelToAnnounce(member string) uint32 {
-	// A server without a row is still replaying the past, in which a recovery may yet cancel the finalization.
-	if p.Finalizing && slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetId() == member }) {
+	switch {
+	case !slices.ContainsFunc(p.Members, func(m *record.MetaMember) bool { return m.GetId() == member }):
+		// A server without a row is still replaying the past, in which a recovery may yet cancel the finalization.
+		return max(p.Level(), featurelevel.Automatic)
+	case p.Finalizing:
 		return state.FeatureLevel
 	}
-	return max(p.Level(), featurelevel.Automatic)
+	// A member is ahead of the cluster if an earlier release has begun its own finalization.
+	return max(p.markedLevel(), featurelevel.Automatic)
 }
 
 // PlanReplace returns the command that stores next unless the record has changed since p; nil if next is stored already.
@@ -107,17 +152,19 @@ func (p Progress) PlanReplace(next Record) (*record.Command, error) {
 		unchanged = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: p.version}
 	}
 	return &record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{
-		Bucket: protocol.BackupBucket, Name: objectName(), Precondition: unchanged,
+		Bucket: protocol.BackupBucket, Name: objectName(state.FeatureLevel), Precondition: unchanged,
 		UserMetadata: []*pb.Meta{{Key: metadataKey, Value: string(value)}},
 	}}}, nil
 }
 
-// PlanDelete returns the command that deletes the record; nil if there is none.
+// PlanDelete returns the command that deletes the records; nil if there are none.
 func (p Progress) PlanDelete() *record.Command {
-	if p.version == nil {
+	if len(p.stored) == 0 {
 		return nil
 	}
-	return &record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{
-		Bucket: protocol.BackupBucket, Items: []*pb.DeleteItem{{Name: objectName()}},
-	}}}
+	q := &pb.DeleteRequest{Bucket: protocol.BackupBucket}
+	for _, name := range p.stored {
+		q.Items = append(q.Items, &pb.DeleteItem{Name: name})
+	}
+	return &record.Command{Body: &record.Command_Delete{Delete: q}}
 }

@@ -26,6 +26,8 @@ func (e *Entry) UnmarshalAtLevel(data []byte, level uint32) error {
 		data, _ = removeFields(data, entry4, 2)
 	case level == 5:
 		data, _ = removeFields(data, entry5, 2)
+	case level == 6:
+		data, _ = removeFields(data, entry6, 2)
 	}
 	return e.UnmarshalVT(data)
 }
@@ -37,8 +39,9 @@ var (
 	entry1 = fields{1: overlay(entry2[1], bodies1)}
 	entry2 = fields{1: overlay(entry3[1], bodies2)}
 	entry3 = fields{1: overlay(entry4[1], bodies3)}
-	entry4 = fields{1: overlay(bodies5, bodies4)}
-	entry5 = fields{1: bodies5}
+	entry4 = fields{1: overlay(entry5[1], bodies4)}
+	entry5 = fields{1: overlay(entry6[1], bodies5)}
+	entry6 = fields{1: bodies6}
 )
 
 // overlay merges two field sets. If both have the same field number, top wins.

@@ -2451,8 +2451,10 @@ type Cluster struct {
 	LastTombstone   uint64 `protobuf:"varint,631,opt,name=last_tombstone,json=lastTombstone,proto3" json:"last_tombstone,omitempty"`
 	TombstoneCursor string `protobuf:"bytes,632,opt,name=tombstone_cursor,json=tombstoneCursor,proto3" json:"tombstone_cursor,omitempty"`
 	// From feature level 4 on, as in ClusterStatus.
-	NewBuckets    *pb.NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
-	WrongParity   *pb.WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
+	NewBuckets  *pb.NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
+	WrongParity *pb.WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
+	// From feature level 7 on (state/access_rules.go); not set while no rule is on.
+	AccessRules   *pb.AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3019,6 +3021,13 @@ func (x *Cluster) GetWrongParity() *pb.WrongParity {
 	return nil
 }
 
+func (x *Cluster) GetAccessRules() *pb.AccessRules {
+	if x != nil {
+		return x.AccessRules
+	}
+	return nil
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
@@ -3193,7 +3202,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\x97\x19\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xd3\x19\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3285,7 +3294,8 @@ const file_record_proto_rawDesc = "" +
 	"\x10tombstone_cursor\x18\xf8\x04 \x01(\tR\x0ftombstoneCursor\x127\n" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12:\n" +
-	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParityB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
+	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRulesB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -3433,6 +3443,7 @@ var file_record_proto_goTypes = []any{
 	(*Locks)(nil),                       // 129: ashlar.record.v1.Locks
 	(*pb.CodeUse)(nil),                  // 130: ashlar.v1.CodeUse
 	(*pb.WrongParity)(nil),              // 131: ashlar.v1.WrongParity
+	(*pb.AccessRules)(nil),              // 132: ashlar.v1.AccessRules
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3588,11 +3599,12 @@ var file_record_proto_depIdxs = []int32{
 	5,   // 150: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
 	106, // 151: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
 	131, // 152: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	153, // [153:153] is the sub-list for method output_type
-	153, // [153:153] is the sub-list for method input_type
-	153, // [153:153] is the sub-list for extension type_name
-	153, // [153:153] is the sub-list for extension extendee
-	0,   // [0:153] is the sub-list for field type_name
+	132, // 153: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	154, // [154:154] is the sub-list for method output_type
+	154, // [154:154] is the sub-list for method input_type
+	154, // [154:154] is the sub-list for extension type_name
+	154, // [154:154] is the sub-list for extension extendee
+	0,   // [0:154] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }

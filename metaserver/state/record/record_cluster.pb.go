@@ -805,7 +805,9 @@ type MetaMember struct {
 	// Level 3: the label of its machine, or empty.
 	Machine string `protobuf:"bytes,6,opt,name=machine,proto3" json:"machine,omitempty"`
 	// From feature level 4 on; not set for a plain folder.
-	Encryption    *pb.FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Encryption *pb.FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// From feature level 7 on; not set until the metaserver has announced them.
+	AccessFlags   *pb.AccessFlags `protobuf:"bytes,1000,opt,name=access_flags,json=accessFlags,proto3" json:"access_flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -889,6 +891,13 @@ func (x *MetaMember) GetEncryption() *pb.FolderEncryption {
 	return nil
 }
 
+func (x *MetaMember) GetAccessFlags() *pb.AccessFlags {
+	if x != nil {
+		return x.AccessFlags
+	}
+	return nil
+}
+
 var File_record_cluster_proto protoreflect.FileDescriptor
 
 const file_record_cluster_proto_rawDesc = "" +
@@ -952,7 +961,7 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\x88\x02\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xc4\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -963,7 +972,8 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\amachine\x18\x06 \x01(\tR\amachine\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryptionB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"encryption\x12:\n" +
+	"\faccess_flags\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessFlagsR\vaccessFlagsB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_cluster_proto_rawDescOnce sync.Once
@@ -996,6 +1006,7 @@ var file_record_cluster_proto_goTypes = []any{
 	(*pb.ClusterSetRequest)(nil), // 14: ashlar.v1.ClusterSetRequest
 	(pb.EncryptionState)(0),      // 15: ashlar.v1.EncryptionState
 	(*pb.FolderEncryption)(nil),  // 16: ashlar.v1.FolderEncryption
+	(*pb.AccessFlags)(nil),       // 17: ashlar.v1.AccessFlags
 }
 var file_record_cluster_proto_depIdxs = []int32{
 	1,  // 0: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
@@ -1009,11 +1020,12 @@ var file_record_cluster_proto_depIdxs = []int32{
 	13, // 8: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
 	13, // 9: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
 	16, // 10: ashlar.record.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	17, // 11: ashlar.record.v1.MetaMember.access_flags:type_name -> ashlar.v1.AccessFlags
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_record_cluster_proto_init() }

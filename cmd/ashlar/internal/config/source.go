@@ -52,6 +52,11 @@ func IsGiven(cmd *cobra.Command, name string) bool {
 	return f != nil && (f.Changed || sourceOf(f) != "")
 }
 
+// IsTurnedOff reports whether a boolean flag was set to false, and not just left out.
+func IsTurnedOff(cmd *cobra.Command, name string) bool {
+	return IsGiven(cmd, name) && cmd.Flags().Lookup(name).Value.String() == "false"
+}
+
 // RefuseSwitch handles a boolean flag that does not apply to these arguments. It returns InvalidArgument with why if
 // the command line set the flag. A value from the environment or the file is a default for other invocations, so the
 // flag is just turned off.

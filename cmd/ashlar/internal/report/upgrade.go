@@ -23,7 +23,7 @@ type Upgrade struct {
 	Obstacle string `json:"obstacle,omitempty"`
 }
 
-// UpgradeOf returns the state of the upgrade; nil if the responding metaserver is older than the previous release.
+// UpgradeOf returns the state of the upgrade; nil if the responding metaserver is older than release 0.5.
 func UpgradeOf(s *pb.ClusterStatus) *Upgrade {
 	u := s.GetUpgrade()
 	if u == nil && s.GetFeatureLevel() < featurelevel.Automatic {
@@ -31,7 +31,7 @@ func UpgradeOf(s *pb.ClusterStatus) *Upgrade {
 	}
 	if u == nil {
 		u = &pb.Upgrade{
-			State: pb.Upgrade_PENDING, PreviousRelease: release.Previous,
+			State: pb.Upgrade_PENDING, PreviousRelease: release.Previous(s.GetFeatureLevel()),
 			Obstacle: "an earlier release still runs on metaserver " + ShortID(s.GetAnsweredBy()) + ", which cannot report a hold",
 		}
 	}

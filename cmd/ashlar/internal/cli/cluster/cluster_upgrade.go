@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/release"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -65,11 +68,31 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 		if status, err = awaitFinalized(ctx, c); err != nil {
 			return err
 		}
+		if err := refuseOldLeader(ctx, c, status); err != nil {
+			return err
+		}
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UpgradeOf(status))
 	}
 	a.Screen.Printf("%s\n", report.UpgradeOf(status).Text())
+	return nil
+}
+
+// refuseOldLeader returns an error if "finalized" is the answer of an earlier release about its own upgrade, while
+// other servers have begun the next one.
+func refuseOldLeader(ctx context.Context, c *client.Client, status *pb.ClusterStatus) error {
+	if status.GetFeatureLevel() >= release.FeatureLevel {
+		return nil
+	}
+	var found pb.FindingsAnswer
+	if err := c.Ask(ctx, protocol.PathFindings, &pb.FindingsRequest{}, &found); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(found.GetFindings(), advice.MixedReleases.Is) {
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"the upgrade cannot be finalized yet: the leader runs an earlier release; upgrade every server and run this again")
+	}
 	return nil
 }
 

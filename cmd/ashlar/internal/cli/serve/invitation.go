@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -13,6 +14,10 @@ func printInvitation(to io.Writer, i metaserver.Invitation, isEncrypted bool) {
 	var rootKey string
 	if isEncrypted {
 		rootKey = " --root-key-file FILE"
+	}
+	metaFlags := rootKey
+	for _, flag := range advice.AccessFlags(i.AccessRules) {
+		metaFlags += " " + flag
 	}
 	fmt.Fprintf(to, `
 The cluster runs. These lines add servers and log you in. Their tokens are valid for %v.
@@ -29,7 +34,7 @@ On each machine that serves S3 clients:
 On your own machine, once:
   ashlar login %s --token %s
 
-`, metaserver.InvitationTime, rootKey, i.Admin, i.Meta, rootKey, i.Admin, i.Block, i.Admin, i.Gateway, i.Admin, i.Operator)
+`, metaserver.InvitationTime, metaFlags, i.Admin, i.Meta, rootKey, i.Admin, i.Block, i.Admin, i.Gateway, i.Admin, i.Operator)
 	switch {
 	case i.RecoveryKey != "":
 		fmt.Fprintf(to, "The recovery key of this cluster, which is shown only now:\n\n  %s\n\n%s\n\n", i.RecoveryKey, cmdutil.RecoveryKeyHelp)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -103,7 +104,8 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	f.BoolVar(&m.cfg.RequireKeys, "require-keys", false,
-		"refuse clients that present no access key, if they have a certificate of the role client; set this on each metaserver")
+		"refuse clients that present no access key, if they have a certificate of the role client; the cluster keeps this until all metaservers have =false")
+	f.BoolVar(&m.cfg.MinIOAccess, "minio-access", false, "apply MinIO's rules of access at all gateways; the cluster keeps this until all metaservers have =false")
 	f.DurationVar(&m.cfg.ClockOffset, "clock-offset", 0, "`time` to add to this machine's clock wherever it is read; for tests")
 	_ = f.MarkHidden("clock-offset")
 	f.DurationVar(&m.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
@@ -136,6 +138,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.Replica.CacheBytes, err = parseMetadataCache(m.cache); err != nil {
 		return err
 	}
+	m.cfg.NoRequireKeys, m.cfg.NoMinIOAccess = config.IsTurnedOff(cmd, "require-keys"), config.IsTurnedOff(cmd, "minio-access")
 	// Do not print a recovery key unless the output is a terminal: other output may end up in a log that others can
 	// read.
 	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)

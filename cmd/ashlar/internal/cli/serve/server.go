@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
@@ -181,7 +182,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.cfg.Command = "ashlar " + advice.Join(slices.Concat(repeatArguments(cmd, args), f.cfg.Place.KeyFlags)...)
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, MaxMemoryBudget: f.gateway.maxBudget, Logger: logger}
 	app.LimitMemory(f.gateway.heapTarget)
-	f.cfg.MinIOAccess = f.gateway.minioAccess
+	f.cfg.MinIOAccess, f.cfg.NoMinIOAccess = f.gateway.minioAccess, config.IsTurnedOff(cmd, "minio-access")
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),

@@ -36,8 +36,8 @@ type Config struct {
 	// recovery key: a disk whose root key is lost has to be unlocked first.
 	Keys              atrest.Keys
 	DisksAreEncrypted bool
-	// MinIOAccess is as in metaserver.Config.
-	MinIOAccess bool
+	// MinIOAccess and NoMinIOAccess are as in metaserver.Config.
+	MinIOAccess, NoMinIOAccess bool
 	// Listen is the host to listen on; "" means loopback. Advertise is the host that other
 	// machines dial, if that is another one.
 	Listen, Advertise string

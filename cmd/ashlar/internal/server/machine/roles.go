@@ -404,7 +404,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		ClientListen: m.cfg.listenAddress(ports.Client + n), ClientAdvertise: m.cfg.address(ports.Client + n),
 		RaftListen: m.cfg.listenAddress(ports.Raft + n), RaftAdvertise: m.cfg.address(ports.Raft + n),
 		AdminListen: m.cfg.listenAddress(ports.Admin + n), AdminAdvertise: m.cfg.address(ports.Admin + n),
-		MinIOAccess:  m.cfg.MinIOAccess,
+		MinIOAccess: m.cfg.MinIOAccess, NoMinIOAccess: m.cfg.NoMinIOAccess,
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
 	}

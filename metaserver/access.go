@@ -1,0 +1,66 @@
+package metaserver
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
+	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The rules of access belong to the cluster (state/access_rules.go). This file contributes the flags of one server.
+
+// accessFlags returns the flags of this server that decide access.
+func (cfg Config) accessFlags() *pb.AccessFlags {
+	return &pb.AccessFlags{
+		RequireKeys:  encodeFlag(cfg.RequireKeys, cfg.NoRequireKeys),
+		MinioAccess:  encodeFlag(cfg.MinIOAccess, cfg.NoMinIOAccess),
+		AcceptsPlain: cfg.trust == nil || cfg.Insecure,
+	}
+}
+
+func encodeFlag(isOn, isOff bool) pb.AccessFlags_Value {
+	switch {
+	case isOn:
+		return pb.AccessFlags_ON
+	case isOff:
+		return pb.AccessFlags_OFF
+	}
+	return pb.AccessFlags_UNSET
+}
+
+func (s *Server) newPeerFlags() *peerflags.Watcher {
+	return peerflags.New(peerflags.Config{
+		Self: s.ID(), Flags: s.cfg.accessFlags(), Call: s.pinger.Call,
+		View: func(ctx context.Context) (state.View, error) {
+			return s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
+		},
+	})
+}
+
+// accessFlagsToAnnounce returns nil below the feature level that records them: an earlier leader would refuse them.
+func (s *Server) accessFlagsToAnnounce() *pb.AccessFlags {
+	row, err := readStale(s.replica, state.ClusterRow)
+	if err != nil || row.GetSettings().GetFeatureLevel() < state.AccessRulesLevel {
+		return nil
+	}
+	return s.peerFlags.OwnFlags()
+}
+
+// refuseInsecure keeps a server with --insecure from opening a cluster that requires keys. A server that asks to end
+// the requirement may start.
+func (cfg Config) refuseInsecure(keysRequired bool) error {
+	if !cfg.Insecure || !keysRequired || cfg.NoRequireKeys {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidArgument,
+		"this cluster requires access keys, and --insecure would admit clients without any; start without --insecure, or give --require-keys=false to every metaserver")
+}
+
+// refuseInsecureState calls refuseInsecure with the rule in r's metadata.
+func (cfg Config) refuseInsecureState(r *replica.Replica) error {
+	row, err := readStale(r, state.ClusterRow)
+	return cfg.refuseInsecure(err == nil && row.GetAccessRules().GetKeysRequired())
+}
