@@ -78,7 +78,8 @@ var rooms = []room{
 	{program + "server/installation", withSDK("blockserver/durable", "metaserver", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair")},
 	{
 		program + "server/repair",
-		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports"),
+		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports",
+			program+"server/verdict"),
 	},
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
 	{program + "server/monitor", withSDK("metaserver/replica", program+"server/diagnosis", program+"server/disks", program+"server/installation")},

@@ -38,7 +38,7 @@ func (rp *repairer) formerBasePort() int {
 // those that have joined in the last seconds of the previous run.
 func (rp *repairer) learnPeers(x *examined) {
 	for _, c := range x.metas {
-		if c.Damage == nil || !x.hasOtherMachines {
+		if c.Damage == nil || !x.facts.HasOtherMachines() {
 			continue
 		}
 		_, login := rp.disks.FindLogin()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/metaserver"
@@ -29,8 +30,6 @@ type Examination struct {
 	// Faults describes each damaged or outdated part. Without NeedsRebuild, the other metaservers replace it.
 	Faults       []string
 	NeedsRebuild bool
-	// MayLose means that the files do not prove that a rebuild keeps every change.
-	MayLose bool
 }
 
 // Examine reads the folders, and changes nothing. It fails while a server uses them.
@@ -66,24 +65,16 @@ type examined struct {
 	missing []disks.Entry
 	// replaced are the missing metadata disks in whose place an empty one is mounted.
 	replaced []disks.Entry
-	// others are the admin addresses of other machines' metaservers. hasOtherMachines also counts blockservers.
-	others           []string
-	hasOtherMachines bool
+	// others are the admin addresses of other machines' metaservers.
+	others []string
 	// obstacle is why a metaserver's folder could not be judged.
 	obstacle error
-
-	// lacksQuorum means that too many voters are damaged, and isRolledBack that the voters can elect an outdated leader.
-	lacksQuorum, isRolledBack bool
-	// newest has the newest log, if all committed entries are provably at or before its end.
-	newest *examinedMeta
+	// facts has all this as package verdict needs it.
+	facts verdict.Facts
 }
 
 func (x *examined) isRecovering() bool {
 	return slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return c.IsRecovering })
-}
-
-func (x *examined) missesMetadata() bool {
-	return slices.ContainsFunc(x.missing, func(e disks.Entry) bool { return e.Meta != disks.MetaEntry{} })
 }
 
 // examine reads all disks in parallel. It reads a whole table only with readAll, after damage, or on a copy.
@@ -114,7 +105,7 @@ func (rp *repairer) examine(readAll bool) *examined {
 			return f.Path == e.Path && f.Marker == nil && f.Err == nil && f.Foreign == "" && f.Unmounted == "" && !f.IsUnmounted(&e)
 		})
 	})
-	x.judge(r)
+	x.facts = x.collectFacts(r)
 	return x
 }
 
@@ -177,20 +168,17 @@ func (x *examined) describe() Examination {
 	for _, r := range x.repairs {
 		e.Faults = append(e.Faults, r.String())
 	}
-	hasFailed := false
 	for _, c := range x.metas {
 		switch {
 		case c.Damage != nil && (x.needsRebuild() || c.disk.HasMetaFolder()):
 			e.Faults = append(e.Faults, protocol.AsError(c.Damage).Detail)
-		case x.isOutdated(c) && x.needsRebuild():
+		case x.facts.IsOutdated(c.Version) && x.needsRebuild():
 			e.Faults = append(e.Faults, fmt.Sprintf("the metadata in %s ends at version %s, and the blocks have seen %s: it was rolled back, or copied before them",
 				c.disk.File(disks.MetaFolder), c.Version, x.seen))
 		}
-		hasFailed = hasFailed || x.needsRebuild() && disks.Exists(c.disk.File(lossReport+plannedSuffix))
 	}
 	if x.needsRebuild() && len(e.Faults) == 0 {
 		e.Faults = []string{"the metadata needs metaservers whose folders are on none of these disks"}
 	}
-	e.MayLose = x.needsRebuild() && (!x.mayBeLossless() || hasFailed)
 	return e
 }

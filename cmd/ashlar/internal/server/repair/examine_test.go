@@ -13,9 +13,9 @@ func TestASlowExaminationIsAwaitedUnlessTheDiskHangs(t *testing.T) {
 		d := &disks.Disk{Path: t.TempDir()}
 		x, err := awaitExamined(d, disks.SurveyTimeout, logTimeout, func() examined {
 			<-time.After(2 * disks.SurveyTimeout)
-			return examined{isRolledBack: true}
+			return examined{others: []string{"read"}}
 		})
-		if err != nil || !x.isRolledBack {
+		if err != nil || len(x.others) == 0 {
 			t.Errorf("the result of a slow disk is lost: %v", err)
 		}
 

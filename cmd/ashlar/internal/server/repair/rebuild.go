@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -90,15 +91,15 @@ func Rebuild(ctx context.Context, s Stopped, confirm func(*Rebuilt) error) (*Reb
 		}
 	}
 	out := &Rebuilt{Repaired: rp.repaired, Faults: x.describe().Faults, OldFolders: moved, IsDone: len(moved) > 0}
-	switch {
-	case x.needsRebuild():
+	switch v := x.judge(verdict.Request{Purpose: verdict.ToRebuild}); {
+	case v.Action == verdict.DraftRebuild:
 		if err := rp.rebuild(ctx, x, out, confirm); err != nil {
 			return out, err
 		}
 		return out, rp.giveUpReplaced(x.replaced)
 	case x.isRecovering():
 		return out, rp.giveUpReplaced(x.replaced)
-	case x.missesMetadata() && len(out.Repaired) == 0:
+	case v.Action == verdict.Refuse && len(out.Repaired) == 0:
 		return nil, protocol.Errorf(protocol.PreconditionFailed, "nothing was changed: metadata is missing with %s; mount it and name it, or run `ashlar doctor` if it is lost",
 			disks.Describe(x.missing))
 	}
@@ -258,17 +259,22 @@ func (rp *repairer) buildMetaFolder(ctx context.Context, x *examined, target *di
 		ending.Seen = ending.Seen.Max(search.Manifests[0].Version)
 	}
 	chosen := draft.Chosen
-	isBehind := chosen.Version.Less(ending.Seen) || rp.isBehindWitness(chosen.Version, chosen.Index)
-	ending.HasAllEntries = !isBehind && x.newest != nil && chosen.Term >= x.newest.Term && chosen.Index >= x.newest.Index
+	built := verdict.Draft{
+		Position: verdict.Position{Version: chosen.Version, Term: chosen.Term, Index: chosen.Index},
+		Seen:     ending.Seen, IsBehindWitness: rp.isBehindWitness(chosen.Version, chosen.Index),
+	}
+	ending.HasAllEntries = !x.findRisks(built).Has(verdict.MayLoseChanges)
 	var hasNewCA bool
 	if out.Generation, hasNewCA, err = draft.Complete(ending); err != nil {
 		return err
 	}
-	out.PausesGC = !ending.HasAllEntries
+	built.HasCA = !hasNewCA
+	risks := x.findRisks(built)
+	out.PausesGC = risks.Has(verdict.MayLoseChanges)
 	if out.PausesGC {
-		out.Losses = x.describeLoss(chosen, isBehind, append(unread, search.Failures...))
+		out.Losses = x.describeLoss(chosen, risks.Has(verdict.MayBeOlderCopy), append(unread, search.Failures...))
 	}
-	if hasNewCA {
+	if risks.Has(verdict.LosesCA) {
 		out.Losses = append(out.Losses, "the CA: each access key needs a new secret, and other machines and clients must join again. "+
 			"To keep it, add --recovery-key-file, which opens the copy in the backup")
 	}
@@ -276,7 +282,7 @@ func (rp *repairer) buildMetaFolder(ctx context.Context, x *examined, target *di
 		return nil
 	}
 	return lossreport.Write(filepath.Join(scratch, lossReport), out.Losses, func(tell backup.Teller) error {
-		if x.hasOtherMachines {
+		if x.facts.HasOtherMachines() {
 			return nil // their blocks would all count as missing
 		}
 		loss, err := backup.FindLossesOf(ctx, draft.Table, scratch, search, tell)

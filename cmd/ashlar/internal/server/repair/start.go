@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/protocol"
@@ -54,8 +55,8 @@ func (rp *repairer) repairAtStart(replacesRunning bool) error {
 		}
 	}
 	rp.learnPeers(x)
-	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore.
-	if !x.needsRebuild() || x.hasOtherMachines || len(rp.disks.Config().Lost) > 0 || rp.disks.FindMetaFolder() == nil || x.missesMetadata() {
+	v := x.judge(verdict.Request{Purpose: verdict.ToRepair, Disks: ListLostDisks(rp.disks)})
+	if v.Action == verdict.GoOn {
 		if err := x.noteDamagedTables(); err != nil {
 			rp.log.Error("a damaged metadata table may stay in use", "error", err)
 		}
@@ -65,7 +66,7 @@ func (rp *repairer) repairAtStart(replacesRunning bool) error {
 	faults := strings.Join(found.Faults, "; ")
 	err := errNeedsConsent
 	out := &Rebuilt{Faults: found.Faults}
-	if !found.MayLose {
+	if v.Action == verdict.DraftRebuild && !x.awaitsConsent() {
 		rp.log.Warn("the metadata is being rebuilt from its other files", "faults", faults)
 		err = rp.rebuild(ctx, x, out, func(r *Rebuilt) error {
 			if len(r.Losses) > 0 {
@@ -89,11 +90,27 @@ func (rp *repairer) repairAtStart(replacesRunning bool) error {
 	return protocol.Errorf(protocol.KindOf(err), "%s. The rebuild has failed: %w", faults, err)
 }
 
+// ListLostDisks returns the disks in Config.Lost that a start has yet to give up, or whose metaserver it has yet to remove.
+// The flag may stay in a script, so its other names must have no effect.
+func ListLostDisks(set *disks.Set) []string {
+	r := set.Record()
+	return slices.DeleteFunc(slices.Clone(set.Config().Lost), func(id string) bool {
+		before := disks.FindEntry(r.Lost, id)
+		isUnremoved := before != nil && before.Meta.ID != ""
+		return !isUnremoved && disks.FindEntry(r.Disks, id) == nil
+	})
+}
+
+// awaitsConsent reports whether an earlier draft has shown a loss. Each start would otherwise build it again.
+func (x *examined) awaitsConsent() bool {
+	return slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return disks.Exists(c.disk.File(lossReport + plannedSuffix)) })
+}
+
 // noteDamagedTables keeps the metaservers with a damaged table from starting, so that the others replace them. Such a
 // table may open, and lack rows. A leader on it would hide objects, and delete their blocks.
 func (x *examined) noteDamagedTables() (failed error) {
 	for _, c := range x.metas {
-		if found := metadamage.Of(c.Damage); found == nil || found.Part != metadamage.Table {
+		if !hasDamagedTable(c.Condition) {
 			continue
 		}
 		if err := c.disk.NoteDamagedTable(c.Damage); err != nil {

@@ -72,7 +72,8 @@ type Metaserver struct {
 	HasLogEnd bool
 	// IsBehindWitness means that the machine has seen a later entry.
 	IsBehindWitness bool
-	HasCA           bool
+	// HasCA means that its certificate authority is usable, and LacksFolder that nothing is left of it.
+	HasCA, LacksFolder bool
 }
 
 // MetaState says whether a metaserver can run on its folder.
@@ -117,11 +118,13 @@ type Backup struct {
 // Draft is the metadata that a rebuild has built.
 type Draft struct {
 	Position
+	// Seen is the highest version that the backups or the draft's own table know of.
+	Seen                   protocol.Version
 	IsBehindWitness, HasCA bool
 }
 
-// IsOutdated reports whether the blockservers have seen a later version than m has.
-func (f Facts) IsOutdated(m Metaserver) bool { return !m.Version.IsZero() && m.Version.Less(f.Seen) }
+// IsOutdated reports whether the blockservers have seen a later version than v. It is false if v is unknown.
+func (f Facts) IsOutdated(v protocol.Version) bool { return !v.IsZero() && v.Less(f.Seen) }
 
 // LacksQuorumWithout reports whether the voters are known, and have no majority without these metaservers.
 func (f Facts) LacksQuorumWithout(ids ...string) bool {
@@ -134,7 +137,7 @@ func quorumOf(voters []string) int { return len(voters)/2 + 1 }
 
 // ListVoters returns the voters according to the newest log; none if they are unknown.
 func (f Facts) ListVoters() []string {
-	if newest := f.findNewest(); newest != nil && len(newest.Voters) > 0 {
+	if newest := f.FindNewest(); newest != nil && len(newest.Voters) > 0 {
 		return newest.Voters
 	}
 	return f.Voters
@@ -150,8 +153,8 @@ func (f Facts) listRead() (read []*Metaserver) {
 	return read
 }
 
-// findNewest returns the metaserver with the newest log, or nil.
-func (f Facts) findNewest() *Metaserver {
+// FindNewest returns the metaserver with the newest log, or nil.
+func (f Facts) FindNewest() *Metaserver {
 	read := f.listRead()
 	if len(read) == 0 {
 		return nil
@@ -168,7 +171,8 @@ func compareLogs(a, b *Metaserver) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 }
 
-func (f Facts) hasOtherMachines() bool { return f.Peers > 0 || f.HasOtherNodes }
+// HasOtherMachines reports whether the cluster has a server on another machine.
+func (f Facts) HasOtherMachines() bool { return f.Peers > 0 || f.HasOtherNodes }
 
 func (f Facts) hasDisk(matches func(Disk) bool) bool { return slices.ContainsFunc(f.Disks, matches) }
 

@@ -147,10 +147,11 @@ func (l loss) judgeNewGroup(v Verdict, source *Metaserver) Verdict {
 	if !l.hasAllEntries(source) {
 		v.Risks |= MayLoseChanges
 	}
-	if source.Version.IsZero() || source.IsBehindWitness || l.IsOutdated(*source) {
+	if source.Version.IsZero() || source.IsBehindWitness || l.IsOutdated(source.Version) {
 		v.Risks |= MayBeOlderCopy
 	}
 	switch {
+	case l.HasLeader: // a cluster that is replaced while it runs has more than any backup
 	case l.Backup == nil:
 		return v.refuse(Uncounted)
 	case !source.Version.Less(l.Backup.Version):

@@ -5,8 +5,10 @@ import "slices"
 // judgeRepair lets a start rebuild what provably loses nothing. It refuses to start a single machine whose metadata
 // needs any other rebuild: outdated metadata would count its versions up until it looks current.
 func judgeRepair(f Facts, q Request) Verdict {
-	// A late disk or another machine may have more. A start that gives up disks is judged by its own request.
-	if !f.needsRebuild() || f.mayHaveMetadataElsewhere() || len(q.Disks) > 0 || f.IsRestoring {
+	// A late disk or another machine may have more. Without any folder, the blockservers serve a restore. A start that
+	// gives up disks must be able to refuse before anything is changed.
+	hasFolder := slices.ContainsFunc(f.listRead(), func(m *Metaserver) bool { return !m.LacksFolder })
+	if !f.needsRebuild() || f.mayHaveMetadataElsewhere() || !hasFolder || len(q.Disks) > 0 {
 		return Verdict{Action: GoOn}
 	}
 	v := Verdict{Risks: f.findRebuildRisks()}
@@ -54,12 +56,12 @@ func (f Facts) needsRebuild() bool {
 		case m == nil && f.mayHaveMetadataElsewhere():
 		case m == nil || m.isDamaged():
 			damaged++
-		case f.IsOutdated(*m):
+		case f.IsOutdated(m.Version):
 			outdated++
 		}
 	}
 	lacksQuorum := len(voters)-damaged < quorumOf(voters)
-	isRolledBack := outdated >= quorumOf(voters) && !f.hasOtherMachines()
+	isRolledBack := outdated >= quorumOf(voters) && !f.HasOtherMachines()
 	return lacksQuorum || isRolledBack
 }
 
@@ -72,7 +74,7 @@ func (f Facts) areMetadataDisksReplaced() bool {
 }
 
 func (f Facts) mayHaveMetadataElsewhere() bool {
-	return f.hasOtherMachines() || f.hasDisk(Disk.hasMissingMeta)
+	return f.HasOtherMachines() || f.hasDisk(Disk.hasMissingMeta)
 }
 
 func (f Facts) findRead(id string) *Metaserver {
@@ -99,7 +101,7 @@ func (f Facts) findRebuildRisks() (risks Risks) {
 	if complete != nil && !f.Draft.reaches(complete.Position) {
 		risks |= MayLoseChanges
 	}
-	if f.Draft.IsBehindWitness || f.Draft.Version.Less(f.Seen) {
+	if f.Draft.IsBehindWitness || f.Draft.Version.Less(f.Seen.Max(f.Draft.Seen)) {
 		risks |= MayLoseChanges | MayBeOlderCopy
 	}
 	if !f.Draft.HasCA {
@@ -113,13 +115,13 @@ func (p Position) reaches(end Position) bool { return p.Term >= end.Term && p.In
 // findCompleteLog returns the metaserver with the newest log, if all committed entries are provably at or before its
 // end. Otherwise it returns nil.
 func (f Facts) findCompleteLog() *Metaserver {
-	newest := f.findNewest()
+	newest := f.FindNewest()
 	if newest == nil || !newest.HasLogEnd || len(newest.Voters) == 0 {
 		return nil
 	}
 	withEnd := 0
 	for _, id := range newest.Voters {
-		if m := f.findRead(id); m != nil && m.HasLogEnd && !f.IsOutdated(*m) {
+		if m := f.findRead(id); m != nil && m.HasLogEnd && !f.IsOutdated(m.Version) {
 			withEnd++
 		}
 	}

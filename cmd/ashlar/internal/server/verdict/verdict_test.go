@@ -100,6 +100,7 @@ func TestNothingIsRebuiltWithALossWithoutConsent(t *testing.T) {
 			for _, f.Draft = range []*verdict.Draft{
 				{Position: positionAt(committed - 1), HasCA: true},
 				{Position: positionAt(committed), HasCA: true, IsBehindWitness: true},
+				{Position: positionAt(committed), HasCA: true, Seen: laterEnd.Version},
 				{Position: positionAt(committed)},
 			} {
 				if changesAnything(verdict.Judge(f, q)) {
