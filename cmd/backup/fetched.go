@@ -35,7 +35,7 @@ const fetchedPurpose = "fetched backup"
 // Fetch reads the backup that m describes into a temporary folder beside path. If no source has a block, the error is
 // NotFound and names the block. The caller must call Close.
 func Fetch(ctx context.Context, sources []inventory.Source, m protocol.Manifest, path string) (*Fetched, error) {
-	fill := func(w io.Writer) error { return copyBackup(ctx, w, sources, m) }
+	fill := func(w io.Writer) error { return Copy(ctx, w, sources, m) }
 	return fetch(ctx, path, fill, func(r io.Reader) (replica.CheckedBackup, error) { return checkAgainst(r, m) })
 }
 

@@ -155,7 +155,7 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 			err = errors.Join(err, os.Remove(path))
 		}
 	}()
-	if err := copyBackup(ctx, f, sources, m); err != nil {
+	if err := Copy(ctx, f, sources, m); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -165,8 +165,8 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 	return errors.Join(err, f.Sync())
 }
 
-// copyBackup writes the blocks of a backup to w.
-func copyBackup(ctx context.Context, w io.Writer, sources []inventory.Source, m protocol.Manifest) error {
+// Copy writes the backup that m describes to w. It verifies each block against its hash.
+func Copy(ctx context.Context, w io.Writer, sources []inventory.Source, m protocol.Manifest) error {
 	from := &fetcher{sources: sources}
 	return from.visitBackupBlocks(ctx, m, func(blocks []protocol.ManifestBlock) error {
 		for _, b := range blocks {

@@ -56,7 +56,7 @@ var rooms = []room{
 	{program + "convert", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
-	{program + "giveup", withSDK()},
+	{program + "giveup", withSDK(program + "server/verdict")},
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
@@ -73,7 +73,8 @@ var rooms = []room{
 		program + "server/machine",
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"convert", program+"giveup",
 			program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair",
-			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers"),
+			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers",
+			program+"server/recovery", program+"server/verdict"),
 	},
 	{program + "server/installation", withSDK("blockserver/durable", "metaserver", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair")},
 	{
@@ -91,6 +92,11 @@ var rooms = []room{
 	{program + "server/peers", withSDK()},
 	{program + "server/systemd", withSDK(program + "server/lostlines")},
 	{program + "server/lostlines", nil},
+	{
+		program + "server/recovery",
+		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
+			program+"server/disks", program+"server/ports", program+"server/repair", program+"server/verdict"),
+	},
 	{program + "server/verdict", []string{"protocol"}},
 	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 

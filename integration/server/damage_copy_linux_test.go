@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -66,10 +65,7 @@ func TestATableThatLacksRowsIsReplacedByItsPeers(t *testing.T) {
 func TestNoGroupBeginsFromATableThatLacksRows(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	b, two, three := newStoreBed(t, "a --zone=one"), NewMachine(t, ashlar, nil), NewMachine(t, ashlar, nil)
-	two.Start(append(b.JoinWords(), "a", "--zone=two")...)
-	three.Start(append(b.JoinWords(), "a", "--zone=three")...)
-	awaitWholeCluster(b.Machine, 3)
+	b, two, three := startThreeMachines(t)
 	b.shell("head -c 300000 /dev/urandom >ledger")
 	b.Run("put", "ledger", "load/ledger")
 	b.load.Write(b.client, 8)
@@ -77,11 +73,11 @@ func TestNoGroupBeginsFromATableThatLacksRows(t *testing.T) {
 	two.Kill()
 	three.Kill()
 	refused := func(flags ...string) string {
-		b.Launch(slices.Concat(b.line, []string{"--lost", "two,three"}, flags)...)
+		b.Launch(b.withLost("two,three", flags...)...)
 		wait.Until(t, "the start is refused", func() bool { return !b.IsRunning() })
 		return b.Log()
 	}
-	expect(t, refused(), "A backup on the blockservers may be newer")
+	expect(t, refused(), "last changes may be lost")
 	b.dropRows("a", "ledger")
 	b.Run(b.rebuildLine()...)
 	expect(t, refused("--accept-loss"), "no new Raft group can begin from it")

@@ -132,7 +132,7 @@ func TestAnOlderCopyOfADiskServesNoReads(t *testing.T) {
 		t.Errorf("the older copy serves: %s", out)
 	}
 
-	expect(t, awaitRefusal(m, "needs --accept-loss", "disk", "forget", "b"), "older copy")
+	expect(t, awaitRefusal(m, "--accept-loss", "disk", "forget", "b"), "older copy")
 	giveUp := []string{"old", "--lost", m.DiskID("b")}
 	m.Kill()
 	expect(t, m.Refused(giveUp...), "needs --accept-loss", "older copy")

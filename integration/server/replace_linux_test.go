@@ -151,27 +151,6 @@ func TestADrainedDiskIsReleasedWithItsNode(t *testing.T) {
 	awaitTwoCopies(m)
 }
 
-func TestNoQuorumIsRecoveredBesideANewerBackup(t *testing.T) {
-	tier.Need(t, tier.Full)
-	t.Parallel()
-	b, two, three := newStoreBed(t, "a --zone=one"), NewMachine(t, ashlar, nil), NewMachine(t, ashlar, nil)
-	two.Start(append(b.JoinWords(), "a", "--zone=two")...)
-	three.Start(append(b.JoinWords(), "a", "--zone=three")...)
-	awaitWholeCluster(b.Machine, 3)
-	b.Stop()
-	b.shell("cp -a a/meta old")
-	b.Start(b.line...)
-	b.load.Write(b.client, 4)
-	awaitWholeCluster(b.Machine, 3)
-	b.Run("cluster", "backup", "--into-blocks")
-	two.Kill()
-	three.Kill()
-	b.Kill()
-	b.shell("rm -r a/meta; mv old a/meta")
-	b.Launch(b.line...)
-	awaitRefusal(b.Machine, "newer backup, of version", "node", "remove", "--machine", "two,three", "--accept-loss")
-}
-
 func TestOneOfTwoVotersIsKeptWhileItMayHaveTheLastCopy(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()

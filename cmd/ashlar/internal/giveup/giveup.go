@@ -15,7 +15,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -59,43 +61,21 @@ func Refuse(cost string) error {
 		"Bring back every disk and machine that you can. If none will return, keep their disks for `ashlar heal`, and run the command with --accept-loss.", cost)
 }
 
-// Check counts the objects that need these nodes. Without acceptLoss, it refuses if they may hold the last copy of a
-// block. It changes nothing.
-func Check(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, what string, nodes []uint32, acceptLoss bool) (Result, error) {
-	if len(nodes) == 0 {
-		return NewResult(what, nil, damage.Count{}), nil
-	}
-	var unverified []uint32
-	for _, n := range status.GetNodes() {
-		switch {
-		case acceptLoss || slices.Contains(nodes, n.GetNode()) || !n.GetReachable():
-		case !n.GetAnswered():
-			return Result{}, errUnprobed(n)
-		case n.GetSuspect():
-			unverified = append(unverified, n.GetNode())
-		}
-	}
-	count, isNeeded, err := countWithout(ctx, c, nodes)
-	result := NewResult(what, nodes, count)
-	switch {
-	case err != nil || acceptLoss:
+// check counts the objects that need the lost nodes, and refuses unless the verdict accepts that. It changes nothing.
+func check(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, l Loss, acceptLoss bool) (Result, error) {
+	cost, err := Count(ctx, c, status, l.Nodes, nil)
+	result := NewResult(l.What, l.Nodes, cost.Count)
+	if err != nil {
 		return result, err
-	case isNeeded:
-		return result, Refuse(result.Cost)
-	case len(unverified) == 0:
+	}
+	facts := verdict.Facts{HasLeader: true, Cost: cost.ForVerdict()}
+	switch v := verdict.Judge(facts, verdict.Request{Purpose: verdict.ToGiveUp, AcceptLoss: acceptLoss}); {
+	case v.Action == verdict.Remove:
 		return result, nil
+	case v.Reason == verdict.Unconfirmed:
+		return result, cost.RefuseUnconfirmed(l.What)
 	}
-	_, isNeeded, err = countWithout(ctx, c, slices.Concat(nodes, unverified))
-	if err == nil && isNeeded {
-		err = protocol.Errorf(protocol.Unavailable,
-			"nothing was done: %s may hold the last copy of a block, because the inventory of node %d has not confirmed its copies yet; try again later", what, unverified[0])
-	}
-	return result, err
-}
-
-func countWithout(ctx context.Context, c damage.Asker, nodes []uint32) (count damage.Count, isNeeded bool, err error) {
-	count, err = damage.CountAll(damage.Objects(ctx, c, damage.Query{Unreachable: true, Without: nodes}))
-	return count, count.Damaged.Total()+count.Unreachable.Total() > 0, err
+	return result, Refuse(result.Cost)
 }
 
 func errUnprobed(n *pb.BlockNode) error {
@@ -124,38 +104,42 @@ func (l *Loss) addNode(n *pb.BlockNode) error {
 	return nil
 }
 
-// FindMachines returns the servers of these machines. It refuses if one of them responds.
+// FindMachines returns the servers of these machines. It refuses if one of them responds. Separate roles have no machine
+// name, and are found by the host of their address.
 func FindMachines(ctx context.Context, c *client.Client, status *pb.ClusterStatus, names []string) (Loss, error) {
-	l := Loss{What: strings.Join(names, " and ")}
 	all, err := admin.New(c).Nodes(ctx, false, true)
+	if err != nil {
+		return Loss{}, err
+	}
+	return findMachines(status, all, names)
+}
+
+// findMachines needs all nodes, also the removed ones.
+func findMachines(status *pb.ClusterStatus, all []*pb.NodeInfo, names []string) (Loss, error) {
+	l := Loss{What: strings.Join(names, " and ")}
+	zones, hosts, err := sortNames(status, all, names)
 	if err != nil {
 		return l, err
 	}
-	names = ResolveNames(names, all)
-	var known []string
-	for _, n := range all {
-		known = append(known, n.GetNode().GetZone())
-	}
 	for _, n := range status.GetNodes() {
-		if slices.Contains(names, n.GetZone()) && err == nil {
-			err = l.addNode(n)
+		if !slices.Contains(zones, n.GetZone()) && !slices.Contains(hosts, hostport.Host(n.GetAddress())) {
+			continue
+		}
+		if err := l.addNode(n); err != nil {
+			return l, err
 		}
 	}
 	for _, member := range status.GetMembers() {
-		known = append(known, member.GetMachine())
-		switch {
-		case !slices.Contains(names, member.GetMachine()):
+		switch machine := MachineOf(member); {
+		case !slices.Contains(zones, machine) && !slices.Contains(names, machine):
 		case member.GetSilent():
 			l.Members = append(l.Members, member.GetId())
-		case err == nil:
-			err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: the metaserver of %s responds at %s; stop its server, and try again",
-				member.GetMachine(), member.GetClientAddress())
+		default:
+			return l, protocol.Errorf(protocol.PreconditionFailed, "nothing was done: the metaserver of %s responds at %s; stop its server, and try again",
+				machine, member.GetClientAddress())
 		}
 	}
-	if unknown := CheckNames(names, known); unknown != nil {
-		return l, unknown
-	}
-	return l, err
+	return l, nil
 }
 
 // CheckNames refuses a name that is not that of a known machine.
@@ -195,7 +179,7 @@ func Node(ctx context.Context, c *client.Client, node uint32, acceptLoss bool) (
 // Finder looks up servers in the leader's status, and refuses if one responds.
 type Finder func(*pb.ClusterStatus) (Loss, error)
 
-// Plan returns what find has found, and its cost, if Check accepts that.
+// Plan returns what find has found, and its cost, if the verdict accepts that.
 func Plan(ctx context.Context, c *client.Client, acceptLoss bool, find Finder) (Loss, Result, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -205,7 +189,7 @@ func Plan(ctx context.Context, c *client.Client, acceptLoss bool, find Finder) (
 	if err != nil {
 		return l, Result{}, err
 	}
-	result, err := Check(ctx, c, status, l.What, l.Nodes, acceptLoss)
+	result, err := check(ctx, c, status, l, acceptLoss)
 	if err != nil {
 		return l, result, err
 	}

@@ -1,6 +1,7 @@
 package giveup
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -16,6 +17,32 @@ func ResolveNames(names []string, nodes []*pb.NodeInfo) (resolved []string) {
 		resolved = append(resolved, resolveName(name, nodes))
 	}
 	return resolved
+}
+
+// MachineOf returns the name of a metaserver's machine, or its host if it has none.
+func MachineOf(m *pb.MetaMember) string {
+	return cmp.Or(m.GetMachine(), hostport.Host(m.GetClientAddress()))
+}
+
+// sortNames returns the zones that names stand for, and the names that are only hosts. It refuses any other name.
+func sortNames(status *pb.ClusterStatus, nodes []*pb.NodeInfo, names []string) (zones, hosts []string, err error) {
+	var knownZones, knownHosts []string
+	for _, n := range nodes {
+		knownZones = append(knownZones, n.GetNode().GetZone())
+		knownHosts = append(knownHosts, hostport.Host(n.GetNode().GetAddress()))
+	}
+	for _, m := range status.GetMembers() {
+		knownZones = append(knownZones, m.GetMachine())
+		knownHosts = append(knownHosts, MachineOf(m))
+	}
+	for _, name := range names {
+		if zone := resolveName(name, nodes); zone != "" && slices.Contains(knownZones, zone) {
+			zones = append(zones, zone)
+		} else {
+			hosts = append(hosts, name)
+		}
+	}
+	return zones, hosts, CheckNames(hosts, knownHosts)
 }
 
 func resolveName(name string, nodes []*pb.NodeInfo) string {

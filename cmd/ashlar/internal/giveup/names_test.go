@@ -1,6 +1,8 @@
 package giveup
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -28,6 +30,41 @@ func TestAHostNamesOnlyItsOwnMachine(t *testing.T) {
 	} {
 		if got := resolveName(name, nodes); got != want {
 			t.Errorf("%q stands for %q", name, got)
+		}
+	}
+}
+
+func TestSeparateRolesAreFoundByTheirHost(t *testing.T) {
+	status := &pb.ClusterStatus{
+		Nodes: []*pb.BlockNode{
+			{Node: 1, Zone: "rack", Address: "a:1"},
+			{Node: 2, Zone: "rack", Address: "b:1", Reachable: true, Answered: true},
+			{Node: 3, Address: "c:1"},
+			{Node: 4, Zone: "one", Address: "d:1"},
+			{Node: 5, Zone: "two", Address: "one:1"},
+		},
+		Members: []*pb.MetaMember{
+			{Id: "ma", ClientAddress: "a:2", Silent: true},
+			{Id: "md", Machine: "one", ClientAddress: "d:2", Silent: true},
+			{Id: "me", ClientAddress: "e:2", Silent: true},
+			{Id: "mf", ClientAddress: "f:2"},
+		},
+	}
+	var all []*pb.NodeInfo
+	for _, n := range status.GetNodes() {
+		all = append(all, &pb.NodeInfo{Node: n})
+	}
+	for name, want := range map[string]string{
+		"a": "[1] [ma]", "c": "[3] []", "d": "[4] [md]", "one": "[4] [md]", "e": "[] [me]",
+		"b": "responds", "f": "responds", "rack": "responds", "g": "no machine", "": "no machine",
+	} {
+		l, err := findMachines(status, all, []string{name})
+		got := fmt.Sprint(l.Nodes, l.Members)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", name, got, want)
 		}
 	}
 }

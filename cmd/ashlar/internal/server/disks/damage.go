@@ -14,6 +14,14 @@ func (d *Disk) WriteDamageNote(cause error) error {
 	return d.write(Timeout, func() error { return ReplaceAsOwner(d.Path, note, []byte(cause.Error()+"\n")) })
 }
 
+// FindTableDamage returns what NoteDamagedTable was told, also if the note could not be written.
+func (d *Disk) FindTableDamage() error {
+	if damage := d.tableDamage.Load(); damage != nil {
+		return *damage
+	}
+	return nil
+}
+
 // RefuseDamagedTable returns what NoteDamagedTable has recorded, until that folder is gone.
 func (d *Disk) RefuseDamagedTable() error {
 	if damage := d.tableDamage.Load(); damage != nil && Exists(filepath.Join(d.File(MetaFolder), DamageNote)) {

@@ -3,6 +3,7 @@
 // is not part of it; it uses the client that [Machine.AwaitClient] returns.
 //
 // [Open] opens the disks (package disks), has them repaired (package repair), and checks the command line against them.
+// Package recovery decides whether it may start without the missing ones.
 //
 // [Machine.Run] bootstraps a cluster or joins one, and starts the roles. The machine's login has the role admin; with
 // it, the machine makes the join tokens that its roles need. A role whose disk fails is stopped, and restarted later.

@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/union"
@@ -22,6 +24,8 @@ import (
 const (
 	// electionTimeout is how long a command waits for a leader before it looks for a lost quorum.
 	electionTimeout = 5 * time.Second
+	// probeInterval is the time between two checks whether a new disk's node has joined.
+	probeInterval = 100 * time.Millisecond
 	// removalTimeout bounds the wait until lost servers have left the cluster.
 	removalTimeout = 2 * time.Minute
 )
@@ -42,12 +46,12 @@ func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.R
 	if err != nil {
 		return result, err
 	}
-	m.givesUpMachines.Store(len(r.machines) > 0)
+	m.givesUpMachines.Store(len(r.Machines) > 0)
 	defer m.givesUpMachines.Store(false)
 	switch {
 	case !m.hasLeader(ctx):
 		result, err = m.recoverQuorum(ctx, r)
-	case len(r.machines) > 0:
+	case len(r.Machines) > 0:
 		return m.giveUpMachines(ctx, r)
 	default:
 		result, err = m.giveUpDisks(ctx, r)
@@ -55,9 +59,9 @@ func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.R
 	if err != nil {
 		return result, err
 	}
-	m.logCost(result.Cost)
+	recovery.LogCost(m.log, result.Cost)
 	// The removal goes on if the operator interrupts the command.
-	status, err := m.awaitRemoval(m.metaservers.life, r.machines)
+	status, err := m.awaitRemoval(m.metaservers.life, r.Machines)
 	result.Nodes = slices.DeleteFunc(result.Nodes, func(node uint32) bool {
 		return slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return n.GetNode() == node })
 	})
@@ -66,8 +70,8 @@ func (m *Machine) GiveUp(ctx context.Context, q giveup.Request) (result giveup.R
 }
 
 // readRequest finds the disks of a request. It refuses one that works, so a repeated command spares the replacement.
-func (m *Machine) readRequest(q giveup.Request) (recovery, error) {
-	r, known := recovery{machines: q.Machines, acceptLoss: q.AcceptLoss}, m.disks.Record()
+func (m *Machine) readRequest(q giveup.Request) (verdict.Request, error) {
+	r, known := verdict.Request{Purpose: verdict.ToGiveUp, Machines: q.Machines, AcceptLoss: q.AcceptLoss}, m.disks.Record()
 	switch {
 	case (len(q.Disks) == 0) == (len(q.Machines) == 0):
 		return r, refuse("name either disks or machines")
@@ -83,7 +87,7 @@ func (m *Machine) readRequest(q giveup.Request) (recovery, error) {
 				protocol.Quote(name), disks.Describe(known.Disks))
 		case disks.FindEntry(known.Disks, e.ID) == nil || e.Replaced:
 		case m.hasFailed(*e):
-			r.disks = union.Of(r.disks, []string{e.ID})
+			r.Disks = union.Of(r.Disks, []string{e.ID})
 		default:
 			return r, errWorks(*e)
 		}
@@ -131,33 +135,25 @@ func (m *Machine) readLeaderStatus(ctx context.Context) (*pb.ClusterStatus, erro
 	return status, err
 }
 
-func (m *Machine) describeLost(r recovery) string {
-	lost := slices.DeleteFunc(m.disks.Record().Disks, func(e disks.Entry) bool { return !slices.Contains(r.disks, e.ID) })
-	if len(lost)+len(r.machines) == 0 {
-		return "a disk that was forgotten before"
-	}
-	return strings.Join(union.Of([]string{disks.Describe(lost)}, r.machines), " and ")
-}
-
-func (m *Machine) giveUpMachines(ctx context.Context, r recovery) (giveup.Result, error) {
-	loss, result, err := giveup.Plan(ctx, m.client, r.acceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
-		return giveup.FindMachines(ctx, m.client, status, r.machines)
+func (m *Machine) giveUpMachines(ctx context.Context, r verdict.Request) (giveup.Result, error) {
+	loss, result, err := giveup.Plan(ctx, m.client, r.AcceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
+		return giveup.FindMachines(ctx, m.client, status, r.Machines)
 	})
 	if err != nil {
 		return result, err
 	}
-	m.logCost(result.Cost)
+	recovery.LogCost(m.log, result.Cost)
 	m.removing.Lock()
 	defer m.removing.Unlock()
 	return result, loss.Remove(ctx, m.client, m.removeInBreakGlassMode)
 }
 
 // giveUpDisks releases disks while the cluster has a leader.
-func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, error) {
+func (m *Machine) giveUpDisks(ctx context.Context, r verdict.Request) (giveup.Result, error) {
 	check := func() (giveup.Result, error) {
-		_, result, err := giveup.Plan(ctx, m.client, r.acceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
-			loss := giveup.Loss{What: m.describeLost(r), Nodes: m.listLostNodes(r, status)}
-			if n := m.findLiveNode(status, loss.Nodes); n != nil {
+		_, result, err := giveup.Plan(ctx, m.client, r.AcceptLoss, func(status *pb.ClusterStatus) (giveup.Loss, error) {
+			loss := giveup.Loss{What: m.site().DescribeLost(r), Nodes: m.site().ListLostNodes(status, r)}
+			if n := m.site().FindLiveNode(status, loss.Nodes); n != nil {
 				return loss, protocol.Errorf(protocol.PreconditionFailed, "nothing was done: node %d responds on another machine, at %s", n.GetNode(), n.GetAddress())
 			}
 			return loss, nil
@@ -166,27 +162,27 @@ func (m *Machine) giveUpDisks(ctx context.Context, r recovery) (giveup.Result, e
 	}
 	// A blockserver that runs may take the only copy of a new block, so the count that decides is made without it. If it
 	// still serves, as on a read-only disk, an earlier count spares its readers an outage that would end in a refusal.
-	if !r.acceptLoss && slices.ContainsFunc(m.disks.FindAll(r.disks), m.servesBlocks) {
+	if !r.AcceptLoss && slices.ContainsFunc(m.disks.FindAll(r.Disks), m.servesBlocks) {
 		if result, err := check(); err != nil {
 			return result, err
 		}
 	}
 	m.changing.Lock()
-	paused := m.disks.FindAll(r.disks)
+	paused := m.disks.FindAll(r.Disks)
 	resume := m.pauseRoles(paused, roleBlock)
 	m.changing.Unlock()
 	// The count may read all objects, and the machine must be able to replace a voter meanwhile.
 	result, err := check()
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	if err == nil && slices.ContainsFunc(m.disks.FindAll(r.disks), func(d *disks.Disk) bool { return !slices.Contains(paused, d) }) {
-		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s has come back; run `ashlar doctor`", m.describeLost(r))
+	if err == nil && slices.ContainsFunc(m.disks.FindAll(r.Disks), func(d *disks.Disk) bool { return !slices.Contains(paused, d) }) {
+		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %s has come back; run `ashlar doctor`", m.site().DescribeLost(r))
 	}
 	if err == nil {
-		err = m.removeVotes(ctx, r.disks)
+		err = m.removeVotes(ctx, r.Disks)
 	}
 	if err == nil {
-		err = m.releaseDisks(r.disks)
+		err = m.releaseDisks(r.Disks)
 	}
 	if err != nil {
 		resume()
@@ -215,67 +211,84 @@ func (m *Machine) removeVotes(ctx context.Context, ids []string) error {
 }
 
 // recoverQuorum begins a new Raft group without the lost disks and machines.
-func (m *Machine) recoverQuorum(ctx context.Context, r recovery) (result giveup.Result, err error) {
+func (m *Machine) recoverQuorum(ctx context.Context, q verdict.Request) (result giveup.Result, err error) {
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	var voters []string
-	r.survivor, voters = m.findRunningSurvivor(r.disks)
-	known := m.disks.Record()
-	gone := slices.DeleteFunc(slices.Concat(known.Disks, known.Lost), func(e disks.Entry) bool {
-		return disks.FindEntry(known.Lost, e.ID) == nil && !slices.Contains(r.disks, e.ID) && (len(r.machines) == 0 || !m.hasFailed(e))
-	})
-	switch {
-	case r.survivor == nil:
-		return result, protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: the cluster has no leader, and no other disk of this machine has the metadata; `ashlar doctor` shows the next step")
-	case len(r.machines) == 0 && !takesQuorum(gone, voters):
-		return result, errQuorumIsPossible(m.describeLost(r))
-	}
-	if err := m.askRemainingNodes(ctx, &r); err != nil {
+	r := recovery.Running{Request: q, Metaservers: m.describeMetaservers(q.Disks)}
+	source, err := m.site().FindSource(r)
+	if err != nil {
 		return result, err
 	}
-	// The last entries of a log without a leader are not applied, so only the folder shows what a recovery keeps.
-	resumeSurvivor, resumeLost := m.pauseRoles([]*disks.Disk{r.survivor}, roleMeta), func() {}
+	r.Backup, r.Silent, err = m.askRemainingNodes(ctx, q, source)
+	if err != nil {
+		return result, err
+	}
+	resumeSource, resumeLost := m.pauseRoles([]*disks.Disk{source}, roleMeta), func() {}
 	defer func() {
 		if err != nil {
 			resumeLost()
 		}
-		resumeSurvivor()
+		resumeSource()
 	}()
-	if m.rolesOf(r.survivor).metaserver.isActive() {
-		return result, disks.NewHungError(r.survivor.Path)
+	if m.rolesOf(source).metaserver.isActive() {
+		return result, disks.NewHungError(source.Path)
 	}
-	if result, err = m.checkRecovery(r, gone, voters); err != nil {
+	result, err = m.site().CheckNewGroup(r, source)
+	if err != nil {
 		return result, err
 	}
 	if err := ctx.Err(); err != nil {
 		return result, err
 	}
-	resumeLost = m.pauseRoles(m.disks.FindAll(r.disks), roleBlock, roleMeta)
-	if err := m.beginGroup(m.metaservers.life, r); err != nil {
+	resumeLost = m.pauseRoles(m.disks.FindAll(q.Disks), roleBlock, roleMeta)
+	err = m.beginGroup(m.metaservers.life, recovery.Plan{Request: q, Source: source})
+	if err != nil {
 		return result, explainRefusedRecovery(err)
 	}
 	result.NewGroup = true
-	return result, m.releaseDisks(r.disks)
+	return result, m.releaseDisks(q.Disks)
 }
 
-// askRemainingNodes sets r.backup and r.silent, which no leader can tell.
-func (m *Machine) askRemainingNodes(ctx context.Context, r *recovery) (err error) {
+// describeMetaservers returns recovery.Running.Metaservers. It does not ask the disks in lost, which may hang.
+func (m *Machine) describeMetaservers(lost []string) map[*disks.Disk]*verdict.Metaserver {
+	all := map[*disks.Disk]*verdict.Metaserver{}
+	for _, d := range m.disks.All() {
+		m.mu.Lock()
+		s, trouble := m.metas[d], m.troubles[part{d.ID, roleMeta}]
+		m.mu.Unlock()
+		switch {
+		case slices.Contains(lost, d.ID) || m.runsReadOnly(d, roleMeta):
+		case metadamage.Of(trouble) != nil:
+			all[d] = &verdict.Metaserver{ID: m.disks.Entry(d).Meta.ID, State: verdict.Damaged}
+		case s != nil:
+			status, err := hung.Call(&d.Checks, disks.Timeout, func() (replica.Status, error) { return s.Status(), nil })
+			if err == nil && len(status.Members) > 0 {
+				end := verdict.Position{Version: status.Version, Term: status.Term, Index: max(status.LastLog, status.AppliedIndex)}
+				all[d] = &verdict.Metaserver{ID: s.ID(), State: verdict.Intact, Voters: disks.ListVoters(status.Members), Position: end}
+			}
+		}
+	}
+	return all
+}
+
+// askRemainingNodes returns the newest backup and the nodes that do not respond, which no leader can tell.
+func (m *Machine) askRemainingNodes(ctx context.Context, q verdict.Request, source *disks.Disk) (backup protocol.Manifest, silent []uint32, err error) {
 	m.mu.Lock()
-	s := m.metas[r.survivor]
+	s := m.metas[source]
 	m.mu.Unlock()
 	if s == nil {
-		return protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", r.survivor.Path)
+		return backup, nil, protocol.Errorf(protocol.Unavailable, "nothing was done: the metaserver on %s has stopped; run `ashlar doctor`", source.Path)
 	}
 	entries := m.disks.Record().Disks
-	r.backup, r.silent, err = s.FindNewestBackup(ctx, func(node uint32, zone string) bool {
-		return slices.Contains(r.machines, zone) || slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && slices.Contains(r.disks, e.ID) })
+	backup, silent, err = s.FindNewestBackup(ctx, func(node uint32, zone string) bool {
+		isNamedDisk := slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && slices.Contains(q.Disks, e.ID) })
+		return isNamedDisk || slices.Contains(q.Machines, zone)
 	})
 	// The blockserver of a disk that works may still be starting.
-	r.silent = slices.DeleteFunc(r.silent, func(node uint32) bool {
+	silent = slices.DeleteFunc(silent, func(node uint32) bool {
 		return slices.ContainsFunc(entries, func(e disks.Entry) bool { return e.Node == node && !m.hasFailed(e) })
 	})
-	return err
+	return backup, silent, err
 }
 
 // explainRefusedRecovery removes the advice about the flags of `ashlar metaserver`.
@@ -288,57 +301,6 @@ func explainRefusedRecovery(err error) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
 	}
 	return err
-}
-
-func errQuorumIsPossible(what string) error {
-	return protocol.Errorf(protocol.Unavailable,
-		"nothing was done: the cluster has no leader, although a majority of its voters is left without %s. Bring those back, or name all that are lost; `ashlar doctor` shows them", what)
-}
-
-// checkRecovery reads the folder of the stopped survivor. gone has this machine's disks that cannot vote.
-func (m *Machine) checkRecovery(r recovery, gone []disks.Entry, voters []string) (giveup.Result, error) {
-	c, err := m.inspectCost(r, r.survivor)
-	if err == nil {
-		err = giveup.CheckNames(r.machines, slices.Concat(c.machines, c.former))
-	}
-	for _, id := range c.members {
-		gone = append(gone, disks.Entry{Meta: disks.MetaEntry{ID: id}})
-	}
-	result := giveup.NewResult(m.describeLost(r), c.nodes, c.Count)
-	switch {
-	case err != nil:
-	case !takesQuorum(gone, voters):
-		err = errQuorumIsPossible(m.describeLost(r))
-	case c.version.Less(r.backup.Version):
-		err = protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: the metadata on this machine is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
-				"If no other metaserver can be brought back, restore that with `ashlar rebuild` (docs/recover/quorum.md)",
-			c.version, r.backup.Version, r.backup.Time.UTC().Format(time.DateTime))
-	case !r.acceptLoss && (result.DamagedObjects+result.UnreachableObjects > 0 || r.mayLoseChanges(len(voters))):
-		err = giveup.Refuse(result.Cost + m.describeRisk(r, c, len(voters)))
-	}
-	return result, err
-}
-
-// findRunningSurvivor is like findSurvivor, for metaservers that run on other disks than lost.
-func (m *Machine) findRunningSurvivor(lost []string) (survivor *disks.Disk, voters []string) {
-	for _, d := range m.disks.All() {
-		m.mu.Lock()
-		s := m.metas[d]
-		m.mu.Unlock()
-		if s == nil || slices.Contains(lost, d.ID) || m.runsReadOnly(d, roleMeta) {
-			continue
-		}
-		group, err := hung.Call(&d.Checks, disks.Timeout, func() (replica.Status, error) { return s.Status(), nil })
-		if err != nil || len(group.Members) == 0 {
-			continue
-		}
-		survivor, voters = d, disks.ListVoters(group.Members)
-		if slices.Contains(voters, s.ID()) {
-			break
-		}
-	}
-	return survivor, voters
 }
 
 // awaitRemoval removes the lost disks and these machines from the cluster, and returns the status after that.
@@ -399,14 +361,14 @@ func (m *Machine) awaitBlockservers(ctx context.Context) {
 }
 
 // finishGiveUp uses the replacements that are there, and returns what is left for the operator to do.
-func (m *Machine) finishGiveUp(ctx context.Context, r recovery, status *pb.ClusterStatus, result giveup.Result) (notes []string) {
+func (m *Machine) finishGiveUp(ctx context.Context, r verdict.Request, status *pb.ClusterStatus, result giveup.Result) (notes []string) {
 	for _, e := range m.disks.Record().Lost {
 		at := slices.IndexFunc(m.disks.Named(), func(f disks.Folder) bool { return f.Path == e.Path })
-		if at >= 0 && slices.Contains(r.disks, e.ID) {
+		if at >= 0 && slices.Contains(r.Disks, e.ID) {
 			notes = append(notes, m.replaceNow(ctx, m.disks.Named()[at], e))
 		}
 	}
-	for _, name := range r.machines {
+	for _, name := range r.Machines {
 		if slices.ContainsFunc(nodesIn(status, name), (*pb.BlockNode).GetReachable) {
 			notes = append(notes, name+" keeps its nodes, because they respond.")
 		}

@@ -57,7 +57,12 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 
 func TestTheOnlyMetaserverIsKeptIfItWasASpare(t *testing.T) {
 	m := openTwoDisks(t, protocol.ID{1})
-	err := m.checkWithoutMetadata([]disks.Entry{{ID: "spare", Meta: disks.MetaEntry{ID: "m4"}}}, nil)
+	// The record has no number for a spare.
+	if err := m.disks.Update(func(r *disks.Record) { r.Disks[0].Meta = disks.MetaEntry{ID: "m4"} }); err != nil {
+		t.Fatal(err)
+	}
+	m.Close()
+	_, err := Open(Config{Disks: m.cfg.Disks[1:], BasePort: ports.DefaultBase, Lost: []string{m.disks.All()[0].ID}})
 	if err == nil || !strings.Contains(err.Error(), "all metadata") {
 		t.Errorf("the error is %v", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -43,12 +44,12 @@ const (
 
 // Machine is the disks of one machine, and the servers on them. It is safe for concurrent use.
 type Machine struct {
-	// These fields are constant after Open, except that recovery.survivor is updated if its metaserver moves to another
+	// These fields are constant after Open, except that recovery.Source is updated if its metaserver moves to another
 	// disk.
 	cfg      Config
 	log      *slog.Logger
 	opened   time.Time
-	recovery recovery
+	recovery recovery.Plan
 	replica  replica.Config
 	// ignoredRestore is the file of a restore that is meant for another peer, or "".
 	ignoredRestore string
@@ -251,7 +252,7 @@ func (m *Machine) start(ctx context.Context) error {
 	if err := m.startMetaservers(ctx); err != nil {
 		return err
 	}
-	if err := m.releaseDisks(m.recovery.disks); err != nil {
+	if err := m.releaseDisks(m.recovery.Disks); err != nil {
 		return err
 	}
 	close(m.supervising)

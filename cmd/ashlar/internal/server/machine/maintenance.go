@@ -44,7 +44,7 @@ func (m *Machine) askMayStop(ctx context.Context) error {
 		return errMayNotStop("the metadata has no quorum without this machine", "`ashlar member list` shows the voters")
 	}
 	for _, e := range r.Disks {
-		for _, node := range m.nodesOf(status, e) {
+		for _, node := range m.site().ListNodes(status, e) {
 			answer, err := admin.New(m.client).MayStop(ctx, node, 1)
 			if err != nil {
 				return err

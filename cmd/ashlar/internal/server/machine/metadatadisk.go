@@ -115,8 +115,8 @@ func (m *Machine) moveMetaservers(ctx context.Context) error {
 				"the metadata could not be moved from %s to %s, and nothing is lost: %w. Fix that and start again. With --metadata-dir none, it stays on the data disks",
 				from.Path, to.Path, err)
 		}
-		if sources = slices.Delete(sources, at, at+1); m.recovery.survivor == from {
-			m.recovery.survivor = to
+		if sources = slices.Delete(sources, at, at+1); m.recovery.Source == from {
+			m.recovery.Source = to
 		}
 	}
 	return nil

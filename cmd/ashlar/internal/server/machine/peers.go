@@ -104,7 +104,7 @@ func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
 // isRemovingMachines reports whether machines that a command or Config.Lost has named have yet to leave the cluster.
 func (m *Machine) isRemovingMachines() bool {
 	done := m.disks.Record().LostMachines
-	return m.givesUpMachines.Load() || slices.ContainsFunc(m.recovery.machines, func(name string) bool { return !slices.Contains(done, name) })
+	return m.givesUpMachines.Load() || slices.ContainsFunc(m.recovery.Machines, func(name string) bool { return !slices.Contains(done, name) })
 }
 
 // guessMovedPeers returns the admin addresses that the other peers can have, if this machine knows metaservers only on

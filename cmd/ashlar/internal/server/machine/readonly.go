@@ -27,14 +27,6 @@ func (m *Machine) warnOfVolatileWitness() {
 	}
 }
 
-// explainMissingWitness returns a sentence for the refusal to start with one of two voters, or "".
-func (m *Machine) explainMissingWitness(voters []string) string {
-	if len(voters) != 2 || m.replica.Witness.KnowsLog() {
-		return ""
-	}
-	return " Reads cannot be served either, because the configuration folder has no record which proves that the remaining disk is current."
-}
-
 func (m *Machine) describeMember(id string) (isLocal bool, fault string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -48,12 +40,6 @@ func (m *Machine) describeMember(id string) (isLocal bool, fault string) {
 		return true, fault
 	}
 	return false, ""
-}
-
-// mayStartForReads reports whether a start without a quorum can serve reads from the metaserver on survivor.
-func (m *Machine) mayStartForReads(survivor *disks.Disk, voters []string) bool {
-	return len(voters) == 2 && slices.Contains(voters, m.disks.Entry(survivor).Meta.ID) &&
-		len(m.recovery.disks)+len(m.recovery.machines) == 0 && m.replica.Witness.KnowsLog()
 }
 
 // servesOnlyReads reports whether a metaserver of this machine refuses writes, and serves reads.

@@ -313,7 +313,7 @@ func (m *Machine) startMetaservers(ctx context.Context) error {
 		return err
 	}
 	for _, d := range present {
-		if d != m.recovery.survivor && !m.hasMetaserver(d) {
+		if d != m.recovery.Source && !m.hasMetaserver(d) {
 			m.keepMetaserver(d, nil)
 		}
 	}

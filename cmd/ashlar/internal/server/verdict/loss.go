@@ -182,7 +182,12 @@ func (l loss) judgeStart(v Verdict, source *Metaserver) Verdict {
 	if mayLackQuorum && l.namesAnythingNew() {
 		v.Risks |= MayLoseChanges
 	}
+	// Only a table tells which voters the named machines have, so they may have taken the quorum.
+	lacksMembers := len(l.Machines) > 0 && len(l.Members) == 0 && !l.HasLeader
+	isTableDamaged := slices.ContainsFunc(l.listRead(), func(m *Metaserver) bool { return m.State == DamagedTable })
 	switch {
+	case lacksMembers && source == nil && isTableDamaged:
+		return v.refuse(SourceIsDamaged)
 	case len(l.listAwaited()) == 0 || !l.LacksQuorumWithout(absent...):
 		return l.judgeRemoval(v)
 	case l.namesAnythingNew():
