@@ -19,9 +19,10 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// Condition describes the folder of a stopped metaserver of `ashlar server`.
+// Condition describes the folder of a stopped metaserver.
 type Condition struct {
 	replica.Condition
 	// IsRecovering means that the next start begins a new group. HasCA means that the CA or its copy is usable.
@@ -64,6 +65,7 @@ func (f Folder) Examine(cluster protocol.ID, readAll bool) (c Condition, err err
 		damage = fmt.Errorf("%s and the Raft log name different servers", identityFile)
 	case !cluster.IsZero() && id.Cluster != cluster:
 		return c, protocol.Errorf(protocol.WrongCluster, "%s is a metaserver of cluster %s, and its disk belongs to cluster %s; move that folder away", f.Dir, id.Cluster, cluster)
+	case cluster.IsZero() && f.hasNoCertificate():
 	case noCA != nil:
 		damage = fmt.Errorf("%s: %w", credentials.AuthorityFile, noCA)
 	}
@@ -71,6 +73,12 @@ func (f Folder) Examine(cluster protocol.ID, readAll bool) (c Condition, err err
 	c.HasCA = noCA == nil || secrets.CheckAuthority(credentials.AuthorityCopy) == nil
 	c.IsRecovering = id.Generation > 0 && c.Damage == nil
 	return c, nil
+}
+
+// hasNoCertificate reports whether the folder shows no sign of a CA of the cluster's own. `ashlar metaserver` needs none.
+func (f Folder) hasNoCertificate() bool {
+	_, err := os.Stat(filepath.Join(f.Dir, join.FileName))
+	return errors.Is(err, fs.ErrNotExist) && !credentials.HasAuthority(f.Dir)
 }
 
 // Draft is the folder of a new metaserver that is being built from what is left of others. Like the successor of a

@@ -75,6 +75,8 @@ func (m *Member) Start(flags ...string) error {
 	line := slices.Concat(m.machineCommand(), []string{m.binary}, m.args, m.begin, m.more, flags)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
+	// A server records its start in the configuration folder.
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+m.logPath()+".config")
 	EndWithTest(cmd)
 	if err := cmd.Start(); err != nil {
 		_ = log.Close()

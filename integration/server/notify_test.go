@@ -63,8 +63,9 @@ func TestNotifiesFromASeparateMetaserver(t *testing.T) {
 	m := newMachines(t, "one")[0]
 	t.Parallel()
 	m.LaunchRole("metaserver", slices.Concat([]string{"--dir", "meta", "--listen", m.Address, "--bootstrap", "--require-keys"}, notifyIntoFile)...)
-	awaitMessage(m, "test message")
 	awaitMessage(m, "BEGAN no-write-quorum")
+	expect(t, m.Run("notify", "test"), "sent", "from metaserver")
+	awaitMessage(m, "test message")
 	m.Stop()
 }
 

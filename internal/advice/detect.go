@@ -88,6 +88,14 @@ func (p Place) WithFolders(dirs ...string) Place {
 	return p
 }
 
+// WithOwner returns p for a server that this user runs.
+func (p Place) WithOwner(uid, gid int) Place {
+	if uid != 0 && os.Geteuid() == 0 {
+		p.Owner = nameUser(uid, gid)
+	}
+	return p
+}
+
 func findUnitOf(root fs.FS, dirs []string) *Unit {
 	u := readUnit(root, unitFolders, shippedUnit)
 	settings, _ := fs.ReadFile(root, strings.TrimPrefix(u.EnvironmentFile, "/"))

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"path"
@@ -19,6 +20,9 @@ const (
 // unitFolders are searched for the files of a unit. Later ones take precedence.
 var unitFolders = []string{"lib/systemd/system", "usr/lib/systemd/system", "usr/local/lib/systemd/system", "run/systemd/system", "etc/systemd/system"}
 
+// roleCommands run a single role.
+var roleCommands = []string{"metaserver", "blockserver", "s3"}
+
 // Unit is the systemd service that runs a server.
 type Unit struct {
 	Name string `json:"name"`
@@ -28,6 +32,8 @@ type Unit struct {
 	User            string `json:"user,omitempty"`
 	ExecStart       string `json:"-"`
 	EnvironmentFile string `json:"environment_file,omitempty"`
+	// Command is "metaserver", "blockserver" or "s3" if ExecStart runs a single role.
+	Command string `json:"command,omitempty"`
 	// Flags are the names of the flags in ExecStart, whose values may be secret.
 	Flags []string `json:"flags,omitempty"`
 	// Credentials are settings such as "LoadCredential=root.key:/etc/ashlar/root.key". The files that they make exist
@@ -72,8 +78,11 @@ func (u *Unit) set(key, value string) {
 	case "User":
 		u.User = value
 	case "ExecStart":
-		u.ExecStart, u.Flags = value, nil
+		u.ExecStart, u.Command, u.Flags = value, "", nil
 		for word := range strings.FieldsSeq(value) {
+			if len(u.Flags) == 0 && slices.Contains(roleCommands, word) {
+				u.Command = word
+			}
 			if name, _, _ := strings.Cut(strings.Trim(word, `"'`), "="); isFlag(name) {
 				u.Flags = append(u.Flags, name)
 			}
@@ -127,11 +136,41 @@ func (u *Unit) takes(flags []string) bool {
 	return path.IsAbs(u.EnvironmentFile)
 }
 
+// Variable returns the name under which the environment file sets a flag, such as "--listen".
+func (u *Unit) Variable(flag string) string {
+	name := "ashlar_" + cmp.Or(u.Command, "server") + "_" + strings.TrimPrefix(flag, "--")
+	return strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
+
+// ReadRoleUnit returns the unit that comes with Ashlar for a single role, and a function that looks a flag up in its
+// command line and its environment file. The unit need not be installed.
+func ReadRoleUnit(root fs.FS, command string) (u *Unit, lookUp func(flag string) string) {
+	u = readUnit(root, unitFolders, "ashlar-"+command+".service")
+	u.Command = command
+	u.EnvironmentFile = cmp.Or(u.EnvironmentFile, "/etc/ashlar/"+command+".env")
+	settings, _ := fs.ReadFile(root, strings.TrimPrefix(u.EnvironmentFile, "/")) // only root may be able to
+	return u, func(flag string) string {
+		var values []string
+		words := strings.Fields(strings.ReplaceAll(u.ExecStart, flag+"=", flag+" "))
+		for i := 1; i < len(words); i++ {
+			if words[i-1] == flag {
+				values = append(values, strings.Trim(words[i], `"'`))
+			}
+		}
+		var last string
+		for line := range strings.Lines(string(settings)) {
+			if value, found := strings.CutPrefix(strings.TrimSpace(line), u.Variable(flag)+"="); found {
+				last = strings.Trim(value, `"'`)
+			}
+		}
+		return cmp.Or(strings.Join(values, ","), last)
+	}
+}
+
 func (u *Unit) restartWith(flags []string) string {
 	words := []string{"printf", `\n%s\n`}
 	for pair := range slices.Chunk(flags, 2) {
-		name := strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(pair[0], "--"), "-", "_"))
-		words = append(words, "ASHLAR_SERVER_"+name+"="+pair[1])
+		words = append(words, u.Variable(pair[0])+"="+pair[1])
 	}
 	return Join(words...) + " >>" + quote(u.EnvironmentFile) + " && " + u.control("restart")
 }

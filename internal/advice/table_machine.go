@@ -64,8 +64,18 @@ var (
 	})
 	ServerStopped = define(Kind{
 		code: "server-stopped", severity: warning, topic: topicServer, page: "recover/machine.md",
-		cause:  "A machine is up, but `ashlar server` does not run on it.",
+		cause:  "A machine is up, but its server does not run.",
 		remedy: "Start it. If it has ended with an error, `ashlar doctor` on that machine shows the error.",
+	})
+	TokenNeeded = define(Kind{
+		code: "token-needed", severity: warning, topic: topicServer, page: "operate/large-clusters.md",
+		cause:  "A metaserver, blockserver or gateway has no usable certificate, and its join token is missing, expired or refused.",
+		remedy: "Create a token for its role, and start it with that.",
+	})
+	NoLogin = define(Kind{
+		code: "no-login", severity: note, topic: topicServer,
+		cause:  "`ashlar doctor` has no login, and sees the cluster only as the servers of this machine do.",
+		remedy: "Log in, or run it on the machine of a metaserver.",
 	})
 	ServerWaits = define(Kind{
 		code: "server-waits", severity: critical, topic: topicServer,

@@ -166,8 +166,15 @@ func (j *judge) reviveVoters() (r remedy) {
 
 func (j *judge) reviveMember(m *pb.MetaMember) remedy {
 	r := j.chooseRemedy(j.describeSilentMember(m))
-	if _, isFull := j.WithoutRoom[m.GetId()]; isFull {
+	_, isFull := j.WithoutRoom[m.GetId()]
+	// A metaserver whose disk hangs does not respond either, and a restart would hang too.
+	mayHang := m.GetWhySilent() == "" || m.GetWhySilent() == advice.SilenceTimeout
+	switch host := hostOfMember(m); {
+	case isFull:
 		r.likely = append(steps{freeMetadataSpace(m)}, r.likely...)
+	case mayHang && m.GetMachine() == "":
+		look := advice.Show("if "+host+" is up, find the cause there: a disk that hangs, a stopped server or a firewall", "doctor").On(host)
+		r.likely, r.possible = steps{look}, either(r.likely, r.possible)
 	}
 	return r
 }

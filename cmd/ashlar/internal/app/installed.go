@@ -50,6 +50,32 @@ func (a *App) ServerMemories() []string {
 	return []string{a.ServerMemory()}
 }
 
+// roleHomes are the state folders of the units of single roles.
+var roleHomes = []string{"/var/lib/ashlar-meta", "/var/lib/ashlar-block", "/var/lib/ashlar-s3"}
+
+func memoryIn(home string) string { return filepath.Join(home, ".config", "ashlar", "servers") }
+
+// RoleMemory returns the folder in which a single role records its start. The user of a shipped unit need not have the
+// state folder as its home.
+func (a *App) RoleMemory(hasUnit bool) string {
+	if state, _ := a.Env("STATE_DIRECTORY"); hasUnit && slices.Contains(roleHomes, state) {
+		return memoryIn(state)
+	}
+	return a.ServerMemory()
+}
+
+// RoleMemories returns the folders in which single roles may have recorded their starts. Only root and the user of a
+// unit can read that unit's.
+func (a *App) RoleMemories() []string {
+	memories := []string{a.ServerMemory()}
+	if os.Geteuid() != 0 || a.standsForService() {
+		for _, home := range roleHomes {
+			memories = append(memories, memoryIn(home))
+		}
+	}
+	return memories
+}
+
 // ConfiguredFolders returns the disks of a server that has left no record: the volumes of a container, or those that
 // the settings of the systemd service name, as arguments of `ashlar server`.
 func (a *App) ConfiguredFolders() (folders []string) {
@@ -75,6 +101,9 @@ func (a *App) ConfiguredFolders() (folders []string) {
 func (a *App) NamesCluster() bool {
 	return a.hasGivenEndpoints || a.isLoggedIn() && a.login == a.loginFile()
 }
+
+// NamesEndpoints reports whether the user has chosen the metaservers, as opposed to those of a login.
+func (a *App) NamesEndpoints() bool { return a.hasGivenEndpoints }
 
 // hintForSilence says what to do if no metaserver responds. Only somebody without any store is sent to `ashlar dev`.
 func (a *App) hintForSilence() string {

@@ -4,15 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -75,39 +72,4 @@ func ReportRefusedStart(ctx context.Context, n *notify.Notifier, folders []strin
 	// An empty mount point must stay empty.
 	lacksStore := func(dir string) bool { return !disks.HasAnyStore([]string{dir}) }
 	n.ReportExit(ctx, "", []*pb.Finding{f}, slices.DeleteFunc(slices.Clone(folders), lacksStore))
-}
-
-// ObserveMetaserver returns the cluster's findings as a separately run metaserver sees them.
-func ObserveMetaserver(ctx context.Context, s *metaserver.Server) notify.Observation {
-	r := readThrough(ctx, s)
-	if r.Err != nil {
-		f := advice.NotServing.New("metaserver "+s.ID(), "the metaserver on this machine cannot read the state of the cluster")
-		f.Evidence = []string{protocol.AsError(r.Err).Detail}
-		r.Value = []*pb.Finding{f}
-	}
-	facts := diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent}
-	return notify.Observation{Findings: r.Value, IsComplete: facts.IsFromLeader(), Rank: notify.Rank(r.Status.GetMembers(), s.ID())}
-}
-
-func readThrough(ctx context.Context, s *metaserver.Server) diagnosis.Reading[[]*pb.Finding] {
-	opening, cancel := context.WithTimeout(ctx, diagnosis.LeaderWait)
-	defer cancel()
-	c, err := client.Open(opening, client.Config{Endpoints: []string{s.ClientAddr()}, Cluster: s.Cluster(), TLS: s.Trust().Files()})
-	if err != nil {
-		return diagnosis.Reading[[]*pb.Finding]{Err: err}
-	}
-	defer c.Close()
-	return diagnosis.ReadCluster(ctx, c, func(ctx context.Context, c *client.Client, stale bool) ([]*pb.Finding, error) {
-		answer, err := admin.New(c).Findings(ctx, stale)
-		return answer.GetFindings(), err
-	})
-}
-
-// ReportMetaserverExit tells the receivers of the error that has ended a separately run metaserver, if any.
-func ReportMetaserverExit(ctx context.Context, n *notify.Notifier, err error) {
-	if err != nil && ctx.Err() == nil {
-		f := advice.ServerStopped.New("", "`ashlar metaserver` has ended with an error")
-		f.Evidence = []string{protocol.AsError(err).Detail}
-		n.ReportExit(ctx, "", []*pb.Finding{f}, nil)
-	}
 }

@@ -9,6 +9,7 @@
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
 //   - diagnosis finds the causes of trouble on one machine.
+//   - role gives the same diagnosis to a process with a single role; see [RunRole].
 //   - notify tells the operator of findings.
 //   - gateway is the listener around the S3 gateway.
 //   - systemd sends readiness messages.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -19,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -37,17 +39,29 @@ type checkup struct {
 	folders []string
 	// isThorough makes it probe disks and links even if the leader responds.
 	isThorough bool
+	// mayLackLogin lets the single roles of this machine speak for the cluster if this user has no login.
+	mayLackLogin bool
 }
 
 // diagnose calls read at the leader, or else at any metaserver, and finds the causes that this machine can see.
 func diagnose[T any](
 	ctx context.Context, c checkup, read func(context.Context, *client.Client, bool) (T, error),
 ) (r diagnosis.Reading[T], d diagnosis.Diagnosis) {
+	var awaitRoles func() []role.Report
+	if c.isThorough {
+		awaitRoles = sync.OnceValue(c.startInspectingRoles(ctx))
+	}
 	var named diagnosis.Machine
 	if len(c.folders) > 0 {
 		named = inspectInChild(ctx, c.app, c.folders)
-		if named.Cluster.IsZero() && !slices.ContainsFunc(named.Disks, diagnosis.Disk.IsFaulty) {
-			r.Err = protocol.Errorf(protocol.InvalidArgument, "%s has no store; name the folders of `ashlar server`, and mount their disks", protocol.Quote(c.folders[0]))
+		// Without its record, the folder of a single role looks like a damaged disk of `ashlar server`.
+		switch {
+		case !named.Cluster.IsZero():
+			awaitRoles = nil
+		case len(awaitRoles()) > 0:
+			named = diagnosis.Machine{}
+		case !slices.ContainsFunc(named.Disks, diagnosis.Disk.IsFaulty):
+			r.Err = protocol.Errorf(protocol.InvalidArgument, "%s has no store; name the folders of a server, and mount their disks", protocol.Quote(c.folders[0]))
 			return r, d
 		}
 	}
@@ -64,22 +78,34 @@ func diagnose[T any](
 	machines := <-asked
 	if !c.isThorough && !r.IsCurrent {
 		c.isThorough = true
+		awaitRoles = c.startInspectingRoles(ctx)
 		machines = askServers(ctx, c.app, true)
 	}
+	var roles []role.Report
+	if awaitRoles != nil {
+		roles = slices.DeleteFunc(awaitRoles(), func(one role.Report) bool { return !c.concernsRole(one, cluster, r.Status) })
+	}
 	switch {
+	case len(c.folders) > 0 && len(roles) > 0:
+		machines = nil
+		if own := roles[0].Machine.Cluster; r.Err == nil && !own.IsZero() && cluster != own {
+			r = diagnosis.Reading[T]{Err: errOtherCluster(cluster)}
+		}
 	case len(c.folders) > 0:
 		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool {
 			return !named.IsRunning || m.Cluster != named.Cluster || m.Name != named.Name
 		})
 		machines = append(machines, named)[:1]
 		if r.Err == nil && cluster != named.Cluster {
-			r = diagnosis.Reading[T]{Err: protocol.Errorf(protocol.Unavailable, "no metaserver of these folders responds, only one of cluster %s", cluster)}
+			r = diagnosis.Reading[T]{Err: errOtherCluster(cluster)}
 		}
 	case len(machines) == 0 && c.isThorough:
 		machines = c.inspectInstalled(ctx, cluster, r.Status)
+		// A package installs the settings of `ashlar server` beside those of the single roles.
+		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool { return len(roles) > 0 && m.Cluster.IsZero() })
 	}
 	isSilent := protocol.KindOf(r.Err) == protocol.Unavailable
-	if len(machines) == 0 && isSilent && c.app.TLS.IsSet() {
+	if len(machines)+len(roles) == 0 && isSilent && c.app.TLS.IsSet() {
 		machines = []diagnosis.Machine{{Peers: c.app.Endpoints}}
 	}
 	for _, m := range machines {
@@ -93,10 +119,21 @@ func diagnose[T any](
 	if !isSilent {
 		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
 	}
+	d.Add(c.diagnoseRoles(ctx, roles, diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent}))
+	lacksLogin := r.Err != nil && len(machines) == 0 && !c.app.NamesCluster() && !c.app.TLS.IsSet()
+	if lacksLogin && c.mayLackLogin && len(roles) > 0 {
+		var borrowed []*pb.Finding
+		borrowed, r.Err = borrowFindings(roles)
+		d.Others = append(borrowed, d.Others...)
+	}
 	if ctx.Err() != nil {
 		return diagnosis.Reading[T]{Err: ctx.Err()}, diagnosis.Diagnosis{}
 	}
 	return r, d
+}
+
+func errOtherCluster(cluster protocol.ID) error {
+	return protocol.Errorf(protocol.Unavailable, "no metaserver of these folders responds, only one of cluster %s", cluster)
 }
 
 // placeFor combines how this command was called with how the server is started.
@@ -185,18 +222,23 @@ func expandServerFolders(args []string) (folders []string, err error) {
 	return folders, nil
 }
 
-// inspectInChild leaves the folders to a child process, because a process that has touched a hung disk cannot end.
-func inspectInChild(ctx context.Context, a *app.App, folders []string) (m diagnosis.Machine) {
-	child := exec.CommandContext(ctx, a.Executable, slices.Concat([]string{"doctor", "--" + inspectFlag, "--"}, folders)...)
+func inspectInChild(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
+	return runInChild(ctx, a, inspectFlag, folders, inspectHere)
+}
+
+// runInChild leaves the folders to a child process, because a process that has touched a hung disk cannot end. With
+// the flag, doctor prints the result of inspect.
+func runInChild[T any](ctx context.Context, a *app.App, flag string, folders []string, inspect func(context.Context, *app.App, []string) T) (m T) {
+	child := exec.CommandContext(ctx, a.Executable, slices.Concat([]string{"doctor", "--" + flag, "--"}, folders)...)
 	out, err := child.StdoutPipe()
 	if err != nil || child.Start() != nil {
-		return inspectHere(ctx, a, folders)
+		return inspect(ctx, a, folders)
 	}
 	defer context.AfterFunc(ctx, func() { _ = out.Close() })()
 	err = json.NewDecoder(out).Decode(&m)
 	go func() { _ = child.Wait() }()
 	if err != nil && ctx.Err() == nil {
-		return inspectHere(ctx, a, folders)
+		return inspect(ctx, a, folders)
 	}
 	return m
 }

@@ -2,30 +2,37 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // DoctorCommand returns `ashlar doctor`.
 func DoctorCommand(a *app.App) *cobra.Command {
-	var inspectOnly bool
+	var inspectOnly, inspectRoles bool
 	cmd := &cobra.Command{
 		Use:   "doctor [FOLDER...]",
 		Short: "List the problems of the cluster, and how to fix each",
 		Long: "doctor lists everything that is wrong, the worst first, with the steps that mend it. The harmless step\n" +
 			"comes first. Follow the first finding, and run doctor again. Notes at the end are not problems.\n\n" +
-			"On a machine of `ashlar server`, it also checks the disks, which wakes them, and the links to the other\n" +
-			"machines. That needs no quorum, and the server may be stopped. It finds the folders of this user's\n" +
-			"server, of a container, and as root those of the systemd service. Otherwise name them all.\n\n" +
+			"On the machine of a server, metaserver, blockserver or gateway, it also checks the disks, which wakes them,\n" +
+			"and the links to the other machines. That needs no login and no quorum, and the servers may be stopped.\n" +
+			"It finds this user's servers, that of a container, and as root the systemd services. Otherwise name\n" +
+			"all their folders.\n\n" +
 			"It exits with 0 if nothing is wrong, with 11 if something is, and with 5 if no metaserver responds.",
 		Example: "  ashlar doctor\n  ashlar doctor /srv/disk1 /srv/disk2\n  ashlar doctor -o json | jq -r '.findings[].code'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if inspectOnly {
 				return a.Screen.PrintJSON(inspectHere(cmd.Context(), a, args))
+			}
+			if inspectRoles {
+				return a.Screen.PrintJSON(inspectRolesHere(cmd.Context(), a, args))
 			}
 			folders, err := expandServerFolders(args)
 			if err != nil {
@@ -35,12 +42,14 @@ func DoctorCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&inspectOnly, inspectFlag, false, "print the facts about the folders; for doctor's own child process")
+	cmd.Flags().BoolVar(&inspectRoles, inspectRolesFlag, false, "print the facts about single roles; for doctor's own child process")
 	_ = cmd.Flags().MarkHidden(inspectFlag)
+	_ = cmd.Flags().MarkHidden(inspectRolesFlag)
 	return cmd
 }
 
 func runDoctor(ctx context.Context, a *app.App, folders []string) error {
-	r, causes := diagnose(ctx, checkup{app: a, folders: folders, isThorough: true}, report.ReadFindings)
+	r, causes := diagnose(ctx, checkup{app: a, folders: folders, isThorough: true, mayLackLogin: true}, report.ReadFindings)
 	if r.Err != nil && len(causes.Causes) == 0 {
 		return r.Err
 	}
@@ -60,7 +69,10 @@ func runDoctor(ctx context.Context, a *app.App, folders []string) error {
 		return app.WithHint(r.Err, "")
 	case critical+warnings > 0:
 		return &app.Unhealthy{Critical: critical, Warnings: warnings}
-	case !a.Screen.JSON:
+	case a.Screen.JSON:
+	case slices.ContainsFunc(causes.Others, func(f *pb.Finding) bool { return advice.NoLogin.Is(f) && f.GetSubject() == onlyThisMachine }):
+		a.Screen.Printf("The servers of this machine are well.\n")
+	default:
 		a.Screen.Printf("All is well.\n")
 	}
 	return nil

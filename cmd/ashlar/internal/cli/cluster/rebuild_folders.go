@@ -1,14 +1,20 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -43,7 +49,7 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 	})
 	switch {
 	case out == nil:
-		return err
+		return cmp.Or(refuseSingleRoles(folders), err)
 	case a.Screen.JSON:
 		return errors.Join(err, a.Screen.PrintJSON(out))
 	case !isPrinted:
@@ -53,6 +59,23 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 		printRebuildEnd(a, out)
 	}
 	return err
+}
+
+// refuseSingleRoles returns an error if the folders are those of `ashlar metaserver` or `ashlar blockserver`.
+func refuseSingleRoles(folders []string) error {
+	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]role.Start, error) {
+		// A disk of `ashlar server` that has lost its own files looks the same.
+		if slices.ContainsFunc(folders, disks.HasOwnFiles) {
+			return nil, nil
+		}
+		return role.Recognize(folders[0]), nil
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	err := protocol.Errorf(protocol.InvalidArgument, "%s is a folder of `ashlar %s`, and only those of `ashlar server` are rebuilt in place; nothing was changed",
+		found[0].Folders[0], found[0].Role)
+	return app.WithHint(err, advice.Line(advice.Show("find out whether it needs a repair, and which", append([]string{"doctor"}, folders...)...)))
 }
 
 func printRebuildPlan(a *app.App, r *repair.Rebuilt) error {

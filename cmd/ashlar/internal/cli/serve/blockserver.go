@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"strings"
@@ -14,8 +15,12 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -31,6 +36,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 		data      []string
 		maxMemory string
 		rootKey   atrest.Settings
+		receivers notify.Config
 	)
 	cmd := &cobra.Command{
 		Use:   "blockserver --data DIR --metaservers ADDRESSES",
@@ -66,10 +72,9 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 				}
 				cfg.MaxMemory = int64(min(n, 1<<50))
 			}
+			var badHost error
 			if cfg.Listen != "" && (!strings.Contains(cfg.Listen, ":") || net.ParseIP(cfg.Listen) != nil) {
-				if err := listenAt(cmd, cfg.Listen, []serverPort{{"", blockPort, &cfg.Listen, &cfg.Advertise}}); err != nil {
-					return err
-				}
+				badHost = listenAt(cmd, cfg.Listen, []serverPort{{"", blockPort, &cfg.Listen, &cfg.Advertise}})
 			}
 			if len(cfg.Join) > 0 && !config.IsGiven(cmd, "metaservers") {
 				cfg.Metaservers = nil
@@ -81,13 +86,18 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			defer service.Close()
 			warnOfLiteralRanges(logger, cfg.Data)
 			cfg.Logger, cfg.OnReady = logger, service.Ready
-			err = server.RunUntilStopped(cmd.Context(), cfg.Logger, server.StopTimeout, func(ctx context.Context) (err error) {
+			start := role.Start{
+				Role: diagnosis.Blockserver, Folders: pathsOf(cfg.Data), Endpoints: cfg.Metaservers, Join: cfg.Join,
+				Listen: hostport.Host(cfg.Listen), Address: cmp.Or(cfg.Advertise, cfg.Listen),
+			}
+			single := singleRole{Start: start, rootKey: rootKey, notify: receivers, ledger: "blockserver " + cfg.Listen, logger: logger, badHost: badHost}
+			return single.run(cmd, a, func(ctx context.Context, p *role.Process) (err error) {
+				cfg.Beside = p.WatchBlockserver
 				if cfg.Keys, err = loadRoleKeys(ctx, a, rootKey, listNewFolders(cfg), logger); err != nil {
 					return err
 				}
-				return blockserver.Run(ctx, cfg)
+				return server.ExplainPort(blockserver.Run(ctx, cfg), server.ListenFlag{Name: "listen", Address: cfg.Listen})
 			})
-			return server.ExplainPort(err, server.ListenFlag{Name: "listen", Address: cfg.Listen})
 		},
 	}
 	f := cmd.Flags()
@@ -104,6 +114,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for repairs")
 	f.DurationVar(&cfg.ScrubWithin, "scrub-within", scrub.DefaultWithin, "`time` within which every block file is verified, see ashlar scrub")
 	f.StringVar(&maxMemory, "max-memory", "", "`size` of the memory for blocks in flight (default: 256MiB, or half of what the process may use)")
+	bindNotify(f, &receivers)
 	bindEncryption(f, &rootKey, &cfg.DisksAreEncrypted)
 	bindServerTLS(f, &cfg.TLS, trust.Block)
 	f.BoolVar(&cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -12,10 +13,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -129,9 +133,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		{"raft", 7410, &m.cfg.RaftListen, &m.cfg.RaftAdvertise},
 		{"admin", 7430, &m.cfg.AdminListen, &m.cfg.AdminAdvertise},
 	}
-	if err := listenAt(cmd, m.host, ports); err != nil {
-		return err
-	}
+	badHost := listenAt(cmd, m.host, ports)
 	if m.cfg.Replica.LogInSegments, err = parseRaftLog(m.raftLog); err != nil {
 		return err
 	}
@@ -160,29 +162,27 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	defer service.Close()
 	m.cfg.Logger, m.cfg.OnReady, m.cfg.RefuseEmpty = logger, service.Ready, !m.format
-	m.notify.Greets = true // `ashlar notify test` reaches only `ashlar server`.
-	notifier, err := newNotifier(a, m.notify, m.cfg.AdminListen, logger)
-	if err != nil {
-		return err
+	start := role.Start{
+		Role: diagnosis.Metaserver, Folders: []string{m.cfg.Dir}, Join: m.cfg.Join,
+		Listen: hostport.Host(cmp.Or(m.host, m.cfg.ClientListen)), Address: cmp.Or(m.cfg.ClientAdvertise, m.cfg.ClientListen),
 	}
+	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
+	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error { return m.serve(ctx, a, p) })
+}
+
+func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process) (err error) {
 	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
 		var backups sync.WaitGroup
 		defer backups.Wait()
 		if m.cfg.BackupEvery > 0 {
-			backups.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, logger) })
+			backups.Go(func() { backup.Run(ctx, s, m.cfg.BackupEvery, m.cfg.Logger) })
 		}
-		notifier.Run(ctx, func(ctx context.Context) notify.Observation { return server.ObserveMetaserver(ctx, s) })
+		p.WatchMetaserver(ctx, s)
 	}
-	notifier.RecordStart(cmd.Context())
-	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) (err error) {
-		if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), logger); err != nil {
-			return err
-		}
-		return metaserver.Run(ctx, m.cfg)
-	})
-	notifier.RecordStop()
-	server.ReportMetaserverExit(cmd.Context(), notifier, err)
-	return server.ExplainPort(err, server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
+	if m.cfg.Keys, err = loadRoleKeys(ctx, a, m.rootKey, withoutStores(m.cfg.Dir), m.cfg.Logger); err != nil {
+		return err
+	}
+	return server.ExplainPort(metaserver.Run(ctx, m.cfg), server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen},
 		server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }
 

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -38,10 +40,10 @@ func NotifyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "notify", Short: "Test the notifications about problems"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "test",
-		Short: "Make the server on this machine send a test message",
-		Long: "test makes the running `ashlar server` of this machine send a message to each receiver of its --notify and\n" +
-			"--notify-command. So it also tests the server's user, network and sandbox. It needs no quorum, and fails\n" +
-			"unless every receiver accepts the message.",
+		Short: "Make the servers on this machine send a test message",
+		Long: "test makes each running server, metaserver, blockserver and gateway of this machine send a message to the\n" +
+			"receivers of its --notify and --notify-command. So it also tests their users, network and sandboxes. It\n" +
+			"needs no login and no quorum, and fails unless every receiver accepts the message.",
 		Example: "  ashlar notify test",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return testReceivers(cmd.Context(), a) },
@@ -50,15 +52,25 @@ func NotifyCommand(a *app.App) *cobra.Command {
 }
 
 func testReceivers(ctx context.Context, a *app.App) error {
-	ctx, cancel := context.WithTimeout(ctx, notifyTestTimeout)
-	defer cancel()
-	logins := a.LocalServers()
-	if len(logins) == 0 {
-		return app.WithHint(protocol.Errorf(protocol.Unavailable, "%w", control.ErrNoServer), "run this on the server's machine, as its user or as root")
+	sockets := role.ListRunning(a.RoleMemories()...)
+	if logins := a.LocalServers(); len(logins) > 0 {
+		sockets[""] = logins[0]
+	}
+	if len(sockets) == 0 {
+		return app.WithHint(protocol.Errorf(protocol.Unavailable, "no server of this user runs on this machine"), "run this on the server's machine, as its user or as root")
 	}
 	var results []notify.Result
-	if err := control.Call(ctx, logins[0], notify.PathTest, struct{}{}, &results); err != nil {
-		return err
+	for _, sender := range slices.Sorted(maps.Keys(sockets)) {
+		own, err := sendTestMessage(ctx, sockets[sender])
+		if err != nil {
+			return err
+		}
+		for _, r := range own {
+			if sender != "" {
+				r.Receiver += ", from " + sender
+			}
+			results = append(results, r)
+		}
 	}
 	if len(results) == 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "the running server has no receiver; restart it with --notify URL or --notify-command")
@@ -71,6 +83,13 @@ func testReceivers(ctx context.Context, a *app.App) error {
 			"repair the receiver, or correct its setting and restart the server")
 	}
 	return nil
+}
+
+func sendTestMessage(ctx context.Context, socket string) (results []notify.Result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, notifyTestTimeout)
+	defer cancel()
+	err = control.Call(ctx, socket, notify.PathTest, struct{}{}, &results)
+	return results, err
 }
 
 func printResults(a *app.App, results []notify.Result) error {

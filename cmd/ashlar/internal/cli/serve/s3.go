@@ -15,7 +15,11 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -27,6 +31,7 @@ type s3Flags struct {
 	gatewayFlags
 	listen, keyFile string
 	login           gatewayLogin
+	notify          notify.Config
 	// hasConnectTimeout is set if the command line has --connect-timeout.
 	hasConnectTimeout bool
 }
@@ -64,15 +69,18 @@ func S3Command(a *app.App) *cobra.Command {
 				return err
 			}
 			defer service.Close()
-			if err := f.check(cmd, logger, gateway.FindResources()); err != nil {
-				return err
-			}
 			if f.login.isWanted() && config.IsGiven(cmd, "tls-cert") {
 				return protocol.Errorf(protocol.InvalidArgument, "a gateway that joins gets its certificate from the cluster; remove --tls-cert, or --join, --token and --dir")
 			}
 			f.hasConnectTimeout = cmd.Flags().Changed("connect-timeout")
-			return server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) error {
-				return f.serve(ctx, a, logger, service.Ready)
+			return f.describeRole(a, logger).run(cmd, a, func(ctx context.Context, p *role.Process) error {
+				if err := f.check(cmd, logger, gateway.FindResources()); err != nil {
+					return err
+				}
+				return f.serve(ctx, a, logger, func(c *client.Client) {
+					p.WatchGateway(c)
+					service.Ready()
+				})
 			})
 		},
 	}
@@ -83,8 +91,24 @@ func S3Command(a *app.App) *cobra.Command {
 		"`folder` for the certificates of a gateway that joins (default: ashlar/gateway in the user's configuration folder)")
 	cmd.Flags().StringVar(&f.keyFile, "key-file", "", "`file` with the only key that clients can sign with")
 	f.bind(cmd.Flags())
+	bindNotify(cmd.Flags(), &f.notify)
 	cmd.AddCommand(s3AdoptCommand(a))
 	return cmd
+}
+
+func (f *s3Flags) describeRole(a *app.App, logger *slog.Logger) singleRole {
+	start := role.Start{Role: diagnosis.Gateway, Listen: hostport.Host(f.listen), Address: f.address(), Join: f.login.addresses}
+	if !f.login.isWanted() {
+		start.Endpoints = a.Endpoints
+	}
+	return singleRole{Start: start, notify: f.notify, ledger: "s3 " + f.address(), logger: logger}
+}
+
+func (f *s3Flags) address() string {
+	if server.IsBareHost(f.listen) {
+		return net.JoinHostPort(f.listen, gatewayPort)
+	}
+	return f.listen
 }
 
 // readKey reads the key file.
@@ -111,12 +135,11 @@ func (f *s3Flags) ownKey(a *app.App) (keys s3.Keys, shown s3.OneKey, err error) 
 
 // openGateway opens the ports.
 func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway, error) {
-	address := f.listen
-	if server.IsBareHost(address) {
-		if err := server.CheckHost(address); err != nil {
+	address := f.address()
+	if server.IsBareHost(f.listen) {
+		if err := server.CheckHost(f.listen); err != nil {
 			return nil, err
 		}
-		address = net.JoinHostPort(address, gatewayPort)
 	}
 	if !f.login.isWanted() {
 		return server.OpenGateway(address, f.config(logger))
@@ -149,7 +172,7 @@ func (f *s3Flags) openClient(ctx context.Context, a *app.App) (*client.Client, e
 	return c, err
 }
 
-func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, ready func()) error {
+func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, ready func(*client.Client)) error {
 	a.ClientLogger, a.CacheSize, a.MaxMemoryBudget = logger, f.limits.Cache, f.maxBudget
 	keys, shown, err := f.ownKey(a)
 	if err != nil {
@@ -185,7 +208,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 		return c, keys, err
 	}
 	return g.Serve(ctx, connect, func() error {
-		ready()
+		ready(c)
 		return f.announce(a, s3Gateway{Endpoint: g.URL(), Websites: g.WebsiteURL()}, keys, shown)
 	})
 }

@@ -15,17 +15,27 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/atrest"
 )
 
 // unrepeatedFlags are for one start only, or may have a secret.
 var unrepeatedFlags = []string{
 	"token", "lost", "restore-from", "restore-generation", "recovery-key-file", "old-root-key-file", "root-key-command", "notify", "notify-command",
+	"bootstrap", "recover-from-survivor",
 }
 
 // place returns how the reader of this server's advice starts it, and opens its folders.
 func (f *serverFlags) place(cmd *cobra.Command, a *app.App, args []string) advice.Place {
+	p := findPlace(cmd, a, f.rootKey, args)
+	if f.minio != nil {
+		p.ServerArgs = nil
+	}
+	return p
+}
+
+func findPlace(cmd *cobra.Command, a *app.App, rootKey atrest.Settings, args []string) advice.Place {
 	p := advice.OfServer(a.Env)
-	switch key := f.rootKey.WithCredential(a.Env); {
+	switch key := rootKey.WithCredential(a.Env); {
 	case key.File != "":
 		p.KeyFlags = []string{"--root-key-file", absolute(key.File)}
 	case len(strings.Fields(key.Command)) == 1: // arguments may be secret
@@ -33,7 +43,7 @@ func (f *serverFlags) place(cmd *cobra.Command, a *app.App, args []string) advic
 	}
 	// No command is better than one that starts the server with other settings.
 	changed := cmd.Flags().Changed
-	if f.minio == nil && !changed("notify") && !changed("notify-command") && (p.KeyFlags != nil || !changed("root-key-command")) {
+	if !changed("notify") && !changed("notify-command") && (p.KeyFlags != nil || !changed("root-key-command")) {
 		p.ServerArgs = repeatArguments(cmd, args)
 	}
 	return p
@@ -60,10 +70,14 @@ func repeatArguments(cmd *cobra.Command, folders []string) []string {
 				values[i] = absolute(value)
 			}
 		}
-		switch f.NoOptDefVal {
-		case "":
+		switch {
+		case f.Value.Type() == "stringArray":
+			for _, value := range values {
+				words = append(words, "--"+f.Name, value)
+			}
+		case f.NoOptDefVal == "":
 			words = append(words, "--"+f.Name, strings.Join(values, ","))
-		case f.Value.String():
+		case f.NoOptDefVal == f.Value.String():
 			words = append(words, "--"+f.Name)
 		default:
 			words = append(words, "--"+f.Name+"="+strings.Join(values, ","))

@@ -1,8 +1,8 @@
-// Package control carries commands to the `ashlar server` that runs on the same machine. It works without a quorum.
+// Package control carries commands to a server that runs on the same machine. It works without a quorum.
 //
-// A command is an HTTP POST of JSON to a Unix socket beside the server's login file. Only the server's user and root can
-// connect. They can read the server's disks too, so the socket may offer what no certificate allows: to begin a new Raft
-// group, and break-glass mode.
+// A command is an HTTP POST of JSON to a Unix socket beside the server's login file, or beside the record of a single
+// role. Only the server's user and root can connect. They can read the server's disks too, so the socket may offer what
+// no certificate allows: to begin a new Raft group, and break-glass mode.
 package control
 
 import (

@@ -78,6 +78,14 @@ func (s *Server) stopListening() {
 	s.socket, s.listener = "", nil
 }
 
+// IsListening reports whether a server accepts commands beside a login file.
+func IsListening(login string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), headerTimeout)
+	defer cancel()
+	conn, err := dial(ctx, socketOf(login))
+	return err == nil && conn.Close() == nil
+}
+
 func dial(ctx context.Context, socket string) (net.Conn, error) {
 	return withAddress(socket, func(address string) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", address) })
 }

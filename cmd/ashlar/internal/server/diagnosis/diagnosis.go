@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -25,9 +26,25 @@ type judge struct {
 // Diagnose returns the causes that the facts show. Their commands are not yet completed for a place.
 func Diagnose(f Facts) Diagnosis {
 	j := &judge{Facts: f}
+	if f.Role == "" {
+		j.judgeMachine()
+	} else {
+		j.judgeRole()
+	}
+	if !j.IsFromLeader() || j.countUnreadable() > 0 || !slices.ContainsFunc(j.Disks, j.worksOrHasPeers) && j.exists() {
+		for _, cause := range j.Causes {
+			cause.Severity = pb.Finding_CRITICAL
+		}
+	}
+	return j.Diagnosis
+}
+
+// judgeMachine is the whole diagnosis of `ashlar server`, and of a machine without a server.
+func (j *judge) judgeMachine() {
 	// A machine that can read none of its disks does not know its peers.
-	for _, m := range f.Status.GetMembers() {
-		if len(f.Peers) == 0 && m.GetMachine() != f.Name {
+	knowsPeers := len(j.Peers) > 0
+	for _, m := range j.Status.GetMembers() {
+		if !knowsPeers && m.GetMachine() != j.Name {
 			j.Peers = append(slices.Clip(j.Peers), m.GetClientAddress())
 		}
 	}
@@ -43,12 +60,6 @@ func Diagnose(f Facts) Diagnosis {
 			advice.Wait("wait if it has just started; its log says what it waits for"),
 			advice.RestartServer("if this lasts, restart the server").Else()))
 	}
-	if !j.IsFromLeader() || j.countUnreadable() > 0 || !slices.ContainsFunc(j.Disks, j.worksOrHasPeers) && j.exists() {
-		for _, cause := range j.Causes {
-			cause.Severity = pb.Finding_CRITICAL
-		}
-	}
-	return j.Diagnosis
 }
 
 func (j *judge) worksOrHasPeers(d Disk) bool { return !d.IsFaulty() || len(j.Peers) > 0 }
@@ -58,7 +69,13 @@ func (j *judge) add(f *pb.Finding, evidence ...string) {
 	j.Causes = append(j.Causes, f)
 }
 
-func (j *judge) subject() string { return machineSubject(j.Name) }
+// subject tells apart the single roles that share a machine.
+func (m Machine) subject() string {
+	if m.Role == "" {
+		return machineSubject(m.Name)
+	}
+	return strings.TrimSpace(machineSubject(m.Name) + " " + string(m.Role) + " " + m.Address)
+}
 
 func machineSubject(name string) string { return "machine " + name }
 

@@ -36,8 +36,10 @@ type Facts struct {
 	Links     []Link
 }
 
-// Machine describes an `ashlar server`. It is passed between processes as JSON.
+// Machine describes an `ashlar server`, or a single role. It is passed between processes as JSON.
 type Machine struct {
+	// Process is zero for `ashlar server`.
+	Process
 	Name    string
 	Cluster protocol.ID
 	// Host is where others reach it, and FormerHost where they did before this start.
@@ -84,6 +86,8 @@ type Disk struct {
 	Error                     string
 	// IsUnnamed means that Path must not be used, because it may lead to the original of which the others are copies.
 	IsUnnamed bool
+	// IsUnused means that Path is the mount point on which a single role has yet to make its folder.
+	IsUnused bool
 	// HasSuccessor means that it is missing, and an empty disk has taken its folder.
 	HasSuccessor bool
 	// LacksSpace means that a copy of its metadata may not fit on it. It is set only for a stopped server.

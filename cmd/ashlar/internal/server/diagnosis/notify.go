@@ -11,7 +11,7 @@ func (m Machine) JudgeReceivers() []*pb.Finding {
 	if len(m.Undelivered) == 0 {
 		return nil
 	}
-	f := advice.NotifyFailed.New(machineSubject(m.Name), "notifications of this machine cannot be delivered",
+	f := advice.NotifyFailed.New(m.subject(), "notifications of this machine cannot be delivered",
 		advice.Show("repair the receiver or its setting, and send a test message", "notify", "test"))
 	f.Evidence = m.Undelivered
 	return []*pb.Finding{f}

@@ -63,11 +63,16 @@ const (
 type target struct {
 	machine   string
 	addresses []string
-	isSilent  bool
+	// raftAddresses are probed with TCP alone, because they serve no HTTP.
+	raftAddresses []string
+	isSilent      bool
 }
 
 // listTargets returns the other machines that may be a cause. With a leader, only those with a silent server are.
 func (f Facts) listTargets() (all []*target) {
+	if f.Role != "" {
+		return f.listTargetsOfRole()
+	}
 	add := func(machine string, isSilent bool, addresses ...string) {
 		at := slices.IndexFunc(all, func(t *target) bool { return t.machine == machine })
 		if at < 0 {
@@ -134,12 +139,20 @@ func (f Facts) probeMachine(ctx context.Context, t *target) Link {
 	defer cancel()
 	ports := make([]port, min(len(t.addresses), maxProbedPorts))
 	var probing sync.WaitGroup
+	probe := probePort
+	if f.Role != "" && f.IsFromLeader() {
+		probe = connect // Its clock and its cluster are right, and each request would be logged.
+	}
 	for i := range ports {
-		probing.Go(func() { ports[i] = probePort(ctx, t.addresses[i]) })
+		probing.Go(func() { ports[i] = probe(ctx, t.addresses[i]) })
+	}
+	raftPorts := make([]port, min(len(t.raftAddresses), maxProbedPorts))
+	for i := range raftPorts {
+		probing.Go(func() { raftPorts[i] = connect(ctx, t.raftAddresses[i]) })
 	}
 	isUp := hostport.IsLoopback(host) || f.S3Port != 0 && !connect(ctx, net.JoinHostPort(host, strconv.Itoa(f.S3Port))).isSilent()
 	probing.Wait()
-	link.judge(ports, isUp, f.Cluster)
+	link.judge(append(ports, raftPorts...), isUp, f.Cluster)
 	return link
 }
 

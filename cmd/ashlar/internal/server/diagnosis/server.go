@@ -21,7 +21,11 @@ func (j *judge) judgeOwnAddress() {
 	}
 	move := advice.Read("if the machine was renamed or has moved, start the server with its new name or address in --listen")
 	if j.OwnAddress != "" {
-		move = advice.RestartServer("if the machine was renamed or has moved, start the server with --listen "+j.OwnAddress, "--listen", j.OwnAddress)
+		listen := j.OwnAddress
+		if _, port, err := net.SplitHostPort(j.Address); err == nil && j.Role != Metaserver {
+			listen = net.JoinHostPort(listen, port)
+		}
+		move = advice.RestartServer("if the machine was renamed or has moved, start the server with --listen "+listen, "--listen", listen)
 	}
 	j.add(kind.New(j.subject(), "the server cannot listen at "+j.Host, restore, advice.StartServer("start the server"), move.Else()), j.ListenError)
 }

@@ -37,8 +37,6 @@ type Config struct {
 	Command string
 	// Dir keeps the ledgers, unless it is "". Server tells apart the servers that share it.
 	Dir, Server string
-	// Greets sends a test message to each receiver that has never got a message.
-	Greets bool
 	// Every is the polling interval, and the unit of the short delays. Only tests set it.
 	Every  time.Duration
 	Logger *slog.Logger
@@ -158,8 +156,7 @@ func (n *Notifier) update(ctx context.Context, r *receiver, o Observation) {
 	}
 	l, now := &r.ledger, time.Now()
 	l.observe(o, now)
-	greets := n.cfg.Greets && l.LastSent.IsZero() && !l.mustPause(now)
-	if !l.isDue(now) && !greets {
+	if !l.isDue(now) {
 		return
 	}
 	// The attempt is saved first, so that a crash loop backs off too. The message matters more than its record.

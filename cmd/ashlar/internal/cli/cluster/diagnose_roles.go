@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const inspectRolesFlag = "inspect-roles"
+
+func inspectRolesHere(ctx context.Context, a *app.App, folders []string) []role.Report {
+	return role.Inspect(ctx, role.Search{Memories: a.RoleMemories(), Named: installation.MakeAbsolute(folders)})
+}
+
+// startInspectingRoles returns a function that waits for the reports of this machine's single roles.
+func (c checkup) startInspectingRoles(ctx context.Context) func() []role.Report {
+	done := make(chan []role.Report, 1)
+	go func() { done <- runInChild(ctx, c.app, inspectRolesFlag, c.folders, inspectRolesHere) }()
+	return func() []role.Report { return <-done }
+}
+
+// concernsRole reports whether a single role is a part of the cluster in question. cluster is zero and status nil if
+// they are unknown.
+func (c checkup) concernsRole(r role.Report, cluster protocol.ID, status *pb.ClusterStatus) bool {
+	m := r.Machine
+	addresses := slices.Clone(c.app.Endpoints)
+	for _, member := range status.GetMembers() {
+		addresses = append(addresses, member.GetClientAddress(), member.GetAdminAddress())
+	}
+	sharesAddress := slices.ContainsFunc(append(m.Peers, m.Address), func(address string) bool { return slices.Contains(addresses, address) })
+	switch {
+	case len(c.folders) > 0:
+		return true
+	case r.IsUnconfirmed && status != nil:
+		return false
+	case cluster.IsZero():
+		mayBeOfLogin := !c.app.NamesEndpoints() && m.Place.Unit != nil
+		return !c.app.NamesCluster() || sharesAddress || mayBeOfLogin
+	case m.Cluster.IsZero():
+		return sharesAddress
+	case m.Cluster != cluster:
+		return false
+	case m.IsRunning || !m.IsMember() || status == nil:
+		return true
+	}
+	// It may have been removed, or have moved to another machine.
+	member, node := diagnosis.Facts{Machine: m, Status: status}.FindOwnServer()
+	isAwaited := member.GetSilent() || node != nil && !node.GetReachable()
+	isHere := m.Address != "" && (member.GetClientAddress() == m.Address || node.GetAddress() == m.Address)
+	keepsFailing := m.Place.Unit != nil && m.LastError != ""
+	return isAwaited || isHere || keepsFailing
+}
+
+// diagnoseRoles returns the causes that the single roles show. seen has the status that this command has read, if any.
+func (c checkup) diagnoseRoles(ctx context.Context, reports []role.Report, seen diagnosis.Facts) diagnosis.Diagnosis {
+	if seen.Status == nil {
+		seen = chooseReport(reports).Facts()
+	}
+	results := make([]chan diagnosis.Diagnosis, len(reports))
+	for i, r := range reports {
+		facts := r.Facts()
+		isSameCluster := string(seen.Status.GetCluster()) == string(r.Machine.Cluster[:])
+		// A server that runs is judged by what it reaches itself.
+		isCutOff := r.Machine.IsRunning && !slices.ContainsFunc(r.Machine.Disks, diagnosis.Disk.IsFaulty) && r.Machine.Record != ""
+		if facts.Status == nil && isSameCluster && !isCutOff {
+			facts.Status, facts.IsCurrent = seen.Status, seen.IsCurrent
+		}
+		results[i] = make(chan diagnosis.Diagnosis, 1)
+		go func() { results[i] <- c.diagnoseRole(ctx, facts, reports) }()
+	}
+	// The trouble of a server that runs may come from one beside it that does not.
+	var stopped, running diagnosis.Diagnosis
+	for i, r := range reports {
+		if r.Machine.IsRunning {
+			running.Add(<-results[i])
+		} else {
+			stopped.Add(<-results[i])
+		}
+	}
+	stopped.Add(running)
+	return stopped
+}
+
+func (c checkup) diagnoseRole(ctx context.Context, facts diagnosis.Facts, neighbors []role.Report) diagnosis.Diagnosis {
+	facts.ProbeLinks(ctx)
+	facts.Links = slices.DeleteFunc(facts.Links, func(l diagnosis.Link) bool {
+		return slices.ContainsFunc(neighbors, func(r role.Report) bool { return !r.Machine.IsRunning && r.Machine.Address == l.Address })
+	})
+	place := placeFor(c.app, facts.Machine)
+	if !c.app.NamesCluster() {
+		place.ClientUser = "" // The user of a single role has no login.
+	}
+	d := diagnosis.Diagnose(facts).Complete(place)
+	d.Others = facts.JudgeReceivers()
+	return d
+}
+
+// chooseReport returns the report that knows the most about the cluster; a zero one if none knows anything.
+func chooseReport(reports []role.Report) role.Report {
+	for _, knows := range []func(role.Report) bool{
+		func(r role.Report) bool { return r.IsCurrent && r.Findings != nil },
+		func(r role.Report) bool { return r.IsCurrent },
+		func(r role.Report) bool { return r.Findings != nil },
+		func(r role.Report) bool { return r.Status != nil },
+	} {
+		if at := slices.IndexFunc(reports, knows); at >= 0 {
+			return reports[at]
+		}
+	}
+	return role.Report{}
+}
+
+// borrowFindings returns the findings of the cluster as far as a single role may read them, for a user without a login.
+func borrowFindings(reports []role.Report) ([]*pb.Finding, error) {
+	r := chooseReport(reports)
+	facts := r.Facts()
+	if facts.Status == nil {
+		return nil, protocol.Errorf(protocol.Unavailable, "the cluster was not checked: this user has no login, and no server of this machine reaches a metaserver")
+	}
+	if answer := r.ClusterFindings(); answer != nil {
+		found := answer.GetFindings()
+		own, _ := facts.FindOwnServer()
+		if own != nil && slices.ContainsFunc(found, func(f *pb.Finding) bool { return f.GetSeverity() != pb.Finding_NOTE }) {
+			login := advice.RunOnFolders("log in as an operator", "login", own.GetAdminAddress(), "--dir", facts.Disks[0].Path)
+			found = append(found, advice.NoLogin.New("", "this user has no login, which commands for the cluster need", login))
+		}
+		return found, nil
+	}
+	next := advice.Read("run `ashlar doctor` on the machine of a metaserver, or after `ashlar login`")
+	found := []*pb.Finding{advice.NoLogin.New(onlyThisMachine, "only this machine was checked, because this user has no login", next)}
+	if !facts.IsFromLeader() {
+		found = append(found, advice.NoLeader.New("", "the metaservers have no leader", next))
+	}
+	return found, nil
+}
+
+// onlyThisMachine is the subject of the note that the findings of the cluster are unknown.
+const onlyThisMachine = "this machine"

@@ -1,0 +1,13 @@
+// Package role gives a process that runs a single role the diagnosis, the control socket and the notifications of
+// `ashlar server`. It collects the facts; package diagnosis judges them.
+//
+// A [Process] keeps a record of its start in the configuration folder of its user, and listens beside it. [Inspect] is
+// the other end, for `ashlar doctor`: it asks the running processes, and reads the folders of the stopped ones. Without
+// a record, it has the settings of the shipped units, or the folders that the user has named.
+//
+// Invariants, by name:
+//   - Only advice depends on a record: a server starts even if it cannot write one, and the record has no secret.
+//   - The folders stay as they are: nothing here creates a file in them, so earlier releases open them.
+//   - No flood: the metaservers report for the cluster. Other roles report their own machine, and only two
+//     blockservers report that no leader responds.
+package role

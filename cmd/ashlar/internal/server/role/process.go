@@ -1,0 +1,199 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// pathReport is the command of package control that returns a Report.
+const pathReport = "/role-report"
+
+// Config describes one run of a single role.
+type Config struct {
+	Start
+	// Memory is the folder in which the servers of this user keep their records, or "".
+	Memory   string
+	Notifier *notify.Notifier
+	Logger   *slog.Logger
+}
+
+// Process is one run of a single role.
+type Process struct {
+	cfg     Config
+	control control.Server
+	// server is nil until the role serves, and while it is opened again.
+	server atomic.Pointer[server]
+	// folders has a *hung.Guard for each folder. saving guards the record, and connecting the certificate.
+	folders            sync.Map
+	saving, connecting hung.Guard
+
+	mu     sync.Mutex
+	record record
+	// lock is that of the record; nil if this process keeps none.
+	lock io.Closer
+	// lastStatus is the latest one from a leader.
+	lastStatus *pb.ClusterStatus
+	// lastHang is when a disk was last found to hang.
+	lastHang time.Time
+}
+
+// Open records the start, and opens the control socket. The server runs without them if that fails.
+func Open(cfg Config) *Process {
+	p := &Process{cfg: cfg}
+	p.record = record{Start: cfg.Start, User: &disks.Owner{UID: os.Geteuid(), GID: os.Getegid()}}
+	control.Handle(&p.control, pathReport, func(ctx context.Context, _ struct{}) (Report, error) { return p.report(ctx), nil })
+	control.Handle(&p.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
+		return cfg.Notifier.Test(ctx, p.snapshot().describe().Name), nil
+	})
+	// If another process has the record, this one is about to be refused its folder or its port.
+	if err := p.saving.Do(disks.SurveyTimeout, p.claimRecord); err != nil && !durable.IsLocked(err) {
+		cfg.Logger.Warn("`ashlar doctor` and `ashlar notify test` cannot reach this server; make the home folder of this user writable", "error", err)
+	}
+	for _, dir := range cfg.Folders {
+		disks.AwaitAtMost(disks.SurveyTimeout, func() { disks.AwaitTurn(dir)() })
+	}
+	return p
+}
+
+// claimRecord replaces the records of this server's former runs.
+func (p *Process) claimRecord() error {
+	if p.cfg.Memory == "" {
+		return errors.New("this user has no home folder")
+	}
+	file := p.cfg.nameRecord(p.cfg.Memory)
+	lock, err := lockRecord(file)
+	if err != nil {
+		return err
+	}
+	var former record
+	for _, r := range readRecords(p.cfg.Memory) {
+		isFailedAttempt := r.Role == p.cfg.Role && r.Address == p.cfg.Address && !r.HasServed
+		isReplaced := r.isSameServer(p.cfg.Start) || isFailedAttempt || r.isAbandoned()
+		if !isReplaced || r.file != file && control.IsListening(r.file) {
+			continue
+		}
+		if r.sharesFolder(p.cfg.Start) || r.file == file {
+			former = r
+		}
+		if r.file != file {
+			_ = os.Remove(r.file) // the next start tries again
+		}
+	}
+	p.mu.Lock()
+	p.lock, p.record.file = lock, file
+	p.record.membership, p.record.Error = former.membership, former.Error
+	p.mu.Unlock()
+	if err := p.snapshot().save(); err != nil {
+		return err
+	}
+	return p.control.Listen(file)
+}
+
+func lockRecord(file string) (io.Closer, error) {
+	if err := durablefile.MakeDir(filepath.Dir(file)); err != nil {
+		return nil, err
+	}
+	root, err := durable.OpenReal(filepath.Dir(file))
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return root.Lock("." + filepath.Base(file) + ".lock")
+}
+
+// Control returns the control socket, to which a role may add commands.
+func (p *Process) Control() *control.Server { return &p.control }
+
+func (p *Process) snapshot() record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.record
+}
+
+// update changes the record, and saves it.
+func (p *Process) update(change func(*record)) {
+	p.mu.Lock()
+	change(&p.record)
+	isKept := p.lock != nil
+	p.mu.Unlock()
+	if isKept {
+		_ = p.saving.Do(disks.Timeout, func() error { return p.snapshot().save() }) // only advice depends on it
+	}
+}
+
+// remember keeps the addresses of the metaservers, for a diagnosis in which none of them responds.
+func (p *Process) remember(facts diagnosis.Facts) {
+	if !facts.IsFromLeader() {
+		return
+	}
+	p.mu.Lock()
+	p.lastStatus = facts.Status
+	p.mu.Unlock()
+	if p.cfg.Role == diagnosis.Metaserver {
+		return // It has its own list.
+	}
+	var peers []string
+	for _, m := range facts.Status.GetMembers() {
+		peers = append(peers, m.GetClientAddress())
+	}
+	p.rememberPeers(peers)
+}
+
+func (p *Process) rememberPeers(peers []string) {
+	peers = slices.DeleteFunc(peers, func(address string) bool { return address == "" })
+	if !slices.Equal(peers, p.snapshot().Peers) {
+		p.update(func(r *record) { r.Peers = peers })
+	}
+}
+
+// Close records the end of the run. If cause is an error, it returns what `ashlar doctor` would say about the folders,
+// and tells the receivers.
+func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) {
+	p.update(func(r *record) { r.ending = describeEnding(cause) })
+	isForgotten := cause == nil && p.cfg.Role == diagnosis.Gateway && p.cfg.Place.Unit == nil
+	if cause != nil {
+		r := p.snapshot()
+		m := r.inspect(ctx, look{probes: true, isOutside: true, guards: &p.folders})
+		// If another process runs on the folders, the error says all.
+		isForgotten = m.IsRunning
+		if !m.IsRunning {
+			r.findDamage(&m, false)
+			found = diagnosis.Diagnose(diagnosis.Facts{Machine: m}).Complete(m.Place).Causes
+			p.cfg.Notifier.ReportExit(ctx, m.Name, found, nil)
+		}
+	}
+	disks.AwaitAtMost(disks.Timeout, func() { p.release(isForgotten) })
+	return found
+}
+
+func (p *Process) release(removesRecord bool) {
+	p.control.Close()
+	p.mu.Lock()
+	lock, file := p.lock, p.record.file
+	p.lock = nil
+	p.mu.Unlock()
+	if lock == nil {
+		return
+	}
+	if removesRecord {
+		_ = os.Remove(file) // `ashlar doctor` says how to delete it
+	}
+	_ = lock.Close()
+}
