@@ -2,7 +2,8 @@
 //
 // There are two kinds of repair. A small file whose content follows from other files is written again (files.go,
 // markers.go). Metadata with which Raft cannot continue is rebuilt from the tables, snapshots, logs and backups on the
-// disks (rebuild.go). An examination finds both (examine.go), and package verdict decides whether a rebuild is needed.
+// disks (draft.go, rebuild.go). An examination finds both (examine.go), and package verdict decides whether a rebuild
+// is needed.
 //
 // A starting server calls [Markers] before it opens its disks, and [AtStart] afterwards. `ashlar doctor` calls
 // [Examine], and `ashlar rebuild` calls [Rebuild].

@@ -40,14 +40,18 @@ func Examine(ctx context.Context, s Stopped) (Examination, error) {
 	if err != nil {
 		return Examination{}, err
 	}
-	x := &examined{}
-	if x.repairs, err = rp.planMarkers(folders); err == nil && len(x.repairs) == 0 {
-		if err = rp.openStopped(); err == nil {
-			x = rp.examine(false)
-			err = x.obstacle
-		}
+	markers, err := rp.planMarkers(folders)
+	if err != nil || len(markers) > 0 {
+		// Without their markers, the disks cannot be opened.
+		x := &examined{repairs: markers}
+		return x.describe(), cmp.Or(err, ctx.Err())
 	}
-	return x.describe(), cmp.Or(err, ctx.Err())
+	err = rp.openStopped()
+	if err != nil {
+		return Examination{}, err
+	}
+	x := rp.examine(false)
+	return x.describe(), cmp.Or(x.obstacle, ctx.Err())
 }
 
 // examinedMeta is the metaserver that a disk has, or should have.
@@ -82,7 +86,7 @@ func (rp *repairer) examine(readAll bool) *examined {
 	r, used := rp.disks.Record(), rp.disks.All()
 	x := &examined{others: rp.otherAdminAddresses()}
 	if r.Cluster.IsZero() || r.Move != (disks.Move{}) {
-		return x
+		return x // there is no metadata yet, or the next start decides which of two folders has it
 	}
 	results := make([]examined, len(used))
 	var reading sync.WaitGroup
@@ -91,55 +95,79 @@ func (rp *repairer) examine(readAll bool) *examined {
 	}
 	reading.Wait()
 	for _, one := range results {
-		x.metas, x.repairs, x.obstacle = append(x.metas, one.metas...), append(x.repairs, one.repairs...), cmp.Or(x.obstacle, one.obstacle)
+		x.metas = append(x.metas, one.metas...)
+		x.repairs = append(x.repairs, one.repairs...)
+		x.obstacle = cmp.Or(x.obstacle, one.obstacle)
 		// No rebuild can pass an absurd generation.
 		if one.seen.Generation <= protocol.MaxMetGeneration {
 			x.seen = x.seen.Max(one.seen)
 		}
 	}
-	x.missing = slices.DeleteFunc(slices.Clone(r.Disks), func(e disks.Entry) bool {
-		return slices.ContainsFunc(used, func(d *disks.Disk) bool { return d.ID == e.ID })
-	})
-	x.replaced = slices.DeleteFunc(disks.ListMetadataDisks(x.missing, nil), func(e disks.Entry) bool {
-		return !slices.ContainsFunc(rp.disks.Named(), func(f disks.Folder) bool {
-			return f.Path == e.Path && f.Marker == nil && f.Err == nil && f.Foreign == "" && f.Unmounted == "" && !f.IsUnmounted(&e)
-		})
-	})
+	x.missing = rp.disks.Missing()
+	for _, e := range disks.ListMetadataDisks(x.missing, nil) {
+		if rp.hasEmptyDiskInPlaceOf(e) {
+			x.replaced = append(x.replaced, e)
+		}
+	}
 	x.facts = x.collectFacts(r)
 	return x
 }
 
+// hasEmptyDiskInPlaceOf reports whether the folder of a missing disk is named, mounted and empty.
+func (rp *repairer) hasEmptyDiskInPlaceOf(e disks.Entry) bool {
+	return slices.ContainsFunc(rp.disks.Named(), func(f disks.Folder) bool {
+		isEmpty := f.Err == nil && f.Marker == nil && f.Foreign == ""
+		isMounted := f.Unmounted == "" && !f.IsUnmounted(&e)
+		return f.Path == e.Path && isEmpty && isMounted
+	})
+}
+
+// examineDisk reads the small files of a disk first, because they tell whether its whole table must be read.
 func (rp *repairer) examineDisk(d *disks.Disk, cluster protocol.ID, readAll bool) examined {
-	e, limit := rp.disks.Entry(d), logTimeout
+	e := rp.disks.Entry(d)
 	var isSuspect bool
-	blocks, err := awaitExamined(d, disks.SurveyTimeout, limit, func() (x examined) {
+	small, err := awaitExamined(d, disks.SurveyTimeout, logTimeout, func() (x examined) {
 		if e.Node != 0 {
 			x.seen, x.repairs, _ = rp.examineBlocks(d, cluster) // the blockserver reports what cannot be repaired
 		}
 		x.repairs = append(x.repairs, rp.examineCertificates(d)...)
-		isSuspect = d.IsLiveCopy.Load() || d.MetadataOnly && d.IsCopy() || disks.Exists(filepath.Join(d.File(disks.MetaFolder), disks.DamageNote))
+		isSuspect = mayHideDamage(d)
 		return x
 	})
 	if err != nil {
 		return examined{obstacle: disks.NewHungError(d.Path)}
 	}
-	if readAll || isSuspect {
+	readAll = readAll || isSuspect
+	limit := logTimeout
+	if readAll {
 		rp.log.Info("a disk is checked in full, because it is a copy or had damaged metadata; that can take long", "folder", d.Path)
-		readAll, limit = true, wholeTableTimeout
+		limit = wholeTableTimeout
 	}
-	x, err := awaitExamined(d, disks.SurveyTimeout, limit, func() examined {
-		x := blocks
+	whole, err := awaitExamined(d, disks.SurveyTimeout, limit, func() examined {
+		x := small
 		if d.HasMetaFolder() || e.Meta.ID != "" {
 			c, err := rp.disks.MetaFolderOf(d).Examine(cluster, readAll)
 			c.ID = cmp.Or(c.ID, e.Meta.ID)
-			x.metas, x.obstacle = []examinedMeta{{d, c}}, err
+			x.metas = []examinedMeta{{disk: d, Condition: c}}
+			x.obstacle = err
 		}
 		return x
 	})
 	if err != nil {
 		return examined{obstacle: disks.NewHungError(d.Path)}
 	}
-	return x
+	return whole
+}
+
+// mayHideDamage reports whether the table on d may open although it is damaged. Call it after examineBlocks.
+func mayHideDamage(d *disks.Disk) bool {
+	// A metadata disk has no blockserver whose files would show that the server had stopped before the copy.
+	mayBeLiveCopy := d.MetadataOnly && d.IsCopy()
+	return d.IsLiveCopy.Load() || mayBeLiveCopy || disks.Exists(damageNoteOf(d))
+}
+
+func damageNoteOf(d *disks.Disk) string {
+	return filepath.Join(d.File(disks.MetaFolder), disks.DamageNote)
 }
 
 // awaitExamined waits up to limit for read, as long as the disk responds to each probe within timeout. A slow disk must
@@ -147,13 +175,18 @@ func (rp *repairer) examineDisk(d *disks.Disk, cluster protocol.ID, readAll bool
 func awaitExamined(d *disks.Disk, timeout, limit time.Duration, read func() examined) (examined, error) {
 	done := make(chan examined, 1)
 	go func() { done <- read() }()
-	for began, responds := time.Now(), true; responds && time.Since(began) < limit; {
+	began := time.Now()
+	for time.Since(began) < limit {
 		select {
 		case x := <-done:
 			return x, nil
 		case <-time.After(timeout / probesPerTimeout):
 		}
-		responds = !disks.IsHung(d.Writes.Do(timeout, d.Touch)) || len(done) > 0
+		err := d.Writes.Do(timeout, d.Touch)
+		hasEnded := len(done) > 0
+		if disks.IsHung(err) && !hasEnded {
+			break
+		}
 	}
 	return examined{}, hung.ErrNoResponse
 }
@@ -164,21 +197,25 @@ func (rp *repairer) isBehindWitness(v protocol.Version, index uint64) bool {
 }
 
 func (x *examined) describe() Examination {
-	e := Examination{NeedsRebuild: x.needsRebuild() || len(x.repairs) > 0}
+	needsRebuild := x.needsRebuild()
+	var faults []string
 	for _, r := range x.repairs {
-		e.Faults = append(e.Faults, r.String())
+		faults = append(faults, r.String())
 	}
 	for _, c := range x.metas {
 		switch {
-		case c.Damage != nil && (x.needsRebuild() || c.disk.HasMetaFolder()):
-			e.Faults = append(e.Faults, protocol.AsError(c.Damage).Detail)
-		case x.facts.IsOutdated(c.Version) && x.needsRebuild():
-			e.Faults = append(e.Faults, fmt.Sprintf("the metadata in %s ends at version %s, and the blocks have seen %s: it was rolled back, or copied before them",
+		case c.Damage != nil:
+			// A folder that is gone is no fault as long as the others can replace it.
+			if needsRebuild || c.disk.HasMetaFolder() {
+				faults = append(faults, protocol.AsError(c.Damage).Detail)
+			}
+		case needsRebuild && x.facts.IsOutdated(c.Version):
+			faults = append(faults, fmt.Sprintf("the metadata in %s ends at version %s, and the blocks have seen %s: it was rolled back, or copied before them",
 				c.disk.File(disks.MetaFolder), c.Version, x.seen))
 		}
 	}
-	if x.needsRebuild() && len(e.Faults) == 0 {
-		e.Faults = []string{"the metadata needs metaservers whose folders are on none of these disks"}
+	if needsRebuild && len(faults) == 0 {
+		faults = []string{"the metadata needs metaservers whose folders are on none of these disks"}
 	}
-	return e
+	return Examination{Faults: faults, NeedsRebuild: needsRebuild || len(x.repairs) > 0}
 }

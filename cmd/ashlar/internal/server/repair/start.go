@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -35,7 +34,8 @@ func AtStart(set *disks.Set, start StartOptions) error {
 var errNeedsConsent = errors.New("a rebuild may lose changes")
 
 func (rp *repairer) repairAtStart(replacesRunning bool) error {
-	if _, err := rp.finishRebuild(); err != nil || rp.disks.Config().IsRestore {
+	_, err := rp.finishRebuild()
+	if err != nil || rp.disks.Config().IsRestore {
 		return err
 	}
 	ctx := context.Background()
@@ -49,45 +49,62 @@ func (rp *repairer) repairAtStart(replacesRunning bool) error {
 			return rp.refuseRebuildOfRunning(ctx)
 		}
 		if c.Damage == nil && x.obstacle == nil && !x.needsRebuild() {
-			_ = c.disk.Writes.Do(disks.Timeout, func() error {
-				return errors.Join(os.Remove(filepath.Join(c.disk.File(disks.MetaFolder), disks.DamageNote)), os.Remove(c.disk.File(lossReport+plannedSuffix)))
-			})
+			removeNotes(c.disk)
 		}
 	}
 	rp.learnPeers(x)
 	v := x.judge(verdict.Request{Purpose: verdict.ToRepair, Disks: ListLostDisks(rp.disks)})
 	if v.Action == verdict.GoOn {
-		if err := x.noteDamagedTables(); err != nil {
+		err = x.noteDamagedTables()
+		if err != nil {
 			rp.log.Error("a damaged metadata table may stay in use", "error", err)
 		}
 		return nil
 	}
-	found := x.describe()
-	faults := strings.Join(found.Faults, "; ")
-	err := errNeedsConsent
-	out := &Rebuilt{Faults: found.Faults}
-	if v.Action == verdict.DraftRebuild && !x.awaitsConsent() {
-		rp.log.Warn("the metadata is being rebuilt from its other files", "faults", faults)
-		err = rp.rebuild(ctx, x, out, func(r *Rebuilt) error {
-			if len(r.Losses) > 0 {
-				return errNeedsConsent
-			}
-			return nil
-		})
+	if v.Action != verdict.DraftRebuild || x.awaitsConsent() {
+		return refuseWithoutConsent(x.describe().Faults)
 	}
+	return rp.rebuildIfLossless(ctx, x)
+}
+
+// removeNotes deletes what earlier starts have noted about damage that is gone. The files rarely exist.
+func removeNotes(d *disks.Disk) {
+	_ = d.Writes.Do(disks.Timeout, func() error {
+		return errors.Join(os.Remove(damageNoteOf(d)), os.Remove(d.File(plannedReport)))
+	})
+}
+
+// rebuildIfLossless rebuilds the metadata, and refuses the start if the draft shows a loss.
+func (rp *repairer) rebuildIfLossless(ctx context.Context, x *examined) error {
+	out := &Rebuilt{Faults: x.describe().Faults}
+	faults := strings.Join(out.Faults, "; ")
+	rp.log.Warn("the metadata is being rebuilt from its other files", "faults", faults)
+	err := rp.rebuild(ctx, x, out, func(r *Rebuilt) error {
+		if len(r.Losses) > 0 {
+			return errNeedsConsent
+		}
+		return nil
+	})
+	hasIntactMetaserver := slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return c.Damage == nil })
 	switch {
 	case err == nil:
-		rp.log.Warn("the metadata was rebuilt, and nothing is lost; check the disk", "source", out.Chosen.Kind, "version", out.Chosen.Version, "old_folders", out.OldFolders)
+		rp.log.Warn("the metadata was rebuilt, and nothing is lost; check the disk",
+			"source", out.Chosen.Kind, "version", out.Chosen.Version, "old_folders", out.OldFolders)
 		return nil
 	case errors.Is(err, errNeedsConsent):
-		return metadamage.New(metadamage.History, "",
-			fmt.Errorf("%s. The blocks are not affected. `ashlar rebuild` takes the newest metadata on these disks, and says what that lacks", faults))
-	case protocol.KindOf(err) == protocol.Disk && slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return c.Damage == nil }):
+		return refuseWithoutConsent(out.Faults)
+	case protocol.KindOf(err) == protocol.Disk && hasIntactMetaserver:
+		// That one may still serve reads, unless the rebuild has passed its commit point.
 		rp.log.Error("the metadata was not rebuilt", "error", err)
 		_, err = rp.finishRebuild()
-		return err // the other voter may still serve reads
+		return err
 	}
 	return protocol.Errorf(protocol.KindOf(err), "%s. The rebuild has failed: %w", faults, err)
+}
+
+func refuseWithoutConsent(faults []string) error {
+	return metadamage.New(metadamage.History, "", fmt.Errorf(
+		"%s. The blocks are not affected. `ashlar rebuild` takes the newest metadata on these disks, and says what that lacks", strings.Join(faults, "; ")))
 }
 
 // ListLostDisks returns the disks in Config.Lost that a start has yet to give up, or whose metaserver it has yet to remove.
@@ -103,7 +120,7 @@ func ListLostDisks(set *disks.Set) []string {
 
 // awaitsConsent reports whether an earlier draft has shown a loss. Each start would otherwise build it again.
 func (x *examined) awaitsConsent() bool {
-	return slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return disks.Exists(c.disk.File(lossReport + plannedSuffix)) })
+	return slices.ContainsFunc(x.metas, func(c examinedMeta) bool { return disks.Exists(c.disk.File(plannedReport)) })
 }
 
 // noteDamagedTables keeps the metaservers with a damaged table from starting, so that the others replace them. Such a
@@ -113,7 +130,8 @@ func (x *examined) noteDamagedTables() (failed error) {
 		if !hasDamagedTable(c.Condition) {
 			continue
 		}
-		if err := c.disk.NoteDamagedTable(c.Damage); err != nil {
+		err := c.disk.NoteDamagedTable(c.Damage)
+		if err != nil {
 			failed = protocol.Errorf(protocol.Disk, "%s, and that cannot be recorded; make the disk writable, and try again: %w", protocol.AsError(c.Damage).Detail, err)
 		}
 	}
