@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -67,7 +67,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 					a.Screen.Printf("%s\n", t.Token)
 					return nil
 				}
-				a.Screen.Printf("%s\n", server.JoinLine(machine.ShortAddress(addr), t.Token, hello.Encrypted))
+				a.Screen.Printf("%s\n", server.JoinLine(ports.Shorten(addr), t.Token, hello.Encrypted))
 				if hello.Encrypted {
 					a.Screen.Notef("%s", cmdutil.JoinRootKeyHelp)
 				}

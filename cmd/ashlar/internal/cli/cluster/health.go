@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -72,13 +72,13 @@ func findLocalGateway(cmd *cobra.Command, a *app.App) (string, error) {
 			given[s.Key] = s.Value
 		}
 	}
-	host, port := "", strconv.Itoa(machine.DefaultBasePort+machine.S3Port)
+	host, port := "", strconv.Itoa(ports.DefaultBase+ports.S3)
 	base, noBase := strconv.Atoi(given["server.base-port"])
 	switch {
 	case given["server.s3-listen"] != "":
 		host, port, err = net.SplitHostPort(given["server.s3-listen"])
 	case noBase == nil:
-		host, port = given["server.listen"], strconv.Itoa(base+machine.S3Port)
+		host, port = given["server.listen"], strconv.Itoa(base+ports.S3)
 	case given["server.listen"] != "":
 		host = given["server.listen"]
 	case server.IsBareHost(given["s3.listen"]):

@@ -16,9 +16,11 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/advice"
@@ -96,7 +98,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 		"restore with a new CA if the recovery key opens the file, but not the secrets in it")
 	flags.StringVar(&f.recoveryKeyFile, "recovery-key-file", "", "`file` with the recovery key, for --restore-from; - asks for it, or reads standard input")
 	cmdutil.BindReplaceRunning(flags, &f.cfg.ReplaceRunningCluster)
-	flags.IntVar(&f.cfg.BasePort, "base-port", machine.DefaultBasePort,
+	flags.IntVar(&f.cfg.BasePort, "base-port", ports.DefaultBase,
 		"lowest `port`; the others are up to 163 above it, S3 is 80 above it and the console 90")
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
 	flags.StringVar(&f.setup.KeyFile, "key-file", "",
@@ -124,7 +126,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if f.cfg.Disks, err = parseDataDirs(args); err != nil {
 		return err
 	}
-	wasDisk := func(dir string) bool { return machine.WasDisk(a.ServerMemory(), dir) }
+	wasDisk := func(dir string) bool { return disks.WasDisk(a.ServerMemory(), dir) }
 	if err := refuseVanishedStore(args, f.cfg.Disks, f.cfg.Format, wasDisk); err != nil {
 		return err
 	}
