@@ -67,12 +67,16 @@ func (s Site) openOtherNodes(ctx context.Context, c cost) (open blockservers, si
 	return open, silent
 }
 
-// openNode returns nil unless n responds. The certificate admits no server of another cluster.
+// openNode returns nil unless n responds.
 func (s Site) openNode(ctx context.Context, n *pb.BlockNode, certificate *trust.Source) inventory.Source {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	source, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
 	if err != nil {
+		return nil
+	}
+	if source.Cluster() != s.Disks.Record().Cluster {
+		_ = source.Close() // it was only asked for its status
 		return nil
 	}
 	return source

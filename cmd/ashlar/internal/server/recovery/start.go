@@ -175,8 +175,7 @@ func (p *planner) collectFacts(ctx context.Context) {
 // count asks the leader, because the local metadata is stale if the cluster has kept running without this machine.
 // Without a leader, it reads the metadata from which a new group would begin.
 func (p *planner) count(ctx context.Context) {
-	p.others.close()
-	p.others, p.cost, p.live = nil, cost{}, nil
+	p.cost, p.live = cost{}, nil
 	p.uncounted = p.askLeader(ctx)
 	p.facts.HasLeader, p.facts.IsNamedAlive = p.uncounted == nil, p.live != nil
 	if p.facts.HasLeader {
@@ -187,7 +186,13 @@ func (p *planner) count(ctx context.Context) {
 		p.uncounted = protocol.Errorf(protocol.Unavailable, "no disk here has intact metadata, and no leader responds (%s)", protocol.AsError(p.uncounted).Detail)
 		return
 	}
-	p.cost, p.uncounted = p.inspectCost(p.Disks.Find(source), p.request, func(c cost) (silent []uint32) {
+	p.cost, p.uncounted = p.inspect(ctx, source)
+}
+
+// inspect reads the metadata on the disk source, and connects to the blockservers that it lists.
+func (p *planner) inspect(ctx context.Context, source string) (cost, error) {
+	return p.inspectCost(p.Disks.Find(source), p.request, func(c cost) (silent []uint32) {
+		p.others.close()
 		p.others, silent = p.openOtherNodes(ctx, c)
 		return silent
 	})
@@ -259,10 +264,14 @@ func (p *planner) ignoreOtherNames() bool {
 
 // searchBlockservers finds out whether the blockservers know more than the metaserver on the disk source.
 func (p *planner) searchBlockservers(ctx context.Context, source string) {
+	inspected := p.cost
+	if !p.mayCostObjects() {
+		inspected, _ = p.inspect(ctx, source) // after an error the version may stay unknown, which permits less
+	}
 	own := p.openOwnNodes()
 	defer own.close()
 	all := slices.Concat(own, p.others)
-	p.version = p.cost.noteVersion(p.facts, source)
+	p.version = inspected.noteVersion(p.facts, source)
 	p.facts.Seen, p.facts.Backup = all.findHighestSeen(), &verdict.Backup{}
 	p.backup, p.facts.Backup.IsUnreadable = all.findNewerBackup(ctx, p.version)
 	p.facts.Backup.Version = p.backup.Version
