@@ -193,6 +193,74 @@ func TestDoctorOnTheMachinesOfMetaservers(t *testing.T) {
 	awaitCause(b.Machine, "link-blocked", advice.ActionOpenLink)
 }
 
+// damageMetadata overwrites a part of each file of a stopped metaserver's table.
+func damageMetadata(t *testing.T, dir string) {
+	out, err := exec.Command("find", dir, "-name", "MANIFEST*", "-exec", "dd", "if=/dev/zero", "of={}", "bs=1", "count=20", "seek=8", "conv=notrunc", ";").CombinedOutput()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+func TestDoctorLeadsSeparateMetaserversOutOfTheirLosses(t *testing.T) {
+	c := newSingleRoles(t)
+	a, b, last := c.addMachine("a"), c.addMachine("b"), c.addMachine("c")
+	for _, m := range []*singleRole{a, b, last} {
+		c.startMetaserver(m, "meta")
+	}
+	c.operator.AwaitSuccess("bucket", "create", "kept")
+
+	b.Stop()
+	damageMetadata(t, filepath.Join(b.Dir, "meta"))
+	b.pasteStart(awaitCause(b.Machine, "files-damaged", advice.ActionStartServer).Steps[0])
+	awaitNoCause(b.Machine, "files-damaged")
+	awaitStatus(c.operator, "three voters", func(s status) bool { return s.voters() == 3 })
+	awaitNoCause(c.operator, "metaserver-silent")
+
+	last.Kill()
+	must(t, os.RemoveAll(filepath.Join(last.Dir, "meta")))
+	steps := awaitCause(last.Machine, "disk-missing", advice.ActionCheckDisk).Steps
+	at := slices.IndexFunc(steps, func(s advice.Step) bool { return strings.Contains(s.Command, "token create") })
+	steps[at+1].Command += " --token " + joinToken.FindString(c.operator.Run(strings.Fields(steps[at].Command)[1:]...))
+	last.pasteStart(steps[at+1])
+	awaitNoCause(last.Machine, "disk-missing")
+	awaitStatus(c.operator, "three voters", func(s status) bool { return s.voters() == 3 })
+
+	b.Kill()
+	last.Kill()
+	steps = awaitCause(a.Machine, "quorum-lost", advice.ActionStartServer).Steps
+	try, accept := steps[len(steps)-2], steps[len(steps)-1]
+	a.Stop()
+	expect(t, a.RefusedRole("metaserver", strings.Fields(try.Command)[2:]...), "nothing was done")
+	a.pasteStart(accept)
+	c.operator.AwaitSuccess("bucket", "create", "later")
+	c.operator.Run("bucket", "show", "kept")
+}
+
+func TestDoctorExaminesAMetaserverWithoutTLSOrPeers(t *testing.T) {
+	m := newMachines(t, "one")[0]
+	t.Parallel()
+	m.LaunchRole("metaserver", "--dir", "meta", "--bootstrap")
+	m.AwaitSuccess("bucket", "create", "one")
+	m.Stop()
+	awaitCause(m, "server-stopped", advice.ActionStartServer)
+	damageMetadata(t, filepath.Join(m.Dir, "meta"))
+	expect(t, m.RefusedRole("metaserver", "--dir", "meta"), "`ashlar doctor` finds", "docs/recover/restore.md")
+	awaitCause(m, "needs-rebuild", advice.ActionRead)
+}
+
+// The shipped unit has the record and the control socket on the disk of the metadata.
+func TestDoctorNamesAHungDiskThatHasTheHomeFolder(t *testing.T) {
+	c := newSingleRoles(t)
+	m := c.addMachine("meta")
+	drive := m.mountDrive("home")
+	c.startMetaserver(m, "home/data")
+	must(t, drive.Hang())
+	awaitCause(m.Machine, "disk-hung", advice.ActionCheckDisk)
+	go func() { _, _ = c.operator.Try("bucket", "create", "one") }()
+	wait.For(func() bool { return strings.Contains(m.Log(), "code=disk-hung") })
+	expect(t, m.Log(), "code=disk-hung")
+}
+
 func TestDoctorOnTheMachineOfABlockserver(t *testing.T) {
 	c := newSingleRoles(t)
 	meta, m := c.addMachine("meta"), c.addMachine("block")

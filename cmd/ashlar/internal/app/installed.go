@@ -76,6 +76,16 @@ func (a *App) RoleMemories() []string {
 	return memories
 }
 
+// Volumes returns the folders in which a container of Ashlar's images may have the disks of a single role.
+func (a *App) Volumes() []string {
+	if home, _ := a.Env("XDG_CONFIG_HOME"); home != imageConfigHome {
+		return nil
+	}
+	data, _ := filepath.Glob("/data*")
+	disks, _ := filepath.Glob("/disk*")
+	return append(data, disks...)
+}
+
 // ConfiguredFolders returns the disks of a server that has left no record: the volumes of a container, or those that
 // the settings of the systemd service name, as arguments of `ashlar server`.
 func (a *App) ConfiguredFolders() (folders []string) {

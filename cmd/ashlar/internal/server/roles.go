@@ -15,6 +15,7 @@ func RunRole(ctx context.Context, cfg role.Config, serve func(context.Context, *
 	notifying, stopNotifying := context.WithCancel(ctx)
 	var notifier sync.WaitGroup
 	notifier.Go(func() { cfg.Notifier.Run(notifying, p.Observe) })
+	go p.KeepLogging(notifying) // It may outlast the server, while it waits for a disk.
 	err := RunUntilStopped(ctx, cfg.Logger, StopTimeout, func(ctx context.Context) error { return serve(ctx, p) })
 	stopNotifying()
 	notifier.Wait()

@@ -16,7 +16,7 @@ import (
 const inspectRolesFlag = "inspect-roles"
 
 func inspectRolesHere(ctx context.Context, a *app.App, folders []string) []role.Report {
-	return role.Inspect(ctx, role.Search{Memories: a.RoleMemories(), Named: installation.MakeAbsolute(folders)})
+	return role.Inspect(ctx, role.Search{Memories: a.RoleMemories(), Named: installation.MakeAbsolute(folders), Volumes: a.Volumes()})
 }
 
 // startInspectingRoles returns a function that waits for the reports of this machine's single roles.
@@ -68,7 +68,7 @@ func (c checkup) diagnoseRoles(ctx context.Context, reports []role.Report, seen 
 		facts := r.Facts()
 		isSameCluster := string(seen.Status.GetCluster()) == string(r.Machine.Cluster[:])
 		// A server that runs is judged by what it reaches itself.
-		isCutOff := r.Machine.IsRunning && !slices.ContainsFunc(r.Machine.Disks, diagnosis.Disk.IsFaulty) && r.Machine.Record != ""
+		isCutOff := r.Machine.IsSelfReported && !slices.ContainsFunc(r.Machine.Disks, diagnosis.Disk.IsFaulty)
 		if facts.Status == nil && isSameCluster && !isCutOff {
 			facts.Status, facts.IsCurrent = seen.Status, seen.IsCurrent
 		}

@@ -38,7 +38,7 @@ func (r singleRole) run(cmd *cobra.Command, a *app.App, serve func(context.Conte
 	r.Place = findPlace(cmd, a, r.rootKey, nil)
 	r.Place.ClientUser = "" // This user has no login.
 	if r.Place.ServerArgs != nil {
-		r.Place.ServerArgs = slices.Concat(r.Place.ServerArgs, a.Place().ClientFlags)
+		r.Place.ServerArgs = slices.Concat(r.Place.ServerArgs, repeatFlags(cmd, cmd.InheritedFlags()))
 	}
 	memory := a.RoleMemory(r.Place.Unit != nil)
 	r.notify.Dir, r.notify.Server, r.notify.Logger = memory, r.ledger, r.logger

@@ -56,7 +56,11 @@ func repeatArguments(cmd *cobra.Command, folders []string) []string {
 	for _, folder := range folders {
 		words = append(words, absolute(folder))
 	}
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+	return append(words, repeatFlags(cmd, cmd.LocalFlags())...)
+}
+
+func repeatFlags(cmd *cobra.Command, flags *pflag.FlagSet) (words []string) {
+	flags.VisitAll(func(f *pflag.Flag) {
 		if !config.IsGiven(cmd, f.Name) || config.IsConfirmation(f) || slices.Contains(unrepeatedFlags, f.Name) || f.Name == "root-key-file" {
 			return
 		}

@@ -26,6 +26,8 @@ type Process struct {
 	Role Role
 	// Address is where clients reach it.
 	Address string
+	// IsSelfReported means that the running process has described itself.
+	IsSelfReported bool
 	// IsStarting means that it runs, and has not served yet. IsFrozen means that its control socket does not respond.
 	IsStarting, IsFrozen bool
 	// NeedsToken means that its last run has ended for want of a valid join token, and IsRemoved that the cluster has
@@ -259,7 +261,7 @@ func (j *judge) judgeWaitingRole() {
 	// A metaserver that responds without a leader says more in the cluster's findings.
 	lacksLeader := j.Status != nil && !j.hasLeader()
 	isWaiting := j.IsStarting || j.Status == nil
-	if lacksLeader || len(j.Causes) > 0 || !j.IsRunning || !isWaiting {
+	if lacksLeader || len(j.Causes) > 0 || !j.IsSelfReported || !isWaiting {
 		return
 	}
 	what := j.command() + " runs on this machine, but no metaserver serves it"

@@ -150,10 +150,21 @@ func (j *judge) addLostMetaservers(gone []Link) {
 	}
 	slices.Sort(names)
 	steps, evidence := j.reviveAny(gone)
-	last := advice.Read("if they are lost for good, run `ashlar doctor` on a machine that has a metaserver")
 	if j.Role == Metaserver {
-		last = advice.Read("only if they are lost for good, continue from this metaserver with --recover-from-survivor, which first says what may be lost").
-			See("docs/recover/quorum.md")
+		steps = append(steps, recoverFromSurvivor()...)
+	} else {
+		steps = append(steps, advice.Read("if they are lost for good, run `ashlar doctor` on a machine that has a metaserver").Else())
 	}
-	j.add(advice.QuorumLost.New("", noQuorumWithout+strings.Join(names, " and "), append(steps, last.Else())...), evidence...)
+	j.add(advice.QuorumLost.New("", noQuorumWithout+strings.Join(names, " and "), steps...), evidence...)
+}
+
+// recoverFromSurvivor returns the last resort of a separate metaserver after a lost quorum.
+func recoverFromSurvivor() []advice.Step {
+	const flag = "--recover-from-survivor"
+	return []advice.Step{
+		advice.RestartServer("only if they are lost for good, stop this metaserver, and start it with "+flag+
+			"; if anything could be lost, this says what, and changes nothing", flag).Else(),
+		advice.RestartServer("if it reports a loss, accept that, on one machine only; leave both flags out at the next start", flag, "--accept-loss").
+			Losing().See("docs/recover/quorum.md"),
+	}
 }

@@ -47,15 +47,15 @@ func (m *Monitor) KeepLogging(ctx context.Context) {
 			return
 		}
 		causes := diagnosis.Diagnose(facts).Complete(facts.Place).Causes
-		logged = m.logCauses(ctx, causes, logged)
+		logged = LogCauses(ctx, m.log, causes, logged, m.machine.ReadState().HasTrouble)
 		lastDiagnosed = time.Now()
 	}
 }
 
-// logCauses logs the causes that are new or due again. before and the result say when each was logged last.
-func (m *Monitor) logCauses(ctx context.Context, causes []*pb.Finding, before map[string]time.Time) map[string]time.Time {
+// LogCauses logs the causes that are new or due again. before and the result say when each was logged last. With
+// hasTrouble, warnings are logged as errors.
+func LogCauses(ctx context.Context, log *slog.Logger, causes []*pb.Finding, before map[string]time.Time, hasTrouble bool) map[string]time.Time {
 	logged := map[string]time.Time{}
-	hasTrouble := m.machine.ReadState().HasTrouble
 	for _, f := range causes {
 		if advice.ServerWaits.Is(f) {
 			continue // the start logs by itself what it waits for
@@ -70,7 +70,7 @@ func (m *Monitor) logCauses(ctx context.Context, causes []*pb.Finding, before ma
 		if f.GetSeverity() == pb.Finding_CRITICAL || hasTrouble {
 			level = slog.LevelError
 		}
-		m.log.Log(ctx, level, f.GetWhat(), "code", f.GetCode(), "evidence", strings.Join(f.GetEvidence(), "; "), "next", f.GetNext())
+		log.Log(ctx, level, f.GetWhat(), "code", f.GetCode(), "evidence", strings.Join(f.GetEvidence(), "; "), "next", f.GetNext())
 	}
 	return logged
 }

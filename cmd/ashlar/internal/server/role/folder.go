@@ -109,8 +109,9 @@ func hasFilesOf(role diagnosis.Role, dir string) bool {
 
 // look says how much a look at the folders does.
 type look struct {
-	// probes writes to each disk, which wakes it.
-	probes bool
+	// probesAll writes to each disk, which wakes it. Otherwise only the suspect folders are written to.
+	probesAll bool
+	suspect   []string
 	// isOutside is set unless the running server looks at its own folders.
 	isOutside bool
 	// guards has a *hung.Guard for each folder.
@@ -214,7 +215,7 @@ func (r record) lookAt(dir string, how look) (seen sight, err error) {
 		return seen, err
 	}
 	seen.isLocked = how.isOutside && isLocked(dir, files.lock)
-	if err := installation.CheckWritable(filepath.Join(dir, files.probed), how.probes); err != nil {
+	if err := installation.CheckWritable(filepath.Join(dir, files.probed), how.probesAll || slices.Contains(how.suspect, dir)); err != nil {
 		return seen, err
 	}
 	if r.Role == diagnosis.Metaserver {

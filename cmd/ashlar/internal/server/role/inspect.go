@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -32,12 +33,17 @@ const (
 	shippedMetaFolder = "/var/lib/ashlar-meta/data"
 )
 
+// usualPorts are those at which clients reach each role.
+var usualPorts = map[diagnosis.Role]string{diagnosis.Metaserver: "7400", diagnosis.Blockserver: "7420", diagnosis.Gateway: "7480"}
+
 // Search says where to look for single roles.
 type Search struct {
 	// Memories are folders like Config.Memory.
 	Memories []string
 	// Named are absolute folders. If there are any, only the servers in or below them count.
 	Named []string
+	// Volumes are folders in which there may be a server without a record.
+	Volumes []string
 }
 
 // Inspect describes the single roles of this machine, the metaservers first. It changes no content. It does not wait
@@ -72,7 +78,7 @@ func (r Report) isHidden() bool {
 func ListRunning(memories ...string) map[string]string {
 	paths := map[string]string{}
 	for _, r := range readAllRecords(memories) {
-		if control.IsListening(r.file) {
+		if r.isListening {
 			paths[string(r.Role)+" "+r.Address] = r.file
 		}
 	}
@@ -99,13 +105,13 @@ func readAllRecords(memories []string) (all []record) {
 func (s Search) listRecords() (all []record) {
 	var stopped []record
 	for _, r := range readAllRecords(s.Memories) {
-		if control.IsListening(r.file) {
+		if r.isListening {
 			all = append(all, r)
 		} else if !r.isAbandoned() {
 			stopped = append(stopped, r)
 		}
 	}
-	for _, r := range slices.Concat(stopped, listConfigured(), s.recognizeNamed()) {
+	for _, r := range slices.Concat(stopped, listConfigured(), recognizeAll(firstOf(s.Named, s.Volumes))) {
 		if !slices.ContainsFunc(all, func(known record) bool { return known.isSameServer(r.Start) }) {
 			all = append(all, r)
 		}
@@ -147,15 +153,15 @@ func (s Search) names(dir string) bool {
 	})
 }
 
-// recognizeNamed joins the disks of one blockserver.
-func (s Search) recognizeNamed() (all []record) {
+// recognizeAll joins the disks of one blockserver.
+func recognizeAll(dirs []string) (all []record) {
 	type recognized struct {
 		Start
 		identity string
 	}
-	results := make([][]recognized, len(s.Named))
+	results := make([][]recognized, len(dirs))
 	var looking sync.WaitGroup
-	for i, dir := range s.Named {
+	for i, dir := range dirs {
 		looking.Go(func() {
 			results[i], _ = hung.Call(new(hung.Guard), disks.Timeout, func() (found []recognized, _ error) {
 				for _, start := range Recognize(dir) {
@@ -182,14 +188,17 @@ func (s Search) recognizeNamed() (all []record) {
 // listConfigured returns the servers that the settings of the shipped units describe. A package installs the settings
 // of all roles, so one counts only if it names an address or a disk.
 func listConfigured() (all []record) {
-	for _, role := range []diagnosis.Role{diagnosis.Metaserver, diagnosis.Blockserver} {
+	for _, role := range []diagnosis.Role{diagnosis.Metaserver, diagnosis.Blockserver, diagnosis.Gateway} {
 		unit, lookUp := advice.ReadRoleUnit(os.DirFS("/"), string(role))
 		if cmp.Or(lookUp("--listen"), lookUp("--client-listen"), lookUp("--join"), lookUp("--bootstrap"), lookUp("--data")) == "" {
 			continue
 		}
 		r := record{Start: Start{Role: role, Place: advice.Place{Unit: unit}}, User: lookUpUser(unit.User), isConfigured: true}
 		r.Join, r.Endpoints = splitList(lookUp("--join")), splitList(lookUp("--metaservers"))
-		r.Address = lookUp("--listen")
+		r.Address = cmp.Or(lookUp("--listen"), "127.0.0.1")
+		if _, _, err := net.SplitHostPort(r.Address); err != nil {
+			r.Address = net.JoinHostPort(r.Address, usualPorts[role])
+		}
 		if role == diagnosis.Metaserver {
 			r.Folders = []string{cmp.Or(lookUp("--dir"), shippedMetaFolder)}
 		}
@@ -217,25 +226,43 @@ func lookUpUser(name string) *disks.Owner {
 }
 
 // report asks the process, or else looks at its folders.
-func (r record) report(ctx context.Context) (report Report) {
-	err := control.ErrNoServer
-	if r.file != "" {
-		asking, cancel := context.WithTimeout(ctx, reportTimeout)
-		defer cancel()
-		err = control.Call(asking, r.file, pathReport, struct{}{}, &report)
-	}
+func (r record) report(ctx context.Context) Report {
+	report, err := r.ask(ctx)
 	if err == nil {
 		return report
 	}
-	m := r.inspect(ctx, look{probes: true, isOutside: true, guards: new(sync.Map)})
-	m.IsFrozen = !errors.Is(err, control.ErrNoServer) && control.IsListening(r.file)
-	m.IsRunning = m.IsRunning || m.IsFrozen
+	m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: new(sync.Map)})
+	m.IsFrozen = errors.Is(err, hung.ErrNoResponse)
+	m.IsRunning = m.IsRunning || m.IsFrozen || r.isUnrecordedGateway(ctx)
+	got := r.readFromFolders(ctx, m)
+	// This comes last, because an examination that takes too long keeps the folder locked until this process ends.
 	if !m.IsRunning {
 		r.findDamage(&m, true)
 	}
-	report = newReport(m, r.readFromFolders(ctx, m))
+	report = newReport(m, got)
 	report.IsUnconfirmed = r.isConfigured && !m.IsMember()
 	return report
+}
+
+// ask returns hung.ErrNoResponse if the process does not respond. Its socket may be on a disk that hangs.
+func (r record) ask(ctx context.Context) (Report, error) {
+	if !r.isListening {
+		return Report{}, control.ErrNoServer
+	}
+	return hung.Call(new(hung.Guard), reportTimeout, func() (report Report, err error) {
+		err = control.Call(ctx, r.file, pathReport, struct{}{}, &report)
+		return report, err
+	})
+}
+
+// isUnrecordedGateway reports whether a gateway runs at the address in a unit's settings. One of an earlier release has
+// no record, and no gateway has a folder to lock.
+func (r record) isUnrecordedGateway(ctx context.Context) bool {
+	if r.Role != diagnosis.Gateway || !r.isConfigured {
+		return false
+	}
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", r.Address)
+	return err == nil && conn.Close() == nil
 }
 
 // completePlace adds what a record of the server cannot say: that this reader is root, and must not start it as root.

@@ -40,9 +40,10 @@ type Process struct {
 	control control.Server
 	// server is nil until the role serves, and while it is opened again.
 	server atomic.Pointer[server]
-	// folders has a *hung.Guard for each folder. saving guards the record, and connecting the certificate.
-	folders            sync.Map
-	saving, connecting hung.Guard
+	// folders has a *hung.Guard for each folder. saving guards the record, connecting the certificate, and checking
+	// the status of a blockserver.
+	folders                      sync.Map
+	saving, connecting, checking hung.Guard
 
 	mu     sync.Mutex
 	record record
@@ -86,7 +87,7 @@ func (p *Process) claimRecord() error {
 	for _, r := range readRecords(p.cfg.Memory) {
 		isFailedAttempt := r.Role == p.cfg.Role && r.Address == p.cfg.Address && !r.HasServed
 		isReplaced := r.isSameServer(p.cfg.Start) || isFailedAttempt || r.isAbandoned()
-		if !isReplaced || r.file != file && control.IsListening(r.file) {
+		if !isReplaced || r.isListening {
 			continue
 		}
 		if r.sharesFolder(p.cfg.Start) || r.file == file {
@@ -170,7 +171,7 @@ func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) 
 	isForgotten := cause == nil && p.cfg.Role == diagnosis.Gateway && p.cfg.Place.Unit == nil
 	if cause != nil {
 		r := p.snapshot()
-		m := r.inspect(ctx, look{probes: true, isOutside: true, guards: &p.folders})
+		m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: &p.folders})
 		// If another process runs on the folders, the error says all.
 		isForgotten = m.IsRunning
 		if !m.IsRunning {

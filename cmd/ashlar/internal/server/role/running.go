@@ -10,6 +10,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -23,6 +25,8 @@ import (
 const (
 	// connectTimeout bounds the search for a metaserver, and readTimeout that search with the reading of the cluster.
 	connectTimeout, readTimeout = 3 * time.Second, 11 * time.Second
+	// diagnoseEvery is the pause between two diagnoses for the log.
+	diagnoseEvery = 30 * time.Second
 	// peersEvery is the pause between two looks at a metaserver's list of the other members.
 	peersEvery = time.Second
 )
@@ -136,17 +140,20 @@ func (s *server) configureClient(r record) client.Config {
 // describe returns the facts about the running server. With probes, it writes to each disk.
 func (p *Process) describe(ctx context.Context, probes bool) diagnosis.Machine {
 	r, s := p.snapshot(), p.server.Load()
-	m := r.inspect(ctx, look{probes: probes, guards: &p.folders})
-	m.IsRunning, m.IsStarting = true, !s.isReady()
+	status := p.readBlockStatus(s)
+	how := look{probesAll: probes, guards: &p.folders}
+	for _, d := range status.GetDisks() {
+		if d.GetFailure() != "" {
+			how.suspect = append(how.suspect, installation.MakeAbsolute([]string{d.GetPath()})...)
+		}
+	}
+	m := r.inspect(ctx, how)
+	m.IsRunning, m.IsSelfReported, m.IsStarting = true, true, !s.isReady()
 	m.Undelivered = p.cfg.Notifier.Failures()
 	if m.IsStarting {
 		r.findDamage(&m, false)
 	}
-	if s != nil && s.block != nil {
-		// The disks that hang have been named already.
-		status, _ := hung.Call(new(hung.Guard), time.Second, func() (*pb.BlockserverStatus, error) { return s.block.Status(), nil })
-		addFailures(&m, status)
-	}
+	addFailures(&m, status)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if slices.ContainsFunc(m.Disks, func(d diagnosis.Disk) bool { return d.Fault == diagnosis.Hung }) {
@@ -157,6 +164,15 @@ func (p *Process) describe(ctx context.Context, probes bool) diagnosis.Machine {
 		m.Uptime = min(time.Since(s.began), time.Since(p.lastHang))
 	}
 	return m
+}
+
+// readBlockStatus returns nil unless a blockserver responds. It may wait for a disk that hangs, which a probe then finds.
+func (p *Process) readBlockStatus(s *server) *pb.BlockserverStatus {
+	if s == nil || s.block == nil {
+		return nil
+	}
+	status, _ := hung.Call(&p.checking, time.Second, func() (*pb.BlockserverStatus, error) { return s.block.Status(), nil })
+	return status
 }
 
 // addFailures adds the faults that only the running blockserver knows.
@@ -194,8 +210,8 @@ func noteReadError(m *diagnosis.Machine, err error) {
 	}
 }
 
-// Observe is for notify.Notifier.Run. While the leader finds this server well, it wakes no disk.
-func (p *Process) Observe(ctx context.Context) notify.Observation {
+// collectFacts also returns the cluster's findings. While the leader finds this server well, it wakes no disk.
+func (p *Process) collectFacts(ctx context.Context) (diagnosis.Facts, []*pb.Finding) {
 	got := p.read(ctx)
 	facts := diagnosis.Facts{Machine: p.describe(ctx, false), Status: got.Status, IsCurrent: got.IsCurrent}
 	member, node := facts.FindOwnServer()
@@ -208,9 +224,27 @@ func (p *Process) Observe(ctx context.Context) notify.Observation {
 	if !facts.IsFromLeader() {
 		facts.ProbeLinks(ctx)
 	}
+	return facts, got.Value.GetFindings()
+}
+
+// KeepLogging logs the causes of a metaserver's trouble with their steps, until ctx is done. The other roles log their
+// own errors, and so many of them would keep the leader busy.
+func (p *Process) KeepLogging(ctx context.Context) {
+	var logged map[string]time.Time
+	for p.cfg.Role == diagnosis.Metaserver && sleep.For(ctx, diagnoseEvery) {
+		facts, _ := p.collectFacts(ctx)
+		if ctx.Err() == nil {
+			logged = monitor.LogCauses(ctx, p.cfg.Logger, diagnosis.Diagnose(facts).Complete(facts.Place).Causes, logged, false)
+		}
+	}
+}
+
+// Observe is for notify.Notifier.Run.
+func (p *Process) Observe(ctx context.Context) notify.Observation {
+	facts, ofCluster := p.collectFacts(ctx)
 	d := diagnosis.Diagnose(facts).Complete(facts.Place)
 	// The cluster's findings may be about another role on this machine, so they do not get this one's unit.
-	found := d.Merge(append(got.Value.GetFindings(), facts.JudgeReceivers()...))
+	found := d.Merge(append(ofCluster, facts.JudgeReceivers()...))
 	return notify.Observation{Machine: facts.Name, Findings: found, IsComplete: facts.IsFromLeader(), Rank: p.rank(facts)}
 }
 

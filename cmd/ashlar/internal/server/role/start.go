@@ -13,19 +13,25 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// recordFolder is the folder of the records, in that of package disks. Earlier releases do not look into it.
-const recordFolder = "roles"
+const (
+	// recordFolder has the records, in Config.Memory. Earlier releases do not look into it.
+	recordFolder = "roles"
+	// socketTimeout bounds a connection to a control socket.
+	socketTimeout = time.Second
+)
 
 // Start says how a single role is started.
 type Start struct {
@@ -52,6 +58,8 @@ type record struct {
 	// file is "" unless the record is saved.
 	file  string
 	saved time.Time
+	// isListening means that the control socket accepts connections.
+	isListening bool
 	// isConfigured means that it was made from the settings of a unit.
 	isConfigured bool
 	// laterFolders are those of a later start at the same address.
@@ -119,7 +127,7 @@ func (r record) save() error {
 	return durablefile.Replace(r.file, content)
 }
 
-// readRecords skips the records that it cannot read.
+// readRecords skips the records that it cannot read. It blocks while their disk hangs.
 func readRecords(memory string) (all []record) {
 	dir := filepath.Join(memory, recordFolder)
 	files, _ := os.ReadDir(dir)
@@ -131,10 +139,17 @@ func readRecords(memory string) (all []record) {
 		r := record{file: filepath.Join(dir, f.Name()), saved: info.ModTime()}
 		content, _ := os.ReadFile(r.file)
 		if json.Unmarshal(content, &r) == nil && r.Role != "" {
+			r.isListening = mayListen(r.file)
 			all = append(all, r)
 		}
 	}
 	return all
+}
+
+// mayListen also is true if the disk hangs, because a connection changes the access time of the socket.
+func mayListen(file string) bool {
+	isListening, err := hung.Call(new(hung.Guard), socketTimeout, func() (bool, error) { return control.IsListening(file), nil })
+	return isListening || err != nil
 }
 
 // describe returns the facts that need no look at the folders.
