@@ -8,33 +8,60 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // ExplainCommand makes `ashlar explain`.
 func ExplainCommand(a *app.App) *cobra.Command {
 	var scan uint32
+	var versionID string
+	var at cmdutil.Moment
 	cmd := &cobra.Command{
-		Use:   "explain HASH",
-		Short: "Show a block's references, copies and pending work",
-		Long: "explain shows what the metadata knows about a block: how many references it has and which objects\n" +
+		Use:   "explain (BUCKET/KEY | HASH)",
+		Short: "Show where the blocks of an object are, or all about one block",
+		Long: "For an object, explain lists its blocks: the offset and hash of each, the nodes that have its copies\n" +
+			"or the shards of its stripe, and what it is waiting for. It needs the rights of an operator.\n\n" +
+			"For a block, it shows what the metadata knows: how many references it has and which objects\n" +
 			"refer to it, its copies and stripes, deletes that are still to be done, scheduled work, and what the\n" +
 			"block is waiting for now. To find the objects, it searches at most --scan names.\n\n" + hashHelp,
-		Example: "  ashlar explain 2f5e81c09a47",
+		Example: "  ashlar explain docs/report.pdf\n  ashlar explain 2f5e81c09a47",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return explainBlock(cmd.Context(), a, args[0], scan) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			isObject := strings.Contains(args[0], "/")
+			switch {
+			case isObject && cmd.Flags().Changed("scan"):
+				return protocol.Errorf(protocol.InvalidArgument, "--scan applies to the hash of a block, not to an object; leave it out")
+			case !isObject && (versionID != "" || at.IsPast()):
+				return protocol.Errorf(protocol.InvalidArgument, "--version-id and --at apply to an object; name one as BUCKET/KEY")
+			case !isObject:
+				return explainBlock(cmd.Context(), a, args[0], scan)
+			}
+			o, err := location.ParseObject(args[0])
+			if err != nil {
+				return err
+			}
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return explainObject(cmd.Context(), a, c, o, versionID, &at) })
+		},
 	}
 	cmd.Flags().Uint32Var(&scan, "scan", 0, "search at most this many `rows` for objects that refer to the block (default 20000)")
+	cmdutil.BindVersionID(cmd, &versionID, "explain")
+	at.Bind(cmd, "explain the object", "version-id")
 	return cmd
 }
 
 func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) error {
 	hash, err := cmdutil.CompleteHash(ctx, a, digits)
+	if protocol.KindOf(err) == protocol.InvalidArgument && protocol.CheckBucket(digits) == nil {
+		return app.WithHint(err, "to explain an object, write BUCKET/KEY")
+	}
 	if err != nil {
 		return err
 	}

@@ -292,6 +292,7 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 	}
 	a.Screen.Printf("\nNothing was changed or deleted. To begin a new group, on one machine:\n\n"+
 		"  ashlar metaserver --dir NEW-FOLDER --restore-from %s --restore-generation %d%s\n\n"+
+		"If the cluster required keys, add --require-keys: a backup from before feature level 7 does not record that.\n"+
 		"Then start the blockservers. With `ashlar server`, add the flags after NEW-FOLDER to its line instead.\n"+
 		"Nothing is deleted until you run `ashlar gc resume`.\n", r.File, r.Generation, withKey)
 	if l.Salvageable > 0 {

@@ -105,7 +105,7 @@ func CpCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "copy folders with everything below them")
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with -r within the cluster, only start the job and print its id")
-	bindVersionID(cmd, &f.versionID, "copy")
+	cmdutil.BindVersionID(cmd, &f.versionID, "copy")
 	f.at.Bind(cmd, "copy FROM", "version-id")
 	f.bind(cmd, " (from or to this machine)")
 	f.choice.Bind(cmd, "with -r: ")

@@ -69,7 +69,7 @@ func GetCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.offset, "offset", "", "skip this `size` at the beginning, for example 64MiB")
 	cmd.Flags().StringVar(&f.length, "length", "", "read only this `size`")
 	cmd.Flags().StringVar(&f.ifVersion, "if-version", "", "only if the object still has this `version`")
-	bindVersionID(cmd, &f.versionID, "read")
+	cmdutil.BindVersionID(cmd, &f.versionID, "read")
 	f.at.Bind(cmd, "read the object", "version-id")
 	cmd.Flags().BoolVar(&f.keep, "no-overwrite", false, "fail if FILE exists")
 	return cmd

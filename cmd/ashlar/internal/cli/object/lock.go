@@ -49,7 +49,7 @@ func LockCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&retention, "retention", "", "`MODE:UNTIL`, as in compliance:30d, governance:7y or governance:2035-01-01 (UTC), or none")
 	cmd.Flags().StringVar(&hold, "legal-hold", "", "`on` or off")
-	bindVersionID(cmd, &id, "lock")
+	cmdutil.BindVersionID(cmd, &id, "lock")
 	cmd.Flags().BoolVar(&bypass, "bypass-governance", false, "shorten, remove or change a retention in governance mode")
 	return cmd
 }

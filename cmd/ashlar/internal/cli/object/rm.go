@@ -76,7 +76,7 @@ func RmCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "delete all names below the prefix")
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with -r: do not wait, and print the name of the job")
 	cmd.Flags().StringVar(&f.ifVersion, "if-version", "", "only if the object still has this `version`")
-	bindVersionID(cmd, &f.versionID, "delete")
+	cmdutil.BindVersionID(cmd, &f.versionID, "delete")
 	cmd.Flags().BoolVar(&f.allVersions, "all-versions", false, "delete all versions and delete markers")
 	cmd.Flags().BoolVar(&f.bypass, "bypass-governance", false, "also delete versions with a retention in governance mode")
 	cmd.Flags().BoolVar(&f.force, "force", false, "also delete in "+protocol.GatewayBucket+", the bucket of the S3 gateways")

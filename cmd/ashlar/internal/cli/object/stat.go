@@ -48,7 +48,7 @@ func StatCommand(a *app.App) *cobra.Command {
 			return a.Screen.PrintTable(statRows(object))
 		},
 	}
-	bindVersionID(cmd, &versionID, "describe")
+	cmdutil.BindVersionID(cmd, &versionID, "describe")
 	at.Bind(cmd, "describe the object", "version-id")
 	return cmd
 }

@@ -25,7 +25,7 @@ func TagCommand(a *app.App) *cobra.Command {
 	}
 	cmd.AddCommand(tagGetCommand(a), tagSetCommand(a), tagRemoveCommand(a))
 	for _, sub := range cmd.Commands() {
-		bindVersionID(sub, new(string), "use")
+		cmdutil.BindVersionID(sub, new(string), "use")
 	}
 	return cmd
 }

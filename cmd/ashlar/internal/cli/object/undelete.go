@@ -63,7 +63,7 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.ifVersion, "if-version", "", "replace the existing object if it has this `version`")
 	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace an existing object with that name")
 	cmd.MarkFlagsMutuallyExclusive("replace", "if-version")
-	bindVersionID(cmd, &f.versionID, "bring back")
+	cmdutil.BindVersionID(cmd, &f.versionID, "bring back")
 	cmd.MarkFlagsMutuallyExclusive("version", "version-id")
 	cmd.Flags().BoolVar(&f.former, "former", false, "take the object from a deleted bucket of this name, and give it to the current one (operators)")
 	cmd.MarkFlagsMutuallyExclusive("former", "version-id")

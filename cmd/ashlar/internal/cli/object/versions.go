@@ -7,8 +7,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
@@ -19,20 +17,6 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// bindVersionID adds the flag --version-id. verb says what the command does with the version.
-func bindVersionID(cmd *cobra.Command, id *string, verb string) {
-	cmd.Flags().StringVar(id, "version-id", "", verb+" the version with this `id`, as ls --versions prints it")
-	cmd.PreRunE = refuseEmptyVersionID
-}
-
-// refuseEmptyVersionID keeps a script with an unset variable from using the current object.
-func refuseEmptyVersionID(cmd *cobra.Command, _ []string) error {
-	if f := cmd.Flags().Lookup("version-id"); f.Changed && f.Value.String() == "" {
-		return protocol.Errorf(protocol.InvalidArgument, "--version-id is empty; give an id that `ashlar ls --versions` prints, or leave the flag out")
-	}
-	return nil
-}
 
 func printVersionEntry(a *app.App, e client.VersionEntry) error {
 	if e.IsPrefix() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/blockmap"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/metaserver/api"
@@ -13,7 +14,7 @@ import (
 
 type blockView struct {
 	block
-	Verdict verdict
+	Verdict blockmap.Verdict
 	Picture picture
 	Now     time.Time
 	// FurtherURL repeats the search for references to the block with a higher limit of metadata rows. It is "" if that
@@ -55,12 +56,12 @@ func showBlock(r *web.Request) error {
 	scan := uint32(api.DefaultExplainScan)
 	switch {
 	case r.IsRefresh(): // the holders are not live, because the search is expensive
-		scan = skipScan
+		scan = blockmap.SkipScan
 	case r.FormValue("scan") != "":
 		scan = api.MaxExplainScan
 	}
 	v, from := blockView{Now: time.Now()}, objectOf(r)
-	if v.Explanation, err = askLeader(r.Context(), r.Client, hash, scan); err != nil {
+	if v.Explanation, err = blockmap.Explain(r.Context(), r.Client, hash, scan); err != nil {
 		return err
 	}
 	if v.Picture, err = readPicture(r, []block{v.block}); err != nil {

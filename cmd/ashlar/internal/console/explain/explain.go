@@ -6,15 +6,11 @@
 package explain
 
 import (
-	"context"
 	"embed"
 	"net/http"
 	"strings"
 
-	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -51,12 +47,4 @@ func search(r *web.Request) error {
 	}
 	http.Redirect(r.W, r.Request, address, http.StatusSeeOther)
 	return nil
-}
-
-// skipScan is the smallest limit of the scan for references to a block. A limit of 0 would mean the default.
-const skipScan = 1
-
-func askLeader(ctx context.Context, c *client.Client, hash protocol.Hash, scan uint32) (report.Explanation, error) {
-	resp, err := admin.New(c).ExplainBlock(ctx, hash, scan)
-	return report.ExplanationOf(resp), err
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/blockmap"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
@@ -20,7 +21,7 @@ type picture struct {
 	// Width is the width of one cell, and Track the total width of all columns.
 	Width, Track string
 	Machines     []*machine
-	Legend       []mark
+	Legend       []blockmap.Mark
 }
 
 type column struct {
@@ -43,7 +44,7 @@ type row struct {
 
 type cell struct {
 	*column
-	Mark mark
+	Mark blockmap.Mark
 }
 
 func readPicture(r *web.Request, blocks []block) (picture, error) {
@@ -57,10 +58,10 @@ func drawPicture(blocks []block, nodes []report.Node) picture {
 	}
 	const gap = 0.16
 	p := picture{Columns: make([]column, len(blocks)), Width: percent(1 - gap), Track: percent(float64(len(blocks)) - gap)}
-	rows, used := map[uint32]*row{}, map[mark]bool{}
+	rows, used := map[uint32]*row{}, map[blockmap.Mark]bool{}
 	for i, b := range blocks {
 		p.Columns[i] = column{percent(float64(i)), b}
-		for node, m := range b.marks() {
+		for node, m := range b.Marks() {
 			if rows[node] == nil {
 				rows[node] = &row{Node: report.Node{Node: node, State: "removed"}}
 			}
@@ -76,7 +77,7 @@ func drawPicture(blocks []block, nodes []report.Node) picture {
 		}
 	}
 	p.Machines = groupByMachine(slices.Collect(maps.Values(rows)))
-	p.Legend = slices.DeleteFunc(slices.Clone(allMarks), func(m mark) bool { return !used[m] })
+	p.Legend = slices.DeleteFunc(slices.Clone(blockmap.AllMarks), func(m blockmap.Mark) bool { return !used[m] })
 	return p
 }
 

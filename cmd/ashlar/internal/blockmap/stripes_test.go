@@ -1,4 +1,4 @@
-package explain
+package blockmap
 
 import (
 	"strings"
@@ -31,14 +31,16 @@ func TestConditionOfCodedBlock(t *testing.T) {
 		for node := range client.NodeID(3) {
 			s.Pieces = append(s.Pieces, client.Piece{Copy: client.BlockCopy{Node: node + 1, Trusted: true}})
 		}
-		b := block{Explanation: report.Explanation{
+		b := Block{Explanation: report.Explanation{
 			Phase: "live", References: 1, Redundancy: 1, Copies: []report.Copy{{Node: 1, Trusted: true}},
 			Stripes: []client.Stripe{s}, SilentNodes: c.silent, WaitsFor: "nothing: it is live and whole",
 		}}
 		if b.GoodStrength() != c.strength || b.Tone() != c.tone || b.Waits() != c.waits {
 			t.Errorf("%+v: strength %d, tone %s, waits for %q", c, b.GoodStrength(), b.Tone(), b.Waits())
 		}
-		if v := judge([]block{b}, ""); strings.Contains(v.Text, "shards") != (c.state == "sealed") {
+		var summary Summary
+		summary.Add(b)
+		if v := summary.Verdict(""); strings.Contains(v.Text, "shards") != (c.state == "sealed") {
 			t.Errorf("%+v: %s", c, v.Text)
 		}
 	}

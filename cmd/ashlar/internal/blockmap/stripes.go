@@ -1,4 +1,4 @@
-package explain
+package blockmap
 
 import (
 	"slices"
@@ -10,29 +10,29 @@ import (
 func isRelied(s client.Stripe) bool { return s.State != "forming" }
 
 // IsCoded reports that a stripe protects the block.
-func (b block) IsCoded() bool { return slices.ContainsFunc(b.Stripes, isRelied) }
+func (b Block) IsCoded() bool { return slices.ContainsFunc(b.Stripes, isRelied) }
 
 // MarkOfPiece returns the state of a shard.
-func (b block) MarkOfPiece(p client.Piece) mark {
+func (b Block) MarkOfPiece(p client.Piece) Mark {
 	switch {
 	case p.Copy.Node == 0:
-		return markWanted
+		return MarkWanted
 	case slices.Contains(b.SilentNodes, uint32(p.Copy.Node)):
-		return markSilent
+		return MarkSilent
 	case !p.Copy.Trusted:
-		return markUntrusted
+		return MarkUntrusted
 	}
-	return markCopy
+	return MarkCopy
 }
 
 // GoodStrength is the number of node failures that would lose the block. Unlike Strength, it does not count unreachable
 // nodes.
-func (b block) GoodStrength() uint32 {
+func (b Block) GoodStrength() uint32 {
 	strength := b.GoodCopies()
 	for _, s := range b.Stripes {
 		good := 0
 		for _, p := range s.Pieces {
-			if b.MarkOfPiece(p) == markCopy {
+			if b.MarkOfPiece(p) == MarkCopy {
 				good++
 			}
 		}
@@ -44,7 +44,7 @@ func (b block) GoodStrength() uint32 {
 }
 
 // WantedStrength is the value of GoodStrength at full redundancy.
-func (b block) WantedStrength() uint32 {
+func (b Block) WantedStrength() uint32 {
 	strength := b.Redundancy
 	for _, s := range b.Stripes {
 		if s.State == "sealed" || s.State == "born" {
@@ -55,15 +55,15 @@ func (b block) WantedStrength() uint32 {
 }
 
 // silentHolders returns the unreachable nodes that have a copy of the block or a shard that it relies on.
-func (b block) silentHolders() (nodes []uint32) {
+func (b Block) silentHolders() (nodes []uint32) {
 	for _, c := range b.Copies {
-		if b.markOf(c) == markSilent {
+		if b.markOf(c) == MarkSilent {
 			nodes = append(nodes, c.Node)
 		}
 	}
 	for _, s := range b.Stripes {
 		for _, p := range s.Pieces {
-			if isRelied(s) && b.MarkOfPiece(p) == markSilent {
+			if isRelied(s) && b.MarkOfPiece(p) == MarkSilent {
 				nodes = append(nodes, uint32(p.Copy.Node))
 			}
 		}
