@@ -3,9 +3,12 @@ package metaserver
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -47,6 +50,16 @@ func (s *Server) accessFlagsToAnnounce() *pb.AccessFlags {
 		return nil
 	}
 	return s.peerFlags.OwnFlags()
+}
+
+// endsAccessRule reports whether this server should announce itself although its row is unchanged: it is starting, and
+// since the removal of another member, all have the flag of a rule as false.
+func (s *Server) endsAccessRule(members []*record.MetaMember) bool {
+	if s.isReady() {
+		return false
+	}
+	row, err := readStale(s.replica, state.ClusterRow)
+	return err == nil && !proto.Equal(row.GetAccessRules(), state.DecideAccessRules(row.GetAccessRules(), members))
 }
 
 // refuseInsecure keeps a server with --insecure from opening a cluster that requires keys. A server that asks to end

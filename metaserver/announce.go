@@ -62,7 +62,7 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 	})
 	rows, err := s.memberRows(ctx)
 	own := s.ownRow()
-	return err == nil && inGroup && slices.ContainsFunc(rows, func(m *record.MetaMember) bool { return proto.Equal(m, own) })
+	return err == nil && inGroup && !s.endsAccessRule(rows) && slices.ContainsFunc(rows, func(m *record.MetaMember) bool { return proto.Equal(m, own) })
 }
 
 // announce makes sure, until ctx ends, that the log has this server's addresses. It closes

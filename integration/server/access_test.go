@@ -131,6 +131,21 @@ func TestKeysStayRequiredWithoutTheFlag(t *testing.T) {
 	expect(t, b.operator.Run("audit"), "keys_required from 1 to 0")
 }
 
+// Replacing the only metaserver that has the flag is no decision to end the rule. Restarting the others is one.
+func TestOnlyAStartEndsARule(t *testing.T) {
+	b := newAccessBed(t, ashlar)
+	for _, m := range []*Machine{b.two, b.three} {
+		b.start(m, append(b.joinFlags(b.one), "--require-keys=false")...)
+		b.expectClosed(m)
+	}
+	awaitRoles(b.operator, "- - -")
+	b.elect(b.two)
+	b.operator.AwaitSuccess("member", "remove", b.one.Address+":7400", "--accept-risk")
+	b.expectClosed(b.two)
+	b.start(b.three, "--require-keys=false")
+	b.program.AwaitSuccess(append([]string{"ls"}, flagsToAsk(b.program, b.two)...)...)
+}
+
 func TestKeysStayRequiredBesideTheLastRelease(t *testing.T) {
 	needMachines(t)
 	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -30,7 +32,22 @@ func TestIgnoredACLIsReported(t *testing.T) {
 	wait.Until(t, "the log warns of the ACL", func() bool { return strings.Contains(m.Log(), "no effect with --minio-access") })
 	expectBadge(first.Console, false)
 	m.Stop()
-	expectBadge(m.Start("data", "--allow-public").Console, false)
+	withoutFlag := m.Start("data", "--allow-public")
+	expectBadge(withoutFlag.Console, false)
+	expect(t, postUnsignedForm(t, withoutFlag.Endpoint+"/leaflets"), "a form must be signed")
 	m.Stop()
 	expectBadge(m.Start("data", "--allow-public", "--minio-access=false").Console, true)
+}
+
+func postUnsignedForm(t *testing.T, bucketURL string) (response string) {
+	const form = "--x\r\nContent-Disposition: form-data; name=key\r\n\r\nspam\r\n" +
+		"--x\r\nContent-Disposition: form-data; name=file; filename=spam\r\n\r\ntext\r\n--x--\r\n"
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, bucketURL, strings.NewReader(form))
+	must(t, err)
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=x")
+	resp, err := http.DefaultClient.Do(r)
+	must(t, err)
+	body, err := io.ReadAll(resp.Body)
+	must(t, errors.Join(err, resp.Body.Close()))
+	return string(body)
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -8,7 +10,8 @@ import (
 
 // The rules that decide access belong to the cluster, so that no election, replacement or restore ends them. Each
 // metaserver announces its flags in its member row. A rule begins when one member has its flag, and ends only when all
-// members have that flag as false. A missing flag changes nothing.
+// members have that flag as false. A missing flag changes nothing. Nor does the removal of a member:
+// a restore removes all of them, one by one, and the last may have the flag as false.
 
 // AccessRulesLevel is the feature level from which the state has the access rules, and the flags of the metaservers.
 const AccessRulesLevel = 7
@@ -37,7 +40,7 @@ func sameAccessFlags(x, y *pb.AccessFlags) bool {
 	return x.RequireKeys == y.RequireKeys && x.MinioAccess == y.MinioAccess && x.AcceptsPlain == y.AcceptsPlain
 }
 
-// updateAccessRules applies the flags of the members, after one of their rows has changed.
+// updateAccessRules applies the flags of the members, after one of them has announced itself.
 func (a *applier) updateAccessRules() {
 	if a.level() < AccessRulesLevel {
 		return
@@ -45,18 +48,26 @@ func (a *applier) updateAccessRules() {
 	members, err := MetaMembers(a)
 	a.noteError(err)
 	old := a.cluster.AccessRules
-	rules := &pb.AccessRules{
-		KeysRequired: decideAccessRule(old.GetKeysRequired(), members, (*pb.AccessFlags).GetRequireKeys),
-		MinioAccess:  decideAccessRule(old.GetMinioAccess(), members, (*pb.AccessFlags).GetMinioAccess),
+	rules := DecideAccessRules(old, members)
+	changes := []*pb.AuditSetting{
+		{Name: "keys_required", Before: numberOf(old.GetKeysRequired()), After: numberOf(rules.GetKeysRequired())},
+		{Name: "minio_access", Before: numberOf(old.GetMinioAccess()), After: numberOf(rules.GetMinioAccess())},
 	}
-	a.auditChanges(pb.AuditKind_AUDIT_KIND_SETTINGS, "", []*pb.AuditSetting{
-		{Name: "keys_required", Before: numberOf(old.GetKeysRequired()), After: numberOf(rules.KeysRequired)},
-		{Name: "minio_access", Before: numberOf(old.GetMinioAccess()), After: numberOf(rules.MinioAccess)},
-	})
-	if !rules.KeysRequired && !rules.MinioAccess {
-		rules = nil
+	if slices.ContainsFunc(changes, func(s *pb.AuditSetting) bool { return s.Before != s.After }) {
+		a.cluster.AccessRules = rules
+		a.takeVersion()
+		a.auditChanges(pb.AuditKind_AUDIT_KIND_SETTINGS, "", changes)
 	}
-	a.cluster.AccessRules = rules
+}
+
+// DecideAccessRules returns the rules that follow from the present ones and the flags of the members; nil if none is on.
+func DecideAccessRules(present *pb.AccessRules, members []*record.MetaMember) *pb.AccessRules {
+	keysRequired := decideAccessRule(present.GetKeysRequired(), members, (*pb.AccessFlags).GetRequireKeys)
+	minioAccess := decideAccessRule(present.GetMinioAccess(), members, (*pb.AccessFlags).GetMinioAccess)
+	if !keysRequired && !minioAccess {
+		return nil
+	}
+	return &pb.AccessRules{KeysRequired: keysRequired, MinioAccess: minioAccess}
 }
 
 // decideAccessRule reports whether the rule of one flag is on.

@@ -73,6 +73,9 @@ func TestAccessRulesOutlastTheirMetaservers(t *testing.T) {
 		{"another joins with the flag as false", memberWithKeys("d", flagOff), true},
 		{"all have the flag as false", memberWithKeys("c", flagOff), false},
 		{"one restarts without the flag", memberWithKeys("c", flagUnset), false},
+		{"it restarts with the flag", memberWithKeys("c", flagOn), true},
+		{"it is removed, and the other has the flag as false", memberRemoval("c"), true},
+		{"the other restarts with the same flags", memberWithKeys("d", flagOff), false},
 	} {
 		m.mustApply(step.command)
 		if got := m.accessRules(); got.GetKeysRequired() != step.want || got.GetMinioAccess() {
@@ -115,7 +118,9 @@ func TestAccessRulesAgainstModel(t *testing.T) {
 	var want [2]bool
 	for step := range 500 {
 		id := fmt.Sprint("m", random.IntN(3))
-		if _, isMember := members[id]; isMember && random.IntN(3) == 0 {
+		_, isMember := members[id]
+		leaves := isMember && random.IntN(3) == 0
+		if leaves {
 			delete(members, id)
 			m.mustApply(memberRemoval(id))
 		} else {
@@ -129,6 +134,7 @@ func TestAccessRulesAgainstModel(t *testing.T) {
 				count[flags[rule]]++
 			}
 			switch {
+			case leaves:
 			case count[flagOn] > 0:
 				want[rule] = true
 			case count[flagOff] > 0 && count[flagUnset] == 0:

@@ -78,11 +78,10 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 	if known < 0 && len(members) >= protocol.MaxMetaservers {
 		return a.refuse(protocol.LimitExceeded, "there are %d metaservers, which is the limit; remove one with `ashlar member remove`", len(members))
 	}
-	if known >= 0 && sameMember(members[known], member) {
-		return a.success()
+	if known < 0 || !sameMember(members[known], member) {
+		a.store(keyMetaMember(member.Id), member)
+		a.takeVersion()
 	}
-	a.store(keyMetaMember(member.Id), member)
-	a.takeVersion()
 	if known < 0 {
 		a.auditMetaMember(pb.AuditKind_AUDIT_KIND_METASERVER_ADDED, member)
 	}
@@ -112,7 +111,6 @@ func (a *applier) removeMetaMember(q *record.RemoveMetaMember) *record.Result {
 	a.delete(key)
 	a.takeVersion()
 	a.auditMetaMember(pb.AuditKind_AUDIT_KIND_METASERVER_REMOVED, member)
-	a.updateAccessRules()
 	return a.success()
 }
 
