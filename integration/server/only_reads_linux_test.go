@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,20 +34,7 @@ func fillStore(m *Machine, line []string) *filledStore {
 	// A read of more than one page of blocks asks for a hold before it begins.
 	s.large = randomBytes((protocol.MaxBlocksPerPage + 10) << 17)
 	m.Run("bucket", "create", "big", "--block-size", "128KiB")
-	do := func(method string, query url.Values, body []byte) *s3test.Answer {
-		a, err := s.c.Do(t.Context(), s3test.Request{Method: method, Path: "/big/parts", Query: query, Body: body})
-		must(t, err)
-		if a.Status != http.StatusOK {
-			t.Fatalf("%s %v: %s", method, query, a.Body)
-		}
-		return a
-	}
-	id, parts := findMatch(t, string(do(http.MethodPost, url.Values{"uploads": {""}}, nil).Body), "<UploadId>(.*)</UploadId>"), ""
-	for i, part := range [][]byte{s.large[:5<<20], s.large[5<<20:]} {
-		a := do(http.MethodPut, url.Values{"uploadId": {id}, "partNumber": {fmt.Sprint(i + 1)}}, part)
-		parts += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, a.Header.Get("ETag"))
-	}
-	do(http.MethodPost, url.Values{"uploadId": {id}}, []byte("<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>"))
+	putInTwoParts(t, s.c, "/big/parts", s.large)
 
 	m.Run("key", "create", "--allow", "read,list:big", "--save", "reader.key")
 	made := m.Run("key", "create", "--allow", "read,list:big", "-o", "json")
