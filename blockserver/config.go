@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/blockserver/internal/folders"
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -136,10 +137,25 @@ type Config struct {
 	confirmTimeout time.Duration
 	// trust holds the certificate loaded from the files in Config.TLS; nil means no TLS.
 	trust *trust.Source
+	// folders is set by Run.
+	folders *folders.Set
 }
 
-// check sets the defaults. It returns InvalidArgument for settings that cannot work.
+// check calls checkValues, and loads the certificate.
 func (c *Config) check() error {
+	err := c.checkValues()
+	if err != nil {
+		return err
+	}
+	c.trust, err = trust.OpenFiles(c.TLS, c.Logger)
+	if c.Insecure {
+		c.trust.Mix()
+	}
+	return err
+}
+
+// checkValues sets the defaults. It returns InvalidArgument for settings that cannot work.
+func (c *Config) checkValues() error {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -175,15 +191,7 @@ func (c *Config) check() error {
 			return err
 		}
 	}
-	if err := c.Marks.Check(); err != nil {
-		return err
-	}
-	var err error
-	c.trust, err = trust.OpenFiles(c.TLS, c.Logger)
-	if c.Insecure {
-		c.trust.Mix()
-	}
-	return err
+	return c.Marks.Check()
 }
 
 // listen opens the port and sets the advertised address. Without TLS it listens only on

@@ -42,7 +42,7 @@
 //     low watermark. If the request names the hash, it is refused before its body is read. Copies that the leader
 //     orders may use some more space.
 //   - Survives a disk: a node with a missing or failed disk registers without it, as long
-//     as another disk works.
+//     as another disk works. [Run] also drops one that hangs, and takes one that arrives.
 //   - A degraded read only reads: when the SDK asks for an erasure-coded block that the node lacks, the node fetches or
 //     reconstructs it, and stores nothing. It responds with not-found only if the leader confirms that, and with busy
 //     if it cannot tell.

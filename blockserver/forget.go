@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// forgetDisk serves POST /v1/disk/forget: an operator says that a missing disk will not return.
+// forgetDisk serves POST /v1/disk/forget. An operator says that a missing or failed disk will not return.
 // From then on the node reports the blocks that were only on that disk as absent. Unless the
 // operator accepts the loss, the leader must first confirm that every block can still be read.
 func (s *Server) forgetDisk(ctx context.Context, q *pb.ForgetDiskRequest) error {
@@ -18,16 +18,36 @@ func (s *Server) forgetDisk(ctx context.Context, q *pb.ForgetDiskRequest) error 
 		return err
 	}
 	missing := slices.ContainsFunc(s.store.MissingDisks(), func(m store.MissingDisk) bool { return m.ID == id })
+	mustClose := s.cfg.folders != nil && s.isRetired(id)
 	switch {
-	case missing && q.GetAcceptLoss():
+	case !missing && !mustClose: // the store says why it refuses
+	case q.GetAcceptLoss():
 		err = s.checkLockedLoss(ctx, id)
-	case missing:
+	default:
 		err = s.checkLastCopies(ctx, id)
 	}
 	if err != nil {
 		return err
 	}
-	return s.store.ForgetDisk(id)
+	if mustClose {
+		s.cfg.folders.RequestClose(id)
+		return protocol.Errorf(protocol.Unavailable, "the node closes the failed disk %s first; try again in a moment", id)
+	}
+	err = s.store.ForgetDisk(id)
+	if err == nil && s.cfg.folders != nil {
+		s.cfg.folders.NoteForgotten(s.store, id)
+	}
+	return err
+}
+
+// ForgetDisk is POST /v1/disk/forget for an operator on the node's own machine. After Unavailable, the caller tries again.
+func (s *Server) ForgetDisk(ctx context.Context, q *pb.ForgetDiskRequest) error {
+	return s.runMeasured("forget", func() error { return s.forgetDisk(ctx, q) })
+}
+
+// isRetired reports whether the disk has failed, and the node goes on with others.
+func (s *Server) isRetired(disk protocol.ID) bool {
+	return slices.ContainsFunc(s.store.Disks(), func(d store.DiskState) bool { return d.ID == disk && d.Retired })
 }
 
 // checkLastCopies returns PreconditionFailed while some block cannot be read, because the
@@ -71,8 +91,14 @@ func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
 // isLossCounted reports whether the leader has learned which disks the node's current incarnation is missing. Until
 // then, the leader counts the copies on those disks as readable.
 func (s *Server) isLossCounted(m *membership, status *pb.ClusterStatus) bool {
+	lacking := len(s.store.MissingDisks())
+	for _, d := range s.store.Disks() {
+		if d.Retired {
+			lacking++
+		}
+	}
 	return slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
-		return n.GetNode() == uint32(m.node) && n.GetIncarnation() == uint64(m.incarnation) && int(n.GetBadDisks()) >= len(s.store.MissingDisks())
+		return n.GetNode() == uint32(m.node) && n.GetIncarnation() == uint64(m.incarnation) && int(n.GetBadDisks()) >= lacking
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/blockserver/internal/folders"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -153,11 +155,37 @@ func (s *Server) certificateFiles() (out []string) {
 // findSaved returns the file with the newest certificate; "" if there is none.
 func (s *Server) findSaved() (newest string, saved join.Saved) {
 	for _, path := range s.certificateFiles() {
-		if one, err := join.Load(path); err == nil && one.Until.After(saved.Until) {
+		if one, err := s.loadCertificate(path); err == nil && one.Until.After(saved.Until) {
 			newest, saved = path, one
 		}
 	}
 	return newest, saved
+}
+
+func (s *Server) loadCertificate(path string) (join.Saved, error) {
+	return useCertificateFile(s, path, func() (join.Saved, error) { return join.Load(path) })
+}
+
+func (s *Server) writeCertificate(path string, write func() error) error {
+	_, err := useCertificateFile(s, path, func() (struct{}, error) { return struct{}{}, write() })
+	return err
+}
+
+// useCertificateFile calls use, but does not wait for a disk that hangs if the node has others.
+func useCertificateFile[T any](s *Server, path string, use func() (T, error)) (T, error) {
+	if len(s.cfg.Data) == 1 {
+		return use()
+	}
+	guard, _ := s.certificateGuards.LoadOrStore(path, new(hung.Guard))
+	return hung.Call(guard.(*hung.Guard), folders.HungAfter, use)
+}
+
+// lacksCertificateCopy reports whether a disk has no certificate, as a new one. It may outlive all others.
+func (s *Server) lacksCertificateCopy() bool {
+	return slices.ContainsFunc(s.certificateFiles(), func(path string) bool {
+		_, err := s.loadCertificate(path)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 func (s *Server) enroll(ctx context.Context, token join.Token) error {
@@ -197,7 +225,8 @@ func (s *Server) saveCertificate(f *join.File) (last error) {
 	}
 	saved := false
 	for _, path := range s.certificateFiles() {
-		if err := f.SaveSealed(path, s.keyOfCertificate(path)); err != nil {
+		key := s.keyOfCertificate(path)
+		if err := s.writeCertificate(path, func() error { return f.SaveSealed(path, key) }); err != nil {
 			s.cfg.Logger.Warn("cannot save the certificate on a disk; check that disk with `ashlar disk list`", "file", path, "error", err)
 			last = err
 		} else {
@@ -218,7 +247,8 @@ func (s *Server) keepCertificate() {
 	for outdated := false; ; {
 		s.learnMetaservers(s.life)
 		path, saved := s.findSaved()
-		if outdated && saved.Chain == s.cfg.trust.Chain() || saved.ShouldRenew(time.Now()) {
+		hasOldCA := outdated && saved.Chain == s.cfg.trust.Chain()
+		if hasOldCA || saved.ShouldRenew(time.Now()) || s.lacksCertificateCopy() {
 			if err := s.renewCertificate(); err != nil && s.life.Err() == nil {
 				s.cfg.Logger.Warn("the certificate was not renewed; retrying", "valid_until", saved.Until, "error", err)
 			}
@@ -302,7 +332,8 @@ func (s *Server) renewCertificate() error {
 
 func (s *Server) saveServers(known join.Servers) {
 	for _, path := range s.certificateFiles() {
-		if err := join.SetServers(path, known); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := s.writeCertificate(path, func() error { return join.SetServers(path, known) })
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.cfg.Logger.Warn("cannot save the addresses of the metaservers on a disk; check that disk with `ashlar disk list`", "file", path, "error", err)
 		}
 	}

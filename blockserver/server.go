@@ -85,6 +85,8 @@ type Server struct {
 	known   atomic.Pointer[join.Servers]
 	joined  bool
 	doubted chan struct{}
+	// certificateGuards has a *hung.Guard for each certificate file.
+	certificateGuards sync.Map
 	// moved wakes keepCertificate when the list of metaservers has changed.
 	moved chan struct{}
 	// conditional has a channel, used as a lock, for each block that a request with If-Match or If-None-Match is
@@ -131,9 +133,13 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}), recoveryKeys: make(chan []byte, 1),
 	}
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
-	if s.store, err = store.Open(store.Config{
+	disks := store.Config{
 		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, ReadOnly: cfg.ReadOnly, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
-	}); err != nil {
+	}
+	if cfg.folders != nil {
+		disks.OpenFolder = cfg.folders.Open
+	}
+	if s.store, err = store.Open(disks); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	s.logRotation()
@@ -195,37 +201,6 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		s.background.Go(s.keepRecoverySlots)
 	}
 	return s, nil
-}
-
-// Run starts a server. It returns nil when ctx is done, and an error when the server cannot continue. It waits for
-// requests in progress, but aborts them after drainTimeout, which is no error.
-func Run(ctx context.Context, cfg Config) error {
-	s, err := Start(ctx, cfg)
-	if err != nil {
-		return err
-	}
-	if cfg.OnReady != nil {
-		s.background.Go(func() {
-			select {
-			case <-s.ready:
-				cfg.OnReady()
-			case <-s.life.Done():
-			}
-		})
-	}
-	var cause error
-	select {
-	case <-ctx.Done():
-	case cause = <-s.failed:
-	}
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
-	defer cancel()
-	err = s.Close(drain)
-	if errors.Is(s.cut, context.DeadlineExceeded) {
-		s.cfg.Logger.Warn("requests in progress were aborted at shutdown", "after", drainTimeout)
-		err = s.lost
-	}
-	return errors.Join(cause, err)
 }
 
 func (s *Server) serve() {
@@ -389,8 +364,7 @@ func (s *Server) addRoutes() {
 	})
 	s.rpc.LimitBody(protocol.PathOrders, protocol.MaxMetaRequest)
 	rpc.Handle(s.rpc, protocol.PathDiskForget, func(ctx context.Context, q *pb.ForgetDiskRequest) (response *pb.ForgetDiskAnswer, err error) {
-		err = s.runMeasured("forget", func() error { return s.forgetDisk(ctx, q) })
-		return &pb.ForgetDiskAnswer{}, err
+		return &pb.ForgetDiskAnswer{}, s.ForgetDisk(ctx, q)
 	})
 	s.rpc.LimitBody(protocol.PathDiskForget, protocol.MaxMetaRequest)
 	rpc.Handle(s.rpc, protocol.PathScrub, func(_ context.Context, q *pb.ScrubRequest) (response *pb.ScrubAnswer, err error) {

@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -63,7 +64,8 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		response.Disks = append(response.Disks, status)
 	}
 	for _, d := range s.store.MissingDisks() {
-		response.Disks = append(response.Disks, &pb.DiskStatus{Disk: d.ID[:], Missing: true, Failure: "missing: " + d.Why})
+		path, why := s.cfg.folders.DescribeMissing(d.ID)
+		response.Disks = append(response.Disks, &pb.DiskStatus{Disk: d.ID[:], Path: path, Missing: true, Failure: "missing: " + cmp.Or(why, d.Why)})
 	}
 	return response
 }

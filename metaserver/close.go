@@ -19,6 +19,9 @@ const startTimeout = 5 * time.Second
 // server stops by itself before, Run returns the reason. A server with damaged metadata is rebuilt from the other
 // members if they have a quorum without it; Config.Beside and Config.OnReady are then called again.
 func Run(ctx context.Context, cfg Config) error {
+	if err := cfg.refuseJoinWithoutDisk(); err != nil {
+		return err
+	}
 	if !cfg.mayRebuild() {
 		return runOnce(ctx, cfg)
 	}

@@ -47,6 +47,20 @@ func refuseBelowUnmounted(dir, table, now string) error {
 			"Mount the disk; if the cluster is new and belongs beside that disk, start once with --format", dir, place, table)
 }
 
+// refuseJoinWithoutDisk refuses to begin a new member where the system expects a disk. It would take the place of the
+// member on that disk.
+func (cfg Config) refuseJoinWithoutDisk() error {
+	if !cfg.RefuseEmpty || cfg.Bootstrap || len(cfg.Join) == 0 || !IsEmpty(cfg.Dir) {
+		return nil
+	}
+	point, err := mount.FindAbsent(cfg.Dir, mount.Place{})
+	if point == "" {
+		return err
+	}
+	return protocol.Errorf(protocol.InvalidArgument,
+		"%s is on %s, where %s names a disk that is not mounted; mount it, or start once with --format to use the folder as it is", cfg.Dir, point, mount.Table)
+}
+
 // createFolder writes the encryption key and the identity file of a new data folder. A missing folder is prepared under
 // a temporary name and then renamed, so a crash cannot leave an empty folder, which a later start would refuse.
 func (id *identity) createFolder(dir string, keys atrest.Keys) error {

@@ -30,10 +30,12 @@ const (
 
 // disk is one folder of blocks.
 type disk struct {
-	log      *slog.Logger
-	path     string
-	fs       durable.FS
-	ownsFS   bool
+	log    *slog.Logger
+	path   string
+	fs     durable.FS
+	ownsFS bool
+	// openFS opens fs; nil means durable.OpenReal.
+	openFS   func(path string) (durable.FS, error)
 	lock     io.Closer
 	capacity uint64
 	// share says how much of the file system belongs to this folder if capacity is 0.
@@ -162,7 +164,7 @@ func (d *disk) wrapError(verb string, err error) error {
 // markFailed marks the disk as failed: it acknowledges no more writes until the blockserver restarts. It returns the
 // failure as a Disk error.
 func (d *disk) markFailed(verb string, err error) error {
-	failure := protocol.Errorf(protocol.Disk, "%s failed and is not used until the blockserver starts again: %s: %w", d.path, verb, err)
+	failure := protocol.Errorf(protocol.Disk, "%s failed and is not used until the blockserver opens it again: %s: %w", d.path, verb, err)
 	if d.failure.CompareAndSwap(nil, failure) {
 		d.log.Error("disk failed", "path", d.path, "verb", verb, "err", err)
 		select {

@@ -96,6 +96,17 @@ func parseMarker(content []byte) (marker, error) {
 	return m, nil
 }
 
+// ReadDiskID returns the id in the marker of a disk's folder. It reads from the device, and needs no lock. If the folder is
+// not formatted, durable.IsAbsent is true for the error.
+func ReadDiskID(folder durable.FS) (protocol.ID, error) {
+	content, err := folder.ReadPastCache(nameMarker, maxMarker, nil)
+	if err != nil {
+		return protocol.ID{}, err
+	}
+	m, err := parseMarker(content)
+	return m.Disk, err
+}
+
 // agreeMarkers checks that all disk identity files (markers) belong to one node. It returns a marker with their common
 // fields and all disks of the node, but without a disk id of its own. missing are the disks that were not found. If
 // there are no markers, identity and disks are empty.

@@ -120,7 +120,7 @@ func (s *Store) explainForgetRefusal(id protocol.ID) error {
 		case d.id() != id:
 		case d.checkUsable() != nil:
 			return protocol.Errorf(protocol.PreconditionFailed,
-				"disk %s (%s) has failed, and what can be read of it is still served; take it out and start the blockserver again, then forget it", id, d.path)
+				"disk %s (%s) has failed, and what can be read of it is still served; if no disk of this node works, stop it and run `ashlar disk forget --node N`", id, d.path)
 		default:
 			return protocol.Errorf(protocol.PreconditionFailed, "disk %s (%s) works; only one that is missing can be forgotten", id, d.path)
 		}
@@ -176,7 +176,7 @@ func (s *Store) noteMissingDisks(missing []protocol.ID, format bool) {
 	}
 	for _, id := range missing {
 		s.addMissing(id, why)
-		s.log.Error("disk is missing; the node runs with its other disks, and blocks of this one are rebuilt elsewhere. Mount it and start again; or, if it will not return, run `ashlar disk forget`. A new disk in its place is formatted by a start with --format",
+		s.log.Error("disk is missing; the node runs with its other disks, and blocks of this one are rebuilt elsewhere. Mount it; or, if it will not return, run `ashlar disk forget`, and mount an empty disk in its place",
 			"disk", id, "found", why)
 	}
 }

@@ -44,7 +44,7 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 	}
 	for _, dir := range cfg.Dirs {
 		s.disks = append(s.disks, &disk{
-			log: s.log, path: dir.Path, fs: dir.FS, capacity: dir.Capacity, marks: s.marks, failed: s.failed,
+			log: s.log, path: dir.Path, fs: dir.FS, openFS: cfg.OpenFolder, capacity: dir.Capacity, marks: s.marks, failed: s.failed,
 			keys: cfg.Keys, quarantined: map[protocol.Hash]badCopy{},
 		})
 	}
@@ -112,7 +112,11 @@ func (d *disk) openFolder() error {
 	if d.fs != nil {
 		return nil
 	}
-	real, err := durable.OpenReal(d.path)
+	open := d.openFS
+	if open == nil {
+		open = durable.OpenReal
+	}
+	real, err := open(d.path)
 	if err == nil {
 		d.fs, d.ownsFS = real, true
 	}

@@ -14,6 +14,7 @@
 //
 //	data/ashlar-disk.json        the marker: cluster, node, identity, disk
 //	data/ashlar-acks             the count of acknowledgements, two slots
+//	data/ashlar-folders.json     where the node's disks were last mounted, see package folders
 //	data/ashlar-journal-0        changes that may not be durable in block files; also -1
 //	data/ashlar-key.json         the key of an encrypted disk, wrapped; also -copy.json
 //	data/ashlar-lock             locked while a process uses the disk
@@ -74,6 +75,8 @@ import (
 type Config struct {
 	// Dirs are the node's disks, one folder each: 1 to protocol.MaxDisks.
 	Dirs []Dir
+	// OpenFolder replaces durable.OpenReal, unless it is nil. The store closes its result.
+	OpenFolder func(path string) (durable.FS, error)
 	// Logger may be nil.
 	Logger *slog.Logger
 	// Cluster, if set, returns the expected cluster id. If that is not zero and a disk belongs to another cluster, Open

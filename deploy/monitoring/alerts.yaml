@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A disk of node {{ $labels.ashlar_node }} at {{ $labels.instance }} has failed or is missing.
-          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#replace-a-disk-of-a-blockserver
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#replace-a-disk
       - alert: AshlarDiskSlow
         expr: ashlar_blockserver_disk_slow_seconds > 0
         for: 5m

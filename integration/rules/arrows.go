@@ -157,7 +157,7 @@ var rooms = []room{
 	{"internal/exportaccess", nil},
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
-	{"internal/metadamage", []string{"protocol", "internal/durablefile"}},
+	{"internal/metadamage", []string{"protocol", "protocol/pb"}},
 	{"internal/fingerprint", []string{"protocol", "protocol/pb"}},
 	{"internal/fork", []string{"internal/pbversion", "protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},

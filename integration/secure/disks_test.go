@@ -2,6 +2,7 @@ package secure_test
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,40 +49,68 @@ func TestADiskDied(t *testing.T) {
 		t.Fatalf("no disk is missing: %s", listed)
 	}
 	p.words["1 1bc8"] = missing[1] + " " + missing[2][:4]
-	steps := page.blocks("Replace a disk of a blockserver", 4)
-	list, format, forget, refusal := steps[0], steps[1], steps[2], steps[3]
-	p.await("the lost copies to be counted", func() bool {
-		out, _ := p.try("you$", "ashlar disk forget 1 1bc8")
-		return !strings.Contains(out, "try again in a moment")
-	})
-	p.follow(refusal)
+	if out, err := p.try("you$", "ashlar disk forget 1 1bc8"); err == nil || !strings.Contains(out, "may hold the last one") {
+		t.Fatalf("a last copy is not protected: %v: %s", err, out)
+	}
 
 	p.must("host4#", "systemctl start ashlar-blockserver")
 	p.must("host5#", "systemctl start ashlar-blockserver")
 	p.awaitWhole()
-	if out := p.follow(list); !strings.Contains(out, missing[2]+"  missing") {
+	if out := page.follow("From another machine"); !strings.Contains(out, missing[2]+"  missing") {
 		t.Errorf("the list does not show the missing disk: %s", out)
 	}
-	p.stop("host6")
+	p.awaitNode("a node that misses no disk", "10.0.0.6", func(n *pb.BlockNode) bool { return n.GetBadDisks() == 0 })
+
+	// Even a mount point that the server may write to is no new disk, and does not keep it from starting.
+	point := p.host("host6").root + "/srv/ashlar/disk2"
+	p.must("host6#", "chown ashlar-block /srv/ashlar/disk2")
+	p.must("host6#", "systemctl restart ashlar-blockserver")
+	p.awaitLog("host6", "no disk is mounted at "+point)
+	p.awaitLog("host6", "registered")
+	if files, err := os.ReadDir(point); err != nil || len(files) > 0 {
+		t.Fatalf("the mount point has %v, %v", files, err)
+	}
 	p.mount("host6", "/srv/ashlar/disk2")
-	p.follow(format)
-	works := regexp.MustCompile(`works .*/disk2/blocks`)
-	p.await("the new disk", func() bool {
-		out, _ := p.try("you$", "ashlar disk list")
-		return works.MatchString(out)
+	p.must("host6#", "chown ashlar-block /srv/ashlar/disk2")
+	p.awaitDisk("works .*/disk2/blocks")
+	p.await("a certificate on the new disk", func() bool {
+		_, err := os.Stat(point + "/blocks/ashlar-tls.pem")
+		return err == nil
 	})
-	p.awaitWhole()
-	p.follow(forget)
-	p.awaitNode("a node with all disks", "10.0.0.6", func(n *pb.BlockNode) bool { return n.GetBadDisks() == 0 })
 	awaitCopies()
 	page.follow("Find and repair bit rot")
 
 	old := p.nodesAt("10.0.0.4")[0].GetNode()
 	p.kill("host4")
 	p.mount("host4", "/srv/ashlar/disk1")
-	page.follow("If all its disks have failed")
+	steps := p.open("recover/machine").blocks("Replace a blockserver", 2)
+	p.follow(steps[0])
 	p.awaitNode("a new node", "10.0.0.4", func(n *pb.BlockNode) bool { return n.GetNode() != old && n.GetReachable() })
+	command := fmt.Sprint("ashlar disk forget --node ", old)
+	p.await("doctor to offer the removal", func() bool {
+		out, _ := p.try("you$", "ashlar doctor")
+		return strings.Contains(out, command)
+	})
+	p.follow(strings.Replace(steps[1], "ashlar disk forget --node 2", command, 1))
+	p.awaitNode("the new node in the layout", "10.0.0.4", func(n *pb.BlockNode) bool { return n.GetNode() != old && n.GetState() == pb.NodeState_NODE_STATE_UP })
+	awaitCopies()
 	p.checkReadsBack("kept", kept)
+}
+
+func (p *production) awaitLog(name, text string) {
+	p.t.Helper()
+	p.await(name+" to log "+text, func() bool { return strings.Contains(p.log(name), text) })
+}
+
+// awaitDisk waits until `ashlar disk list` matches pattern, and returns the submatches.
+func (p *production) awaitDisk(pattern string) (found []string) {
+	p.t.Helper()
+	p.await("a disk like "+pattern, func() bool {
+		out, _ := p.try("you$", "ashlar disk list")
+		found = regexp.MustCompile(pattern).FindStringSubmatch(out)
+		return found != nil
+	})
+	return found
 }
 
 // TestAFullMetadataDisk follows the end of docs/recover/disk.md.

@@ -1,12 +1,26 @@
 package secure_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestReplaceAMetaserver follows docs/recover/machine.md.
 func TestReplaceAMetaserver(t *testing.T) {
 	p := deploy(t)
 	page := p.open("recover/machine")
 	kept := p.putMany("kept", 5)
+
+	// The first metaserver has no --join, and none has a token for it.
+	p.kill("host1")
+	p.must("host1$", "for file in "+metaDir+"/replica/state/*/MANIFEST*; do echo 'bit rot, and more of it' >$file; done")
+	p.must("host1#", "systemctl start ashlar-metaserver")
+	p.awaitLog("host1", "rebuilt from the others")
+	p.await("doctor to name the old files", func() bool {
+		out, _ := p.try("you$", "ashlar doctor")
+		return strings.Contains(out, metaDir+"/meta.damaged-1")
+	})
+	p.awaitMembers("three metaservers, one of them rebuilt", 3, 0)
 
 	p.kill("host3")
 	p.awaitMembers("one of three is silent", 2, 1)

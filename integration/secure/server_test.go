@@ -45,12 +45,6 @@ func (c serverCluster) addMachine(name string) {
 	c.awaitLog(name, "Ashlar serves S3")
 }
 
-func (c serverCluster) awaitLog(name, text string) {
-	c.t.Helper()
-	c.await(fmt.Sprintf("%q on %s", text, name), func() bool { return strings.Contains(c.log(name), text) })
-}
-
-// awaitMembersOf waits until each of these machines has one metaserver, which votes, and no other has any.
 func (c serverCluster) awaitMembersOf(names ...string) {
 	c.t.Helper()
 	c.await(fmt.Sprint("voters on ", names), func() bool {

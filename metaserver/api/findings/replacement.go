@@ -48,11 +48,14 @@ func (j *judge) replaceNode(n *pb.NodeInfo) steps {
 		return replaceMachine(machine)
 	case b.GetState() == pb.NodeState_NODE_STATE_JOINING, n.GetAway() && j.hasPlaceForCopies():
 		return steps{advice.Run(gone+"remove it", "node", "remove", numberOf(b))}
-	case !j.hasPlaceForCopies():
-		return steps{advice.Read(fmt.Sprintf("%sstart a new one: its blocks can only be re-replicated while %s respond",
-			gone, text.Count(j.Status.GetRedundancy(), "blockserver")))}
 	}
-	return steps{advice.Wait("if " + name + " stays down, its blocks are re-replicated (`ashlar node settings` shows when)")}
+	// A node that has taken this one's address gets its place in the layout.
+	forget := advice.Run(gone+"continue without it", "disk", "forget", "--node", numberOf(b))
+	if j.hasPlaceForCopies() {
+		return steps{forget, advice.Wait("if " + name + " stays down, its blocks are re-replicated in any case (`ashlar node settings` shows when)").Else()}
+	}
+	return steps{forget, advice.Read(fmt.Sprintf("start a new one: its blocks can only be re-replicated while %s respond",
+		text.Count(j.Status.GetRedundancy(), "blockserver"))).See("docs/recover/machine.md")}
 }
 
 func (j *judge) replaceMember(m *pb.MetaMember) steps {
@@ -82,8 +85,14 @@ func (j *judge) repairDisks(b *pb.BlockNode) (r remedy, evidence []string) {
 		if id != "" {
 			r.replacement = append(r.replacement, advice.Run("if "+name+" is dead, continue without it", "disk", "forget", numberOf(b), id))
 		}
+		if d.GetPath() != "" {
+			r.replacement = append(r.replacement, advice.InsertDisk("then mount a new disk for "+name+", if you have one", d.GetPath()).On(host))
+		}
 	}
-	r.likely = append(r.likely, advice.Show("restart the blockserver unless all its disks then work", "disk", "list"))
+	// Releases before 0.7 neither know the folder of a missing disk, nor look for it again.
+	if slices.ContainsFunc(j.FailedDisks[b.GetNode()], func(d *pb.DiskStatus) bool { return d.GetPath() == "" }) || len(r.likely) == 0 {
+		r.likely = append(r.likely, advice.Show("restart the blockserver unless all its disks then work", "disk", "list"))
+	}
 	if j.mayLackLastCopy() {
 		r.replacement = keepDisks()
 	}

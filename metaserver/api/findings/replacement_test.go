@@ -59,6 +59,23 @@ func TestStepsFollowTheCause(t *testing.T) {
 	}
 }
 
+func TestSeparateBlockserverIsReplacedByOneCommand(t *testing.T) {
+	next := func(f Facts, code string) string {
+		found := List(f)
+		return found[slices.IndexFunc(found, func(f *pb.Finding) bool { return f.Code == code })].Next
+	}
+	f := healthyFacts()
+	silence(&f, 2)
+	if got := next(f, "blockserver-silent"); !strings.Contains(got, "`ashlar disk forget --node 2`") {
+		t.Errorf("for a lost node: %s", got)
+	}
+	f = healthyFacts()
+	f.Nodes[1].Node.BadDisks, f.FailedDisks = 1, map[uint32][]*pb.DiskStatus{2: {{Disk: []byte{0xab}, Path: "/d", Missing: true}}}
+	if got := next(f, "disk-failed"); !strings.Contains(got, "`ashlar disk forget 2 ab`") || strings.Contains(got, "restart") {
+		t.Errorf("for a lost disk: %s", got)
+	}
+}
+
 // breakAtRandom returns what a metaserver sees of a broken cluster. needed has the nodes that do not work and hold a
 // block that no working node has, including blocks whose loss the metaserver cannot have noticed.
 func breakAtRandom(random *rand.Rand) (f Facts, needed []*pb.BlockNode) {

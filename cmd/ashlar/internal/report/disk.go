@@ -15,7 +15,7 @@ import (
 // Disk describes one disk of a blockserver; `ashlar disk list` prints it.
 type Disk struct {
 	Node uint32 `json:"node"`
-	// Disk is the disk's permanent id. Path is empty while the disk is missing.
+	// Disk is the disk's permanent id. For a missing disk, Path is its last folder, if the node knows that.
 	Disk string `json:"disk"`
 	Path string `json:"path"`
 	// State is "works", "full", "failed" or "missing". Why explains the last two.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -88,12 +90,13 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 		Long: "forget tells the cluster that a failed or missing disk will not return. Its copies are rebuilt at once.\n" +
 			"It is refused while the disk may hold the last copy of a block. It then counts the objects that\n" +
 			"need the disk, by bucket. --accept-loss forgets the disk anyway.\n\n" +
-			"With `ashlar server`, run it beside the running server, and name the disk's folder, or the id in the\n" +
-			"log. That also works if the disk has cost the quorum. From another machine, name its node with --node.\n" +
-			"The server lets go of the disk, and takes an empty one in the same folder by itself. It never uses\n" +
-			"the forgotten disk again, unless you empty it.\n\n" +
-			"For a separate blockserver with several disks, name the NODE and the DISK that `ashlar disk list`\n" +
-			"shows, or its first digits. If that disk is plugged in again, the node uses it again.",
+			"Run it beside the running `ashlar server` or `ashlar blockserver`, and name the disk's folder. The\n" +
+			"server lets go of the disk, and takes an empty one in the same folder by itself.\n\n" +
+			"With `ashlar server`, the id in the log also names a disk, and the command works even if the disk has\n" +
+			"cost the quorum. That server never uses the forgotten disk again, unless you empty it.\n\n" +
+			"From another machine, name the NODE and the DISK that `ashlar disk list` shows, or its first digits.\n" +
+			"If that was the node's only disk, as always with `ashlar server`, or the whole node is lost, name only\n" +
+			"--node. A new blockserver that waits at the same address then gets its place in the layout.",
 		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !disks.IsID(args[0])
@@ -165,27 +168,64 @@ func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, n
 	}
 	if loss {
 		noteUnreachable(ctx, a, d.client)
-	} else {
-		// The blockserver also checks for unreadable blocks, but one of an earlier release does not, so check here too.
-		status, err := d.client.Status(ctx)
-		if err != nil {
-			return err
-		}
-		if err := blockserver.CheckUnreadable(status, id); err != nil {
-			noteUnreachable(ctx, a, d.client)
-			return err
-		}
 	}
-	if err := d.rpc.Call(ctx, n.GetAddress(), protocol.PathDiskForget,
-		&pb.ForgetDiskRequest{Disk: id[:], AcceptLoss: loss}, &pb.ForgetDiskAnswer{}); err != nil {
+	err = repeatWhileUnavailable(ctx, func() error {
+		if err := d.checkUnreadable(ctx, id, loss); err != nil {
+			return err
+		}
+		return d.rpc.Call(ctx, n.GetAddress(), protocol.PathDiskForget, &pb.ForgetDiskRequest{Disk: id[:], AcceptLoss: loss}, &pb.ForgetDiskAnswer{})
+	})
+	if err != nil {
+		if !loss {
+			noteUnreachable(ctx, a, d.client)
+		}
 		return err
 	}
+	return printForgotten(a, disk)
+}
+
+func printForgotten(a *app.App, disk report.Disk) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(disk)
 	}
 	a.Screen.Printf("node %d has forgotten disk %s; the cluster repairs its blocks from other copies, and `ashlar status` shows the progress\n",
-		number, disk.Disk)
+		disk.Node, disk.Disk)
+	if disk.Path == "" {
+		a.Screen.Notef("the node does not know the folder of that disk; to add a new one, start the blockserver once with --format")
+	} else {
+		a.Screen.Notef("mount an empty disk for %s, and make the server's user its owner; the node then takes it by itself", text.SafeName(disk.Path))
+	}
 	return nil
+}
+
+// checkUnreadable repeats the check of the blockserver, which one of an earlier release does not make.
+func (d diskClient) checkUnreadable(ctx context.Context, disk protocol.ID, acceptLoss bool) error {
+	if acceptLoss {
+		return nil
+	}
+	status, err := d.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return blockserver.CheckUnreadable(status, disk)
+}
+
+const (
+	// reopenTimeout bounds the wait for a blockserver that closes a failed disk, and registers again without it.
+	reopenTimeout = time.Minute
+	reopenPause   = 500 * time.Millisecond
+)
+
+func repeatWhileUnavailable(ctx context.Context, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, reopenTimeout)
+	defer cancel()
+	for {
+		err := try()
+		mayPass := protocol.KindOf(err) == protocol.Unavailable || protocol.KindOf(err) == protocol.NotRegistered
+		if !mayPass || !sleep.For(ctx, reopenPause) {
+			return err
+		}
+	}
 }
 
 func (d diskClient) findBlockNode(ctx context.Context, number uint32) (*pb.BlockNode, error) {
@@ -215,9 +255,9 @@ func pickDisk(all []report.Disk, name string) (found report.Disk, err error) {
 		return found, protocol.Errorf(protocol.NotFound, "the node has no disk %s; `ashlar disk list` shows all disks", protocol.Quote(name))
 	case count > 1:
 		return found, protocol.Errorf(protocol.InvalidArgument, "%d disks of the node begin with %s; give more digits", count, protocol.Quote(name))
-	case found.State != "missing":
+	case found.State != "missing" && found.State != "failed":
 		return found, protocol.Errorf(protocol.PreconditionFailed,
-			"disk %s is not missing (%s): only a disk that the node started without can be forgotten; take it out, or drain the node", found.Disk, found.State)
+			"disk %s is not missing (%s): only a missing or failed disk can be forgotten; take it out, or drain the node", found.Disk, found.State)
 	}
 	return found, nil
 }

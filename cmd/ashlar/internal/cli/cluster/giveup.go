@@ -3,16 +3,24 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // giveUpFolders gives up disks of the server on this machine.
@@ -30,11 +38,40 @@ func giveUpFolders(ctx context.Context, a *app.App, names []string, loss bool) (
 		}
 	}
 	err = giveUpHere(ctx, a, q)
+	if errors.Is(err, control.ErrNoServer) || protocol.KindOf(err) == protocol.NotFound {
+		err = forgetAtBlockservers(ctx, a, q, err)
+	}
 	if errors.Is(err, control.ErrNoServer) {
 		return protocol.Errorf(protocol.PreconditionFailed,
-			"%w; start it, and run the command beside it, as its user. From another machine, use `ashlar disk forget --node N`", control.ErrNoServer)
+			"%w, and no `ashlar blockserver`; start it, and run the command beside it, as its user. From another machine, use `ashlar disk forget --node N`", control.ErrNoServer)
 	}
 	return err
+}
+
+// forgetAtBlockservers sends each folder of q to the blockserver on this machine that has it. It returns otherwise if none
+// runs.
+func forgetAtBlockservers(ctx context.Context, a *app.App, q giveup.Request, otherwise error) error {
+	sockets := role.ListRunning(a.RoleMemories()...)
+	maps.DeleteFunc(sockets, func(name, _ string) bool { return !strings.HasPrefix(name, string(diagnosis.Blockserver)) })
+	for _, folder := range q.Disks {
+		var disk report.Disk
+		err := otherwise
+		for _, socket := range sockets {
+			err = repeatWhileUnavailable(ctx, func() error {
+				return control.Call(ctx, socket, role.PathForget, role.ForgetRequest{Folder: folder, AcceptLoss: q.AcceptLoss}, &disk)
+			})
+			if protocol.KindOf(err) != protocol.NotFound {
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if err := printForgotten(a, disk); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // giveUpMachines prefers the server on this machine, which can also act without a quorum.
@@ -49,7 +86,48 @@ func giveUpMachines(ctx context.Context, a *app.App, names []string, loss bool) 
 
 func giveUpNode(ctx context.Context, a *app.App, node uint32, loss bool) error {
 	return giveUpAtLeader(ctx, a, "without a quorum, run `ashlar disk forget` with the disk's folder, on its machine",
-		func(c *client.Client) (giveup.Result, error) { return giveup.Node(ctx, c, node, loss) })
+		func(c *client.Client) (giveup.Result, error) {
+			result, err := giveup.Node(ctx, c, node, loss)
+			if err != nil {
+				return result, err
+			}
+			successor, err := placeSuccessor(ctx, admin.New(c), node)
+			if err != nil {
+				return result, protocol.Errorf(protocol.KindOf(err), "node %d was removed, but its successor has no place in the layout yet; run the command again: %w", node, err)
+			}
+			if successor != 0 {
+				result.Notes = append(result.Notes, fmt.Sprintf("Node %d has the same address, and takes its place in the layout.", successor))
+			}
+			return result, nil
+		})
+}
+
+// placeSuccessor adds the node to the layout that waits for that at the address of a removed one. It returns 0 if there
+// is none.
+func placeSuccessor(ctx context.Context, c *admin.Client, removed uint32) (uint32, error) {
+	nodes, err := c.Nodes(ctx, false, true)
+	at := slices.IndexFunc(nodes, func(n *pb.NodeInfo) bool { return n.GetNode().GetNode() == removed })
+	if err != nil || at < 0 {
+		return 0, err
+	}
+	old := nodes[at].GetNode()
+	for _, info := range nodes {
+		n := info.GetNode()
+		isWaiting := n.GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetReachable()
+		if !isWaiting || n.GetAddress() != old.GetAddress() || n.GetZone() != old.GetZone() {
+			continue
+		}
+		settings, err := c.WorkSettings(ctx)
+		if err != nil || settings.GetAutoLayout() {
+			return 0, err
+		}
+		plan, err := c.Plan(ctx, []*pb.NodeChange{{Node: n.GetNode(), Kind: pb.NodeChange_ADD}})
+		if err == nil {
+			_, err = c.Apply(ctx, plan, fmt.Sprintf("node %d replaces node %d", n.GetNode(), removed))
+		}
+		return n.GetNode(), err
+	}
+	return 0, nil
 }
 
 // giveUpHere sends q to the first server on this machine that knows what it names.

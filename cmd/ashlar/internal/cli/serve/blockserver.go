@@ -47,7 +47,8 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			"used. A folder that does not exist is created. An empty folder may be a disk that is not mounted,\n" +
 			"so it is refused unless --format says that the disk is new. A folder of another node is refused.\n\n" +
 			"The server runs with the disks that work. The blocks of a missing or broken disk are copied again\n" +
-			"elsewhere (`ashlar disk list`).\n\n" +
+			"elsewhere (`ashlar disk list`). A disk that is mounted later is used by itself, and so is a new\n" +
+			"one after `ashlar disk forget`.\n\n" +
 			"From its high watermark on, a disk takes no new blocks until it is below its low watermark. Reads\n" +
 			"and deletes continue, and clients write to other nodes meanwhile.",
 		Example: "  ashlar blockserver --data disk0 --metaservers 127.0.0.1:7400,127.0.0.1:7401\n" +
@@ -91,12 +92,15 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 				Listen: hostport.Host(cfg.Listen), Address: cmp.Or(cfg.Advertise, cfg.Listen),
 			}
 			single := singleRole{Start: start, rootKey: rootKey, notify: receivers, ledger: "blockserver " + cfg.Listen, logger: logger, badHost: badHost}
-			return single.run(cmd, a, func(ctx context.Context, p *role.Process) (err error) {
+			return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
 				cfg.Beside = p.WatchBlockserver
-				if cfg.Keys, err = loadRoleKeys(ctx, a, rootKey, listNewFolders(cfg), logger); err != nil {
-					return err
-				}
-				return server.ExplainPort(blockserver.Run(ctx, cfg), server.ListenFlag{Name: "listen", Address: cfg.Listen})
+				p.HandleForget()
+				return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
+					if cfg.Keys, err = loadRoleKeys(ctx, a, rootKey, listNewFolders(cfg), logger); err != nil {
+						return err
+					}
+					return server.ExplainPort(blockserver.Run(ctx, cfg), server.ListenFlag{Name: "listen", Address: cfg.Listen})
+				})
 			})
 		},
 	}

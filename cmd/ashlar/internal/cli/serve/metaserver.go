@@ -167,7 +167,9 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		Listen: hostport.Host(cmp.Or(m.host, m.cfg.ClientListen)), Address: cmp.Or(m.cfg.ClientAdvertise, m.cfg.ClientListen),
 	}
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
-	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error { return m.serve(ctx, a, p) })
+	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
+		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error { return m.serve(ctx, a, p) })
+	})
 }
 
 func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process) (err error) {

@@ -34,10 +34,10 @@ func loadRoleKeys(ctx context.Context, a *app.App, root atrest.Settings, newFold
 // an empty one may be the mount point of a dead disk, so it is left to the block store, which checks it if no disk is
 // missing.
 func listNewFolders(cfg blockserver.Config) []string {
-	if empty := withoutStores(pathsOf(cfg.Data)...); cfg.Format || len(empty) == len(cfg.Data) {
-		return empty
+	if !cfg.Format && disks.HasAnyStore(pathsOf(cfg.Data)) { // It does not wait for a disk that hangs.
+		return nil
 	}
-	return nil
+	return withoutStores(pathsOf(cfg.Data)...)
 }
 
 func withoutStores(folders ...string) []string {

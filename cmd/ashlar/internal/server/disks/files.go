@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/device"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,9 +36,8 @@ const GrowthFile = ".growth.json"
 // BlockKeysFolder is where a blockserver's folder has its marker and its key files.
 const BlockKeysFolder = "data"
 
-// DamageNote is a file in a metaserver's folder. It says that the server has met damage, which opening the table may not
-// show, so the next start reads all of it.
-const DamageNote = "ashlar-damage.txt"
+// DamageNote is the file in which a metaserver's folder says that it has met damage.
+const DamageNote = metadamage.NoteFile
 
 // MinIOFolder marks a data folder of MinIO.
 const MinIOFolder = ".minio.sys"

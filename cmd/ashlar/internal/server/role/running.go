@@ -103,6 +103,7 @@ func (p *Process) WatchGateway(c *client.Client) {
 }
 
 func (p *Process) markServing(now membership) {
+	now.Mounts = p.listMounts()
 	p.update(func(r *record) {
 		if r.Cluster == now.Cluster {
 			now.Peers = firstOf(now.Peers, r.Peers)

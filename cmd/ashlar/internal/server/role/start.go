@@ -22,6 +22,7 @@ import (
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -74,6 +75,8 @@ type membership struct {
 	// Peers are the client addresses of the other metaservers, by the last status.
 	Peers     []string `json:"peers,omitempty"`
 	HasServed bool     `json:"has_served,omitempty"`
+	// Mounts says where each folder was mounted.
+	Mounts map[string]mount.Place `json:"mounts,omitempty"`
 }
 
 // ending describes the error that has ended the run.

@@ -1,0 +1,116 @@
+package blockserver
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// runningNode is a call of Run.
+type runningNode struct {
+	t      *testing.T
+	server atomic.Pointer[Server]
+	stop   func()
+}
+
+func runNode(t *testing.T, cfg Config) *runningNode {
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	n := &runningNode{t: t, stop: func() {
+		cancel()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	}}
+	cfg.Beside = func(_ context.Context, s *Server) { n.server.Store(s) }
+	go func() { ended <- Run(ctx, cfg) }()
+	return n
+}
+
+// awaitDisks waits until the node is registered with this many working and missing disks.
+func (n *runningNode) awaitDisks(working, missing int) (disks []*pb.DiskStatus) {
+	n.t.Helper()
+	wait.Until(n.t, "the disks", func() bool {
+		s := n.server.Load()
+		if s == nil || s.Node() == 0 {
+			return false
+		}
+		disks = s.Status().GetDisks()
+		works := slices.DeleteFunc(slices.Clone(disks), func(d *pb.DiskStatus) bool { return d.GetFailure() != "" })
+		return len(works) == working && len(disks) == working+missing
+	})
+	return disks
+}
+
+// newTwoDisks returns the settings of a stopped node, and the folder of its second disk.
+func newTwoDisks(t *testing.T) (cfg Config, second string) {
+	cfg, second = configFor(t, newRegistrar(t).addr), filepath.Join(t.TempDir(), "blocks")
+	cfg.Data, cfg.RefuseEmpty = []store.Dir{{Path: filepath.Join(t.TempDir(), "blocks")}, {Path: second}}, true
+	n := runNode(t, cfg)
+	n.awaitDisks(2, 0)
+	n.stop()
+	return cfg, second
+}
+
+func mustDo(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLateDiskIsUsed(t *testing.T) {
+	t.Parallel()
+	cfg, second := newTwoDisks(t)
+	mustDo(t, os.Rename(second, second+".away"))
+	n := runNode(t, cfg)
+	defer n.stop()
+	missing := n.awaitDisks(1, 1)[1]
+	if _, err := os.Stat(second); err == nil || missing.GetPath() != second {
+		t.Errorf("the folder was created, or the missing disk is %v", missing)
+	}
+	address := n.server.Load().Addr()
+	mustDo(t, os.Rename(second+".away", second))
+	if back := n.awaitDisks(2, 0)[1]; !slices.Equal(back.GetDisk(), missing.GetDisk()) || n.server.Load().Addr() != address {
+		t.Errorf("%s has %v in place of %v", n.server.Load().Addr(), back, missing)
+	}
+}
+
+func TestOnlyAForgottenDiskIsReplaced(t *testing.T) {
+	t.Parallel()
+	cfg, second := newTwoDisks(t)
+	mustDo(t, os.WriteFile(filepath.Join(second, "data", "ashlar-disk.json"), []byte("bit rot"), 0o600))
+	n := runNode(t, cfg)
+	missing := n.awaitDisks(1, 1)[1]
+	mustDo(t, os.RemoveAll(second))
+	mustDo(t, os.Mkdir(second, 0o700))
+	wait.Until(t, "a look at the empty folder", func() bool { return strings.Contains(n.awaitDisks(1, 1)[1].GetFailure(), "is empty") })
+
+	// A foreign file keeps the folder from being taken, also by the next start.
+	notes := filepath.Join(second, "notes.txt")
+	mustDo(t, os.WriteFile(notes, nil, 0o600))
+	forget := &pb.ForgetDiskRequest{Disk: missing.GetDisk()}
+	if err := n.server.Load().ForgetDisk(t.Context(), forget); protocol.KindOf(err) != protocol.Unavailable {
+		t.Errorf("without a leader that counts the last copies: %v", err)
+	}
+	forget.AcceptLoss = true
+	mustDo(t, n.server.Load().ForgetDisk(t.Context(), forget))
+	n.stop()
+	n = runNode(t, cfg)
+	defer n.stop()
+	n.awaitDisks(1, 0)
+
+	mustDo(t, os.Remove(notes))
+	if next := n.awaitDisks(2, 0)[1]; slices.Equal(next.GetDisk(), missing.GetDisk()) || next.GetPath() != second {
+		t.Errorf("the new disk is %v", next)
+	}
+}
