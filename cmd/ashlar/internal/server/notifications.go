@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
@@ -45,10 +45,10 @@ func (s *runningServer) observe(ctx context.Context) notify.Observation {
 
 // handleCheckups serves `ashlar doctor` and `ashlar notify test`.
 func (s *runningServer) handleCheckups() {
-	control.Handle(&s.control, machine.PathFacts, func(ctx context.Context, probe bool) (diagnosis.Machine, error) {
-		facts, err := s.machine.Facts(ctx, probe)
+	control.Handle(&s.control, monitor.PathFacts, func(_ context.Context, probe bool) (diagnosis.Machine, error) {
+		facts := s.machine.Monitor().Facts(probe)
 		facts.Undelivered = s.cfg.Notifier.Failures()
-		return facts, err
+		return facts, nil
 	})
 	control.Handle(&s.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
 		return s.cfg.Notifier.Test(ctx, s.machine.Name()), nil

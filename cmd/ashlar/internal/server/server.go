@@ -5,7 +5,11 @@
 //
 // The packages below it:
 //
-//   - machine has the disks and roles of one machine.
+//   - machine runs the roles of one machine.
+//   - disks keeps its disks, and ports lays out its ports.
+//   - repair examines and repairs the disks while no role runs.
+//   - verdict decides what can be given up, and recovery gathers the facts for that.
+//   - monitor describes a running machine, and installation a stopped one.
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
 //   - diagnosis finds the causes of trouble on one machine.

@@ -5,9 +5,13 @@
 // [Open] opens the disks (package disks), has them repaired (package repair), and checks the command line against them.
 // Package recovery decides whether it may start without the missing ones.
 //
-// [Machine.Run] bootstraps a cluster or joins one, and starts the roles. The machine's login has the role admin; with
-// it, the machine makes the join tokens that its roles need. A role whose disk fails is stopped, and restarted later.
-// The others continue. A disk that was missing at the start is used when it appears (late.go).
+// [Machine.Run] bootstraps a cluster or joins one. From then on, a machine has three jobs:
+//
+//   - Roles (roles.go). A role whose disk fails is stopped, and restarted later. The others continue. A disk that was
+//     missing at the start is used when it appears (late.go). Package monitor diagnoses their state (state.go).
+//   - The login (login.go). It has the role admin; with it, the machine makes the join tokens that its roles need, and
+//     the operator's first keys (welcome.go).
+//   - Reconciliation (reconcile.go). Each round compares the roles with the cluster's status, and takes the next step.
 //
 // A disk or another machine is permanently removed (given up) only if the operator names it in Config.Lost or to
 // [Machine.GiveUp] (lost.go), has removed its node (release.go), or has drained an unencrypted disk beside an encrypted

@@ -13,7 +13,7 @@ import (
 
 // A spare disk starts a metaserver in place of one on a failed disk, once the leader calls that one away. The leader
 // then moves the vote. The failed disk may return at any time, so its metaserver keeps its ports while this process
-// runs, and the spare may need a number above MaxMetaservers.
+// runs, and the spare may need a number above ports.MaxMetaservers.
 
 // findReplaceable returns the ids of the failed, full or missing disks whose metaservers could not be created, are
 // away, or have left the Raft group. It records the last as retired.
