@@ -14,6 +14,8 @@ func TestLoseOneOfTwoVolumes(t *testing.T) {
 	old := s.findVolumes()
 	s.loseVolume(1)
 	s.awaitNewVolume(1, old[1])
+	s.awaitOutput("kubectl exec "+s.pod(1)+" -- ashlar doctor || true", "disk forget /disk0")
+	s.follow("disk forget", "store-ashlar-2", s.pod(1))
 	s.awaitWell()
 	s.expectNodes(6)
 	s.expectNoCrash()

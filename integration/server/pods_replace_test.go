@@ -96,8 +96,11 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 
 	// The first disk has the voter.
 	p.wipe(last, "a")
-	p.start(last)
-	awaitStatus(last, "the successor has the copies and the vote", isWhole)
+	p.launch(last)
+	awaitHeldBack(last, "a disk of this machine is missing")
+	last.AwaitSuccess("disk", "forget", filepath.Join(last.Dir, "a"))
+	awaitHealth(last, redundancyCheck, http.StatusOK, "")
+	awaitStatus(last, "the new disk has the copies and the vote", isWhole)
 	last.AwaitSuccess("doctor")
 
 	// A disk with last copies is only unmounted.
@@ -107,13 +110,11 @@ func TestPodsLoseOneOfTwoDisks(t *testing.T) {
 	disk, away := filepath.Join(second.Dir, "a"), filepath.Join(second.Dir, "away")
 	must(t, os.Rename(disk, away))
 	p.launch(second)
-	awaitHeldBack(second, "job sweep-")
+	awaitHeldBack(second, "a disk of this machine is missing")
 	awaitRefusal(second, "data could be lost", "disk", "forget", disk)
 	load.Write(p.s3(second), 30)
-	// The successor has got last copies too.
-	second.Kill()
-	p.disks = append(p.disks, "away")
-	p.start(second)
+	must(t, os.Rename(away, disk))
+	awaitHealth(second, redundancyCheck, http.StatusOK, "")
 	awaitStatus(second, "the disk is back", func(s status) bool { return s.voters() == 3 && s.Unreadable == 0 })
 	verify(p.s3(second))
 	load.Verify(p.s3(second))

@@ -48,6 +48,7 @@ func TestPodsScale(t *testing.T) {
 	if kept, _ := filepath.Glob(filepath.Join(p.all[2].Dir, "*", "blocks.removed-*")); len(kept) != 2 {
 		t.Errorf("the old blocks are in %q", kept)
 	}
+	deleteSetAside(p.all[2], 2)
 
 	shrink(p.all[1:]...)
 	awaitStatus(first, "one machine", func(s status) bool { return s.hasCopies(2) && s.voters() == 2 && len(s.Metaservers) == 2 })

@@ -28,7 +28,7 @@ func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, fact
 		found = diagnosis.Diagnose(facts).Complete(facts.Place).Causes
 	}
 	facts.Undelivered = s.cfg.Notifier.Failures()
-	for _, f := range facts.JudgeReceivers() {
+	for _, f := range facts.JudgeOthers() {
 		found = append(found, facts.Place.Complete(f))
 	}
 	advice.Sort(found)

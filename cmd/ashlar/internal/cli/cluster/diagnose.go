@@ -114,7 +114,7 @@ func diagnose[T any](
 			facts.ProbeLinks(ctx)
 		}
 		d.Add(diagnosis.Diagnose(facts).Complete(placeFor(c.app, m)))
-		d.Add(diagnosis.Diagnosis{Others: m.JudgeReceivers()})
+		d.Add(diagnosis.Diagnosis{Others: append(m.JudgeOthers(), facts.JudgeSetAside()...)})
 	}
 	if !isSilent {
 		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
@@ -150,7 +150,7 @@ func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
 }
 
 func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []report.Finding {
-	list, place := append(report.Sources(ofCluster), d.Others...), a.Place()
+	list, place := slices.Concat(d.Others, report.Sources(ofCluster)), a.Place()
 	for i, f := range list {
 		list[i] = place.Complete(f)
 	}

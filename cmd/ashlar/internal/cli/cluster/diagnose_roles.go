@@ -98,7 +98,7 @@ func (c checkup) diagnoseRole(ctx context.Context, facts diagnosis.Facts, neighb
 		place.ClientUser = "" // The user of a single role has no login.
 	}
 	d := diagnosis.Diagnose(facts).Complete(place)
-	d.Others = facts.JudgeReceivers()
+	d.Others = append(facts.JudgeOthers(), facts.JudgeSetAside()...)
 	return d
 }
 

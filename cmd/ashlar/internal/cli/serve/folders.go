@@ -3,6 +3,7 @@ package serve
 import (
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -16,6 +17,16 @@ import (
 func refuseRange(dir string) error {
 	if cmdutil.RangePattern.MatchString(dir) && !disks.HasStore(dir) {
 		return protocol.Errorf(protocol.InvalidArgument, "--dir must be one folder, but %s is a range; name one of its folders", protocol.Quote(dir))
+	}
+	return nil
+}
+
+// refuseVerb rejects `ashlar server start`, which would create a store in a folder of that name. A folder that exists
+// is accepted.
+func refuseVerb(first string) error {
+	if slices.Contains([]string{"start", "stop", "restart", "status"}, first) && !mayBeMountPoint(first) {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"`ashlar server` takes data folders, and has no command %[1]s; run `ashlar server DIR` to start, Ctrl-C to stop, and `ashlar status` for the state. For a folder of that name, write ./%[1]s", first)
 	}
 	return nil
 }

@@ -126,6 +126,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if f.cfg.Disks, err = parseDataDirs(args); err != nil {
 		return err
 	}
+	if err := refuseVerb(args[0]); err != nil {
+		return err
+	}
 	wasDisk := func(dir string) bool { return disks.WasDisk(a.ServerMemory(), dir) }
 	if err := refuseVanishedStore(args, f.cfg.Disks, f.cfg.Format, wasDisk); err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/metadamage"
@@ -64,6 +65,9 @@ type Machine struct {
 	IsClockBehind bool
 	// Undelivered describes the receivers that have not got their last notification.
 	Undelivered []string
+	OtherStores []OtherStore
+	// SetAside is known only after a probe of the disks.
+	SetAside []aside.Item
 
 	// The rest is set only for a stopped server. LastError has ended its last run.
 	LastError string

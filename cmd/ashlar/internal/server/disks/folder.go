@@ -25,10 +25,12 @@ type Folder struct {
 	Capacity uint64
 	// MetadataOnly means that the folder was given as a metadata disk, which stores no blocks.
 	MetadataOnly bool
-	// Mount is the mount point of the folder's file system. unmounted is a mount point at or above the folder that is
+	// Mount is the mount point of the folder's file system. Unmounted is a mount point at or above the folder that is
 	// configured for a disk, but has nothing mounted.
 	Mount, Unmounted string
-	// Marker is the content of the folder's marker file, or nil if it has none. In that case, foreign names a file in
+	// Source is what is mounted at Mount.
+	Source mount.Source
+	// Marker is the content of the folder's marker file, or nil if it has none. In that case, Foreign names a file in
 	// it that is not Ashlar's, if any.
 	Marker  *marker
 	Foreign string
@@ -41,10 +43,13 @@ type Folder struct {
 // Inspect looks at a folder, and changes nothing.
 func Inspect(path string) Folder {
 	f := Folder{Path: path, IsFormerDisk: Exists(filepath.Join(path, LoginFile))}
-	if f.Mount, f.Err = mount.PointOf(path); f.Err != nil {
+	f.Mount, f.Err = mount.PointOf(path)
+	if f.Err != nil {
 		return f
 	}
-	switch f.Marker, f.Err = readMarker(filepath.Join(path, MarkerFile)); {
+	f.Source = mount.SourceOf(f.Mount, mount.Now)
+	f.Marker, f.Err = readMarker(filepath.Join(path, MarkerFile))
+	switch {
 	case f.Err == nil && FindEntry(f.Marker.Disks, f.Marker.Disk) == nil:
 		f.Marker, f.Err = nil, protocol.Errorf(protocol.Corrupt,
 			"%s is damaged: it does not name its own disk; `ashlar rebuild` repairs it", filepath.Join(path, MarkerFile))

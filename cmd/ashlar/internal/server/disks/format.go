@@ -23,7 +23,7 @@ func (s *Set) addDisk(f Folder) error {
 	d := newDisk(f)
 	d.IsNew = true
 	s.useDisk(d)
-	r, err := d.format(f, s.record.Clone(), "", s.cfg.Keys)
+	r, err := d.format(f, s.record.Clone(), s.cfg.Keys)
 	if err == nil {
 		s.record = r
 		s.log.Info("a new disk is added", "disk", d.ID, "folder", d.Path)
@@ -58,7 +58,7 @@ func (s *Set) formatReplacement(guard *hung.Guard, d *Disk, f Folder) error {
 	defer s.saving.Unlock()
 	before, login := s.Record(), s.shared
 	r, err := hung.Call(guard, formatTimeout, func() (Record, error) {
-		r, err := d.format(f, before, before.FormerDisk(f.Path).ID, s.cfg.Keys)
+		r, err := d.format(f, before, s.cfg.Keys)
 		if err != nil || login == nil {
 			return r, err
 		}
@@ -82,9 +82,8 @@ func newDisk(f Folder) *Disk {
 	return &Disk{ID: hex.EncodeToString(draw.Bytes(IDSize)), Path: f.Path, Capacity: f.Capacity, MetadataOnly: f.MetadataOnly}
 }
 
-// format locks the disk, and gives it its key and its marker. It returns r with the disk. succeeds is the id of the disk
-// that was in its folder, or "".
-func (d *Disk) format(f Folder, r Record, succeeds string, keys atrest.Keys) (_ Record, err error) {
+// format locks the disk, and gives it its key and its marker. It returns r with the disk.
+func (d *Disk) format(f Folder, r Record, keys atrest.Keys) (_ Record, err error) {
 	if err := durablefile.MakeDir(d.Path); err != nil {
 		return r, protocol.Errorf(protocol.Disk, "%w", err)
 	}
@@ -104,25 +103,25 @@ func (d *Disk) format(f Folder, r Record, succeeds string, keys atrest.Keys) (_ 
 	if d.Encryption, err = atrest.CreateFolder(atrest.Dir(d.Path), keys); err != nil {
 		return r, err
 	}
-	if former := FindEntry(r.Disks, succeeds); former != nil {
-		// The leader recognizes a successor by its address.
-		former.HasSuccessor, former.Slot, slot = true, slot, former.Slot
-	}
 	r.Revision++
 	r.IsFilling = true
-	r.Disks = append(r.Disks, Entry{ID: d.ID, Path: d.Path, Mount: f.Mount, Slot: slot, MetadataOnly: d.MetadataOnly})
+	r.Disks = append(r.Disks, Entry{ID: d.ID, Path: d.Path, Mount: f.Mount, Source: f.Source, Slot: slot, MetadataOnly: d.MetadataOnly})
 	return r, d.writeMarker(r)
 }
 
-// Unmark reverts the disks to empty folders if the machine has never obtained a client certificate, and reports
-// whether it did so.
+// Unmark reverts the disks to empty folders if the machine has never belonged to a cluster, and reports whether it
+// did so.
 func (s *Set) Unmark() bool {
-	if login, _ := s.FindLogin(); login != "" {
+	hasData := func(d *Disk) bool { return d.HasMetaFolder() || Exists(d.File(BlocksFolder)) }
+	if !s.Record().Cluster.IsZero() || slices.ContainsFunc(s.All(), hasData) {
 		return false
 	}
 	for _, d := range s.All() {
-		if os.RemoveAll(d.File(JoinKeyFile)) != nil || os.Remove(d.File(MarkerFile)) != nil {
-			return false
+		// The marker goes last, because a folder with only the other files would not count as empty.
+		for _, name := range []string{JoinKeyFile, LoginFile, MarkerFile} {
+			if os.RemoveAll(d.File(name)) != nil {
+				return false
+			}
 		}
 	}
 	return true

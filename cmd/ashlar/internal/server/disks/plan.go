@@ -71,6 +71,15 @@ func makePlan(folders []Folder, memories []Remembered, format bool, lost []strin
 	return p, nil
 }
 
+// RecordSources saves what is mounted for each known disk. A failure is ignored, because full disks must start too.
+func (s *Set) RecordSources(p Plan) {
+	_ = s.Update(func(r *Record) {
+		for _, f := range p.Known {
+			r.Entry(f.Marker.Disk).Source = f.Source
+		}
+	})
+}
+
 // missing returns the disks that the machine record lists, but that were not found in any folder.
 func (p Plan) missing() []Entry {
 	return slices.DeleteFunc(slices.Clone(p.record.Disks), func(e Entry) bool {
@@ -130,9 +139,21 @@ func FindRecord(folders []Folder, memories []Remembered) (*Record, error) {
 	return &r, nil
 }
 
-// IsUnmounted reports whether f was on a file system that is not mounted there now.
+// IsUnmounted reports whether f was on a file system that is not mounted there now. former may be nil.
 func (f Folder) IsUnmounted(former *Entry) bool {
-	return former != nil && former.Mount != f.Mount && isWithin(former.Mount, f.Mount)
+	if former == nil {
+		return false
+	}
+	hasLostMountPoint := former.Mount != f.Mount && isWithin(former.Mount, f.Mount)
+	return hasLostMountPoint || f.Source.Lacks(former.Source)
+}
+
+// describeMissingMount says where a disk belongs, for a folder whose IsUnmounted is true.
+func (f Folder) describeMissingMount(former *Entry) string {
+	if f.Source.Lacks(former.Source) {
+		return fmt.Sprintf("%s shows the folder %s of another file system instead of a disk", f.Mount, f.Source)
+	}
+	return "nothing is mounted at " + former.Mount
 }
 
 func (f Folder) refuseForeign() error {
@@ -164,8 +185,8 @@ func checkFirstStart(f Folder, memories []Remembered, format bool) error {
 	for _, m := range memories {
 		switch former := m.FormerDisk(f.Path); {
 		case f.IsUnmounted(former):
-			return refuse("%s was a disk of cluster %s, and nothing is mounted at %s now; mount the disk. If that store is gone permanently, delete %s",
-				f.Path, m.Cluster, former.Mount, m.File)
+			return refuse("%s was a disk of cluster %s, and %s now; mount the disk. If that store is gone permanently, delete %s",
+				f.Path, m.Cluster, f.describeMissingMount(former), m.File)
 		case former != nil && !format:
 			return refuse("%s was a disk of cluster %s, and is empty now; put the disk back. To start over with empty disks, start once with --format",
 				f.Path, m.Cluster)
@@ -187,7 +208,7 @@ func judgeUnmarked(f Folder, former *Entry, awaits, format bool) (why string, er
 	case f.Foreign != "":
 		return "", f.refuseForeign()
 	case f.IsUnmounted(former):
-		return fmt.Sprintf("%s is empty, and nothing is mounted at %s", f.Path, former.Mount), nil
+		return f.Path + " is empty, and " + f.describeMissingMount(former), nil
 	case format:
 		return "", nil
 	case f.Unmounted != "":

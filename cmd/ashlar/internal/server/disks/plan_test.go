@@ -13,10 +13,10 @@ import (
 func recordOf(revision uint64, disks, lost string) Record {
 	r := Record{Revision: revision, Machine: protocol.ID{1}, Cluster: protocol.ID{2}, Name: "host1"}
 	for _, id := range strings.Fields(disks) {
-		r.Disks = append(r.Disks, Entry{ID: id, Path: "/" + id, Mount: "/" + id})
+		r.Disks = append(r.Disks, Entry{ID: id, Path: "/" + id, Mount: "/" + id, Source: "/"})
 	}
 	for _, id := range strings.Fields(lost) {
-		r.Lost = append(r.Lost, Entry{ID: id, Path: "/" + id, Mount: "/" + id})
+		r.Lost = append(r.Lost, Entry{ID: id, Path: "/" + id, Mount: "/" + id, Source: "/"})
 	}
 	return r
 }
@@ -34,6 +34,8 @@ func TestPlan(t *testing.T) {
 	unmounted := func(path string) Folder { return Folder{Path: path, Mount: "/"} }
 	inTable := Folder{Path: "/c", Mount: "/", Unmounted: "/c"}
 	broken := Folder{Path: "/b", Mount: "/b", Err: protocol.Errorf(protocol.Disk, "input/output error")}
+	// A container sees the host's mount point instead of the disk.
+	bare := Folder{Path: "/b", Mount: "/b", Source: "/mnt/b"}
 	used := Folder{Path: "/c", Mount: "/", Foreign: "photos"}
 
 	for name, c := range map[string]struct {
@@ -60,6 +62,9 @@ func TestPlan(t *testing.T) {
 		"one more with foreign files":    {folders: []Folder{a, b, used}, refusal: "is not empty"},
 		"killed while a disk was added":  {folders: []Folder{marked("/a", "a", recordOf(4, "a", "")), b}, want: "[/a /b] [] []"},
 		"one unmounted":                  {folders: []Folder{a, unmounted("/b")}, format: true, want: "[/a] [] [b]"},
+		"one unmounted on the host":      {folders: []Folder{a, bare}, format: true, want: "[/a] [] [b]"},
+		"the same, and given up":         {folders: []Folder{a, bare}, lost: []string{"b"}, want: "[/a] [] [b]"},
+		"all unmounted on the host":      {folders: []Folder{bare}, remembered: &both, format: true, refusal: "instead of a disk"},
 		"one fails":                      {folders: []Folder{a, broken}, want: "[/a] [] [b]"},
 		"empty while one is missing":     {folders: []Folder{a, mounted("/b")}, want: "[/a] [] [b]"},
 		"replaced":                       {folders: []Folder{a, mounted("/b")}, lost: []string{"b"}, want: "[/a] [/b] [b]"},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -54,6 +55,8 @@ type Entry struct {
 	// Path is where the disk was last, and Mount the mount point of its file system.
 	Path  string `json:"path"`
 	Mount string `json:"mount"`
+	// Source is what was mounted there. Releases before 0.7 drop it.
+	Source mount.Source `json:"source,omitempty"`
 	// Slot determines the blockserver's port. Node is the blockserver's node number; 0 until it has registered, and
 	// after a lost disk has been removed from the cluster.
 	Slot int    `json:"slot"`
@@ -65,7 +68,7 @@ type Entry struct {
 	// Replaced marks an unencrypted disk that encrypted ones have replaced (convert.go), or a metadata disk that the
 	// machine no longer uses.
 	Replaced bool `json:"replaced,omitempty"`
-	// HasSuccessor marks a missing disk whose folder another disk has taken (predecessor.go).
+	// HasSuccessor marks a missing disk whose folder another disk has taken. Only release 0.6 let that happen.
 	HasSuccessor bool `json:"has_successor,omitempty"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
@@ -81,6 +82,7 @@ func (in *Installation) Inspect(ctx context.Context) diagnosis.Machine {
 	facts, _ := in.inspect(ctx, true)
 	if !facts.IsRunning {
 		facts.Damage = in.findDamage(ctx, facts)
+		facts.SetAside = new(aside.Meter).FindAll(facts.ListWorkingFolders())
 	}
 	return facts
 }

@@ -67,7 +67,7 @@ func (m *Machine) CheckRedundancy(context.Context) error {
 // followFilling records when the machine is filled. hasRoles means that it runs the metaservers that the cluster wants
 // here. The caller holds m.changing, so that no disk is added meanwhile.
 func (m *Machine) followFilling(ctx context.Context, status *pb.ClusterStatus, hasRoles bool) error {
-	if err := m.resumeSuccession(status); err != nil {
+	if err := m.resumeFilling(status); err != nil {
 		return err
 	}
 	r := m.disks.Record()

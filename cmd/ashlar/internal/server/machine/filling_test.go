@@ -87,32 +87,15 @@ func TestAMachineThatItsOnlyPeerDoesNotKnowHoldsBackEvictions(t *testing.T) {
 }
 
 func TestFillingResumesAfterARollback(t *testing.T) {
-	for name, c := range map[string]struct {
-		isListed bool
-		slot     int
-		why      string
-	}{
-		"all disks are new":          {why: "waits for its copies"},
-		"one disk is new":            {isListed: true, why: "waits for its copies"},
-		"a disk was added beside it": {isListed: true, slot: 2, why: "is missing"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			m, status := openPeer(t)
-			resume := func(why string) {
-				t.Helper()
-				if err := m.resumeSuccession(status); err != nil {
-					t.Fatal(err)
-				}
-				expectHeldBack(t, m, why)
-			}
-			resume("")
-			status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "a", Address: m.cfg.address(ports.Block(c.slot))})
-			if c.isListed {
-				m.disks.Amend(func(r *disks.Record) {
-					r.Disks = append(r.Disks, disks.Entry{ID: "old", Path: r.Disks[0].Path, Slot: 2, Node: 2})
-				})
-			}
-			resume(c.why)
-		})
+	m, status := openPeer(t)
+	resume := func(why string) {
+		t.Helper()
+		if err := m.resumeFilling(status); err != nil {
+			t.Fatal(err)
+		}
+		expectHeldBack(t, m, why)
 	}
+	resume("")
+	status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "a", Address: m.cfg.address(ports.Block(0))})
+	resume("waits for its copies")
 }

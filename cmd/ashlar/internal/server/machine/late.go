@@ -9,7 +9,7 @@ import (
 )
 
 // A disk that was missing at the start is used as soon as it appears in a folder of the command line. A running machine
-// initializes a folder only in the place of a disk that was given up (newdisk.go), or as a successor (predecessor.go).
+// initializes a folder only in the place of a disk that was given up (newdisk.go).
 
 // keepDisks looks for missing and new disks, and for disks that hang or have returned, until ctx is done.
 func (m *Machine) keepDisks(ctx context.Context) {

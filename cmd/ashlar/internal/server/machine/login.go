@@ -101,6 +101,10 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 		return err
 	}
 	m.setServers(f.Servers)
+	err = m.refuseDoubtfulReplacement(ctx)
+	if err != nil {
+		return err
+	}
 	var name string
 	err = m.retry(ctx, "the cluster", func(ctx context.Context) (err error) {
 		name, err = m.chooseName(ctx)

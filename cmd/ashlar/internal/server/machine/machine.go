@@ -72,8 +72,6 @@ type Machine struct {
 
 	// maintenance lets concurrent health checks share their requests to the leader.
 	maintenance singleflight.Group
-	// hasSeenLeader is set once the cluster has taken changes since this start.
-	hasSeenLeader atomic.Bool
 
 	blockToken sharedToken
 	// local lists the running blockservers, so that the machine's client can call them in-process.
@@ -237,11 +235,15 @@ func (m *Machine) start(ctx context.Context) error {
 	case m.ignoredRestore != "":
 		err = refuse("--restore-from %s: there is no such file, and no peer belongs to a cluster; start without the flag to create a new one", m.ignoredRestore)
 	default:
+		if !m.cfg.Format {
+			m.cfg.newStart().MarkDisplaced(m.cfg.Memory, m.disks.Record().Machine)
+		}
 		err = m.foundCluster(ctx)
 	}
 	if err != nil {
 		return err
 	}
+	m.monitor.WarnOfDisplacedStores()
 	// The blockservers start first, because a metadata recovery queries them.
 	for _, d := range m.disks.DataDisks() {
 		m.keepBlockserver(d)

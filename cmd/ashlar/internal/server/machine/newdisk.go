@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/internal/mount"
 )
 
-// vacancy is a folder of the command line whose disk was given up, or may get a successor.
+// vacancy is a folder of the command line whose disk was given up.
 type vacancy struct {
 	// guard is replaced when mounts changes, because a call to the former disk may never return.
 	guard  *hung.Guard
@@ -40,15 +40,15 @@ func (m *Machine) fillVacancies(ctx context.Context, vacancies map[string]*vacan
 	}
 }
 
-// findVacated returns the lost or missing disk whose place in a folder of the command line an empty one may take; nil if
-// there is none.
+// findVacated returns the lost disk whose place in a folder of the command line an empty one may take; nil if there is
+// none. A disk that is only missing keeps its place, because it may just not be mounted.
 func (m *Machine) findVacated(named disks.Folder) *disks.Entry {
 	r := m.disks.Record()
 	former := r.FormerDisk(named.Path)
 	if former == nil || former.Replaced || named.MetadataOnly && !m.disks.UsesMetadataDisks() {
 		return nil
 	}
-	if disks.FindEntry(r.Lost, former.ID) == nil && !m.acceptsSuccessor(*former) {
+	if disks.FindEntry(r.Lost, former.ID) == nil {
 		return nil
 	}
 	return former
@@ -64,8 +64,6 @@ func (m *Machine) fillVacancy(ctx context.Context, v *vacancy, named disks.Folde
 		return f.Err
 	case err != nil || f.Err != nil || f.IsUnmounted(former) || f.Unmounted != "" || f.Marker != nil && f.Marker.Disk == former.ID:
 		return nil // no other disk is there yet
-	case (f.Marker != nil || f.Foreign != "") && disks.FindEntry(m.disks.Record().Lost, former.ID) == nil:
-		return nil // it may be another disk of this machine (late.go)
 	case f.Marker != nil || f.Foreign != "":
 		return refuse("%s is not empty; mount an empty disk there", f.Path)
 	}

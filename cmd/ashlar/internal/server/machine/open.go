@@ -81,7 +81,7 @@ func (m *Machine) open() error {
 	}
 	m.warnOfSingleMetadataDisk()
 	m.warnOfVolatileWitness()
-	return m.disks.Rewrite(func(r *disks.Record) {
+	err = m.disks.Rewrite(func(r *disks.Record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
 		r.Host = m.cfg.Advertise
@@ -90,6 +90,11 @@ func (m *Machine) open() error {
 			r.NoteFound(f)
 		}
 	})
+	if err != nil {
+		return err
+	}
+	m.disks.RecordSources(p)
+	return nil
 }
 
 // checkStart refuses a command line that conflicts with the machine record stored on the disks.

@@ -2,42 +2,85 @@ package machine
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A machine that joins with empty disks, under its former name and address, finds its predecessor in the cluster. So
-// does an empty disk in the folder of a missing one, on a machine with Config.Peers, which no operator attends. The
+// A machine that joins with empty disks, under its former name and address, finds its predecessor in the cluster. The
 // leader rebuilds the predecessor's copies at once (package health). No operator has said that the old disks are gone,
 // so their nodes are removed only when the blocks have been rebuilt without them, and the log checks that none needs them.
+// The same goes for a single disk that release 0.6 has marked with HasSuccessor.
 
-// acceptsSuccessor reports whether an empty disk may take the folder of e, although e was not given up. Without a
-// leader the machine may need e for its quorum, and the folder stays free for it.
-func (m *Machine) acceptsSuccessor(e disks.Entry) bool {
-	isUsed := slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.ID == e.ID || d.Path == e.Path })
-	return len(m.cfg.Peers) > 0 && m.hasSeenLeader.Load() && !e.MetadataOnly && !isUsed
+// refuseDoubtfulReplacement refuses to join in the place of a machine if the empty folders are probably a mistake.
+func (m *Machine) refuseDoubtfulReplacement(ctx context.Context) error {
+	doubt := m.explainDoubtfulFolders()
+	if doubt == "" {
+		return nil
+	}
+	var former string
+	err := m.retry(ctx, "the cluster", func(ctx context.Context) (err error) {
+		former, err = m.askForPredecessor(ctx)
+		return err
+	})
+	if err != nil || former == "" {
+		return err
+	}
+	// Otherwise these markers would stop a later start at which only some of the disks are mounted.
+	m.disks.Unmark()
+	return refuse("the cluster has the machine %s at this address, and empty folders would replace it. %s. "+
+		"If its disks are lost, run `ashlar node remove --machine %s` on another machine, or start once with --format",
+		former, doubt, advice.Join(former))
 }
 
-// resumeSuccession restores HasSuccessor and IsFilling, which release 0.5 drops when it writes the record. The caller
-// holds m.changing.
-func (m *Machine) resumeSuccession(status *pb.ClusterStatus) error {
-	r := m.disks.Record()
-	for _, e := range r.Disks {
-		// Only a successor has both the folder and the address of a missing disk.
-		isSuccessor := func(other disks.Entry) bool {
-			return other.Path == e.Path && m.disks.Find(other.ID) != nil && slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
-				return n.GetNode() == e.Node && n.GetAddress() == m.cfg.address(ports.Block(other.Slot))
-			})
-		}
-		if len(m.cfg.Peers) > 0 && !e.HasSuccessor && !e.Replaced && m.disks.Find(e.ID) == nil && slices.ContainsFunc(r.Disks, isSuccessor) {
-			return m.disks.Update(func(r *disks.Record) { r.Entry(e.ID).HasSuccessor, r.IsFilling = true, true })
+// explainDoubtfulFolders says why the folders of a new machine may not be the ones that were meant; "" if nothing
+// suggests that.
+func (m *Machine) explainDoubtfulFolders() string {
+	if m.cfg.Format {
+		return ""
+	}
+	if stores := m.cfg.newStart().FindDisplaced(m.cfg.Memory); len(stores) > 0 {
+		return "This machine was started with " + strings.Join(stores[0].Folders(), " ") + " before; check the names of the folders"
+	}
+	// Kubernetes starts a pod only when its volumes are mounted, and local volumes are often ordinary folders.
+	if _, isPod := os.LookupEnv("KUBERNETES_SERVICE_HOST"); isPod {
+		return ""
+	}
+	for _, f := range m.disks.Named() {
+		if f.Mount != "/" && f.Source.MayLackDisk() {
+			return fmt.Sprintf("%s shows the folder %s, which is no disk of its own; mount the disks, and start again", f.Mount, f.Source)
 		}
 	}
+	return ""
+}
+
+// askForPredecessor returns the name of the machine whose nodes have this machine's ports; "" if there is none.
+func (m *Machine) askForPredecessor(ctx context.Context) (string, error) {
+	c, err := m.openClient(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	status, err := c.Status(ctx)
+	for _, n := range status.GetNodes() {
+		if n.GetState() != pb.NodeState_NODE_STATE_REMOVED && m.hasAddress(n.GetAddress(), disks.Max, ports.Block) {
+			return n.GetZone(), nil
+		}
+	}
+	return "", err
+}
+
+// resumeFilling restores IsFilling, which release 0.5 drops when it writes the record. The caller holds m.changing.
+func (m *Machine) resumeFilling(status *pb.ClusterStatus) error {
+	r := m.disks.Record()
 	isFormer := func(n *pb.BlockNode) bool {
 		isOlder := !slices.ContainsFunc(r.Disks, func(e disks.Entry) bool { return !e.MetadataOnly && e.Node <= n.GetNode() })
 		return isOlder && m.isHere(n) && n.GetNode() != m.keptByLock

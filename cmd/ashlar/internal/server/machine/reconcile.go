@@ -88,9 +88,6 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 		servers.Admin = union.Of(servers.Admin, []string{member.GetAdminAddress()})
 	}
 	m.setServers(servers)
-	if slices.ContainsFunc(status.GetMembers(), (*pb.MetaMember).GetLeader) {
-		m.hasSeenLeader.Store(true)
-	}
 	m.tellBlockservers()
 	m.probeSilentDisks(status.GetMembers())
 	started, err = m.adaptRoles(ctx, status)

@@ -34,12 +34,16 @@ func (m *Monitor) Facts(probe bool) diagnosis.Machine {
 		d := &facts.Disks[i]
 		looking.Go(func() { issued[i] = m.describeDisk(d, state.Roles[d.ID], probe) })
 	}
+	looking.Go(func() { facts.OtherStores = m.findOtherStores() })
 	group := m.machine.FindGroup()
 	if group != nil {
 		facts.Voters = disks.ListVoters(group.Members)
 		facts.KnowsLeader = group.LeaderID != ""
 	}
 	looking.Wait()
+	if probe {
+		facts.SetAside = m.setAside.FindAll(facts.ListWorkingFolders())
+	}
 	facts.IsClockBehind = slices.ContainsFunc(issued, time.Now().Before)
 	return facts
 }
@@ -84,6 +88,22 @@ func (r Roles) areWell(d *diagnosis.Disk) bool {
 		return needsMetaserver && r.HasMetaserver
 	}
 	return r.RunsBlockserver && r.HasMetaserver == needsMetaserver
+}
+
+// WarnOfDisplacedStores logs the stores that were served at this address before this one began.
+func (m *Monitor) WarnOfDisplacedStores() {
+	for _, store := range m.findOtherStores() {
+		if f := store.Judge(); !store.IsNewer {
+			m.log.Warn(f.GetWhat(), "code", f.GetCode(), "next", f.GetNext())
+		}
+	}
+}
+
+func (m *Monitor) findOtherStores() []diagnosis.OtherStore {
+	memory, id := m.disks.Config().Memory, m.disks.Record().Machine
+	find := func() ([]diagnosis.OtherStore, error) { return installation.FindOtherStores(memory, id), nil }
+	stores, _ := hung.Call(m.guard(memory), disks.Timeout, find)
+	return stores
 }
 
 func (m *Monitor) guard(name string) *hung.Guard {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
@@ -67,8 +68,9 @@ type Monitor struct {
 	start   installation.Start
 	log     *slog.Logger
 	began   time.Time
-	// guards has a *hung.Guard for the id of each disk that was looked at.
-	guards sync.Map
+	// guards has a *hung.Guard for the id of each disk that was looked at, and for the configuration folder.
+	guards   sync.Map
+	setAside aside.Meter
 }
 
 // New returns the monitor of a machine that runs on set, and was started at began.

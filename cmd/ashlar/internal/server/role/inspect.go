@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
@@ -234,6 +235,7 @@ func (r record) report(ctx context.Context) Report {
 	m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: new(sync.Map)})
 	m.IsFrozen = errors.Is(err, hung.ErrNoResponse)
 	m.IsRunning = m.IsRunning || m.IsFrozen || r.isUnrecordedGateway(ctx)
+	m.SetAside = new(aside.Meter).FindAll(m.ListWorkingFolders())
 	got := r.readFromFolders(ctx, m)
 	// This comes last, because an examination that takes too long keeps the folder locked until this process ends.
 	if !m.IsRunning {

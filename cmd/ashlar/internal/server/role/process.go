@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
@@ -44,6 +45,7 @@ type Process struct {
 	// the status of a blockserver.
 	folders                      sync.Map
 	saving, connecting, checking hung.Guard
+	setAside                     aside.Meter
 
 	mu     sync.Mutex
 	record record

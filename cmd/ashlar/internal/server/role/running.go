@@ -200,6 +200,7 @@ func (p *Process) report(ctx context.Context) Report {
 	var asking sync.WaitGroup
 	asking.Go(func() { got = p.read(ctx) })
 	m := p.describe(ctx, true)
+	m.SetAside = p.setAside.FindAll(m.ListWorkingFolders())
 	asking.Wait()
 	noteReadError(&m, got.Err)
 	return newReport(m, got)
@@ -245,7 +246,7 @@ func (p *Process) Observe(ctx context.Context) notify.Observation {
 	facts, ofCluster := p.collectFacts(ctx)
 	d := diagnosis.Diagnose(facts).Complete(facts.Place)
 	// The cluster's findings may be about another role on this machine, so they do not get this one's unit.
-	found := d.Merge(append(ofCluster, facts.JudgeReceivers()...))
+	found := d.Merge(append(ofCluster, facts.JudgeOthers()...))
 	return notify.Observation{Machine: facts.Name, Findings: found, IsComplete: facts.IsFromLeader(), Rank: p.rank(facts)}
 }
 

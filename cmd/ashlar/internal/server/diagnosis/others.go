@@ -5,14 +5,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// JudgeReceivers returns the finding about Undelivered, if any. It is not part of [Diagnose], because it explains no
-// symptom of the cluster.
-func (m Machine) JudgeReceivers() []*pb.Finding {
+// JudgeOthers returns the findings about OtherStores and Undelivered. They are not part of [Diagnose], because they
+// explain no symptom of the cluster.
+func (m Machine) JudgeOthers() (found []*pb.Finding) {
+	for _, store := range m.OtherStores {
+		found = append(found, store.Judge())
+	}
 	if len(m.Undelivered) == 0 {
-		return nil
+		return found
 	}
 	f := advice.NotifyFailed.New(m.subject(), "notifications of this machine cannot be delivered",
 		advice.Show("repair the receiver or its setting, and send a test message", "notify", "test"))
 	f.Evidence = m.Undelivered
-	return []*pb.Finding{f}
+	return append(found, f)
 }
