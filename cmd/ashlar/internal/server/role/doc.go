@@ -6,7 +6,8 @@
 // a record, it has the settings of the shipped units, or the folders that the user has named.
 //
 // Invariants, by name:
-//   - Only advice depends on a record: a server starts even if it cannot write one, and the record has no secret.
+//   - A record is an aid: it has no secret, and a server starts even if it cannot write one. Apart from advice, only
+//     the wait for an unmounted disk depends on it ([Process.ServeOnDisks]).
 //   - The folders stay as they are: nothing here creates a file in them, so earlier releases open them.
 //   - No flood: the metaservers report for the cluster. Other roles report their own machine, and only two
 //     blockservers report that no leader responds.
