@@ -306,6 +306,24 @@ func TestDoctorOnTheMachineOfABlockserver(t *testing.T) {
 	m.pasteStart(readOnly.Steps[1])
 	m.AwaitSuccess("doctor")
 
+	must(t, two.Die())
+	awaitForget := func() bool {
+		found, _ := readFindings(m.Machine)
+		if len(found) == 0 || len(found[0].Steps) < 2 || found[0].Steps[1].Action != advice.ActionRun {
+			return false
+		}
+		_, err = m.Try(strings.Fields(found[0].Steps[1].Command)[1:]...)
+		return err == nil
+	}
+	if !wait.For(awaitForget) {
+		t.Fatal("the dead disk was not forgotten: ", err)
+	}
+	awaitCause(m.Machine, "disk-error", advice.ActionInsertDisk)
+	must(t, two.Replace(1<<30))
+	wait.For(func() bool { return strings.Contains(c.operator.Run("disk", "list"), "two/blocks") })
+	expect(t, c.operator.Run("disk", "list"), "two/blocks")
+	m.AwaitSuccess("doctor")
+
 	m.Stop()
 	m.RefusedRole("blockserver", "--listen", m.Address, "--join", c.admin(), "--data", "typo")
 	mistyped := awaitCause(m.Machine, "server-stopped", advice.ActionRestartServer)

@@ -92,6 +92,8 @@ type Disk struct {
 	IsUnnamed bool
 	// IsUnused means that Path is the mount point on which a single role has yet to make its folder.
 	IsUnused bool
+	// IsSurplus means that a blockserver has all its disks without this one, for example after `ashlar disk forget`.
+	IsSurplus bool
 	// HasSuccessor means that it is missing, and an empty disk has taken its folder.
 	HasSuccessor bool
 	// LacksSpace means that a copy of its metadata may not fit on it. It is set only for a stopped server.

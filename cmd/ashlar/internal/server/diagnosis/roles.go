@@ -85,6 +85,9 @@ func (j *judge) addRoleDisk(d Disk) {
 	case d.IsUnnamed:
 		what = "disk " + d.ID + " of " + j.command() + " is in none of its folders"
 		steps = []advice.Step{advice.Read("mount it, add its folder to --data, and restart the server")}
+	case d.IsSurplus && d.mayBeLost():
+		what += "; it is not among the disks of the node"
+		steps = []advice.Step{insertRoleDisk(d), advice.RestartServer("or leave its folder out of --data, and restart the server").Else()}
 	case d.Fault == DamagedMetadata:
 		what = "the metadata in " + d.Path + " is damaged"
 		kind, steps = j.repairMetaserver()
@@ -141,18 +144,23 @@ func (j *judge) mendRoleDisk(d Disk) []advice.Step {
 	return []advice.Step{step}
 }
 
+func (d Disk) mayBeLost() bool { return d.mayBeDead() || d.Fault == ReadOnly || d.Fault == DamagedFile }
+
+func insertRoleDisk(d Disk) advice.Step {
+	return advice.InsertDisk("keep the old disk, and mount an empty one for "+d.Path+" that the server's user owns", d.Path)
+}
+
 // replaceRoleDisk returns the alternative to mendRoleDisk. It is offered only while the cluster can do without the disk.
 func (j *judge) replaceRoleDisk(d Disk) []advice.Step {
-	mayBeLost := d.mayBeDead() || d.Fault == ReadOnly || d.Fault == DamagedFile
 	// Without its disk, a server may have no certificate with which to ask.
 	mayHaveLeader := j.Status == nil && slices.ContainsFunc(j.Links, func(l Link) bool { return l.State == Open })
 	mayBeAccepted := j.IsFromLeader() || mayHaveLeader
-	if !mayBeLost || !mayBeAccepted {
+	if !d.mayBeLost() || d.IsSurplus || !mayBeAccepted {
 		return nil
 	}
 	const ifLost = "if the disk is lost for good, "
 	const forget = ifLost + "continue without it; this is refused if any object needs it"
-	insert := advice.InsertDisk("keep the old disk, and mount an empty one for "+d.Path+" that the server's user owns", d.Path)
+	insert := insertRoleDisk(d)
 	hasOther := slices.ContainsFunc(j.Disks, func(other Disk) bool { return !other.IsFaulty() })
 	switch {
 	case j.IsAlone:

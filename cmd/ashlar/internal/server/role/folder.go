@@ -143,7 +143,7 @@ func (r record) inspect(ctx context.Context, how look) diagnosis.Machine {
 		m.CheckListen(ctx, r.Listen)
 	}
 	looking.Wait()
-	var issued, listed, present []string
+	var issued, listed, working []string
 	for _, result := range results {
 		seen := result.Value
 		m.Cluster, r.Node = cmp.Or(seen.Cluster, m.Cluster), cmp.Or(seen.Node, r.Node)
@@ -156,18 +156,22 @@ func (r record) inspect(ctx context.Context, how look) diagnosis.Machine {
 		m.IsRunning = m.IsRunning || seen.isLocked
 		m.IsClockBehind = m.IsClockBehind || time.Now().Before(seen.login.From)
 		issued, m.AdminPeers = firstOf(issued, seen.login.Servers.Client), firstOf(m.AdminPeers, seen.login.Servers.Admin)
-		listed, present = append(listed, seen.Disks...), append(present, seen.Disk)
+		if result.Err == nil {
+			listed, working = append(listed, seen.Disks...), append(working, seen.Disk)
+		}
 	}
 	m.Peers = firstOf(issued, r.Peers, r.Endpoints, r.Join)
 	m.AdminPeers = firstOf(m.AdminPeers, r.Join)
 	m.IsAlone = r.Role == diagnosis.Metaserver && r.HasServed && len(m.Peers) == 0
 	// An empty folder may be that of a new disk, unless one of the former disks was not found.
-	lacksDisk := slices.ContainsFunc(listed, func(id string) bool { return !slices.Contains(present, id) })
-	if len(listed) == 0 {
-		lacksDisk = r.Member != "" || r.Node != 0
+	lacksDisk := r.Member != "" || r.Node != 0
+	if len(listed) > 0 {
+		lacksDisk = slices.ContainsFunc(listed, func(id string) bool { return !slices.Contains(working, id) })
 	}
 	for i, result := range results {
-		m.Disks = append(m.Disks, r.describeDisk(r.Folders[i], result.Value, result.Err, lacksDisk))
+		d := r.describeDisk(r.Folders[i], result.Value, result.Err, lacksDisk)
+		d.IsSurplus = result.Err != nil && len(listed) > 0 && !lacksDisk
+		m.Disks = append(m.Disks, d)
 	}
 	return m
 }
