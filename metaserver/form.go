@@ -172,6 +172,10 @@ func (s *Server) joinGroup(ctx context.Context) error {
 
 // askLeader calls fn with the leader's admin address, which the other members know.
 func (s *Server) askLeader(ctx context.Context, fn func(addr string) error) error {
+	// A joining server may be elected before the log has its addresses. Then no other member can name them.
+	if s.replica.Status().LeaderID == s.ID() {
+		return fn(s.AdminAddr())
+	}
 	leaders, last := s.findLeader(ctx)
 	for _, addr := range leaders {
 		if last = fn(addr); last == nil || !canRetry(last) {
