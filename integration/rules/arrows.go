@@ -42,7 +42,7 @@ var rooms = []room{
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
 		program+"bench", program+"blockmap", program+"convert", program+"drill", program+"giveup", program+"heal", program+"lossreport",
-		program+"server/control", program+"server/diagnosis", program+"server/machine",
+		program+"server/control", program+"server/diagnosis", program+"server/monitor",
 		program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair", program+"server/role",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},

@@ -19,7 +19,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
@@ -167,7 +167,7 @@ func askServers(ctx context.Context, a *app.App, probe bool) (machines []diagnos
 	defer cancel()
 	for _, login := range a.LocalServers() {
 		var m diagnosis.Machine
-		if control.Call(ctx, login, machine.PathFacts, probe, &m) == nil {
+		if control.Call(ctx, login, monitor.PathFacts, probe, &m) == nil {
 			machines = append(machines, m)
 		}
 	}

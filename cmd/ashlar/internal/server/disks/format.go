@@ -63,7 +63,8 @@ func (s *Set) formatReplacement(guard *hung.Guard, d *Disk, f Folder) error {
 			return r, err
 		}
 		// The lost disk may have had the only copy of the login.
-		if err := join.WriteSecret(d.File(LoginFile), d.Key().SealPEM(login)); err != nil {
+		err = join.WriteSecret(d.File(LoginFile), d.Key().SealPEM(login))
+		if err != nil {
 			return r, errors.Join(err, os.Remove(d.File(MarkerFile)))
 		}
 		return r, nil
@@ -84,13 +85,16 @@ func newDisk(f Folder) *Disk {
 
 // format locks the disk, and gives it its key and its marker. It returns r with the disk.
 func (d *Disk) format(f Folder, r Record, keys atrest.Keys) (_ Record, err error) {
-	if err := durablefile.MakeDir(d.Path); err != nil {
+	err = durablefile.MakeDir(d.Path)
+	if err != nil {
 		return r, protocol.Errorf(protocol.Disk, "%w", err)
 	}
-	if err := d.acquire(); err != nil {
+	err = d.acquire()
+	if err != nil {
 		return r, err
 	}
-	if _, err := os.Stat(d.File(MarkerFile)); !errors.Is(err, fs.ErrNotExist) {
+	_, err = os.Stat(d.File(MarkerFile))
+	if !errors.Is(err, fs.ErrNotExist) {
 		return r, refuse("%s became a disk of another process just now; start again", d.Path)
 	}
 	slot := 0
@@ -100,7 +104,8 @@ func (d *Disk) format(f Folder, r Record, keys atrest.Keys) (_ Record, err error
 	if slot < 0 {
 		return r, refuse("%s would be one disk more than the limit of %d, missing ones included; give those up first, with `ashlar disk forget`", d.Path, Max)
 	}
-	if d.Encryption, err = atrest.CreateFolder(atrest.Dir(d.Path), keys); err != nil {
+	d.Encryption, err = atrest.CreateFolder(atrest.Dir(d.Path), keys)
+	if err != nil {
 		return r, err
 	}
 	r.Revision++

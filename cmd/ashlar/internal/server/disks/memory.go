@@ -22,7 +22,8 @@ func Recall(dir string) (all []Remembered) {
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name())
-		if m, err := readMarker(path); err == nil && filepath.Ext(path) == ".json" {
+		m, err := readMarker(path)
+		if err == nil && filepath.Ext(path) == ".json" {
 			all = append(all, Remembered{path, m.Record})
 		}
 	}
@@ -34,13 +35,15 @@ func (r Record) remember(dir string) error {
 	if dir == "" || r.Cluster.IsZero() {
 		return nil
 	}
-	if err := durablefile.MakeDir(dir); err != nil {
+	err := durablefile.MakeDir(dir)
+	if err != nil {
 		return err
 	}
 	for _, old := range Recall(dir) {
 		isElsewhere := func(e Entry) bool { return r.FormerDisk(e.Path) == nil }
 		if old.Machine != r.Machine && !slices.ContainsFunc(old.Disks, isElsewhere) {
-			if err := os.Remove(old.File); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			err = os.Remove(old.File)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}

@@ -22,15 +22,18 @@ type Plan struct {
 // makePlan classifies each folder as a known disk, a new disk or unused. lost has the ids of the disks that the
 // operator declares lost. It does no I/O.
 func makePlan(folders []Folder, memories []Remembered, format bool, lost []string) (p Plan, err error) {
-	if err := checkFolders(folders); err != nil {
+	err = checkFolders(folders)
+	if err != nil {
 		return p, err
 	}
-	if p.record, err = FindRecord(folders, memories); err != nil {
+	p.record, err = FindRecord(folders, memories)
+	if err != nil {
 		return p, err
 	}
 	if p.record == nil {
 		for _, f := range folders {
-			if err := checkFirstStart(f, memories, format); err != nil {
+			err = checkFirstStart(f, memories, format)
+			if err != nil {
 				return p, err
 			}
 		}
@@ -119,7 +122,8 @@ func FindRecord(folders []Folder, memories []Remembered) (*Record, error) {
 	var newest *Record
 	for _, f := range marked {
 		wasGivenUp := slices.ContainsFunc(marked, func(other Folder) bool { return FindEntry(other.Marker.Lost, f.Marker.Disk) != nil })
-		if !wasGivenUp && (newest == nil || f.Marker.Revision > newest.Revision) {
+		isNewer := newest == nil || f.Marker.Revision > newest.Revision
+		if isNewer && !wasGivenUp {
 			newest = &f.Marker.Record
 		}
 	}
@@ -198,8 +202,9 @@ func checkFirstStart(f Folder, memories []Remembered, format bool) error {
 // judgeUnmarked returns why a folder without a marker file must not be added to an existing machine as a new disk, or
 // "" if it may. former is the disk previously at that path. awaits means that one of the machine's disks is missing.
 func judgeUnmarked(f Folder, former *Entry, awaits, format bool) (why string, err error) {
+	mayBeKnownDisk := former != nil || awaits
 	switch {
-	case f.Err != nil && (former != nil || awaits):
+	case f.Err != nil && mayBeKnownDisk:
 		return protocol.AsError(f.Err).Detail, nil
 	case f.Err != nil:
 		return "", f.Err

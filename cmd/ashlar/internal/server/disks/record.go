@@ -43,7 +43,7 @@ type Record struct {
 	// shown to the operator.
 	OwesKey        bool `json:"owes_key,omitempty"`
 	OwesInvitation bool `json:"owes_invitation,omitempty"`
-	// IsFilling means that a disk was added, and the cluster has not restored its redundancy since (filling.go).
+	// IsFilling means that a disk was added, and the cluster has not restored its redundancy since.
 	IsFilling bool `json:"filling,omitempty"`
 	// hanging has the lost disks whose roles have not stopped yet, and may still hold their ports.
 	hanging []Entry
@@ -61,11 +61,11 @@ type Entry struct {
 	// after a lost disk has been removed from the cluster.
 	Slot int    `json:"slot"`
 	Node uint32 `json:"node,omitempty"`
-	// MetadataOnly says that the disk has no blockserver, so Slot means nothing (metadatadisk.go).
+	// MetadataOnly says that the disk has no blockserver, so Slot means nothing (metadata.go).
 	MetadataOnly bool `json:"metadata_only,omitempty"`
 	// Meta is zero unless the disk has a metaserver.
 	Meta MetaEntry `json:"metaserver,omitzero"`
-	// Replaced marks an unencrypted disk that encrypted ones have replaced (convert.go), or a metadata disk that the
+	// Replaced marks an unencrypted disk that encrypted ones have replaced, or a metadata disk that the
 	// machine no longer uses.
 	Replaced bool `json:"replaced,omitempty"`
 	// HasSuccessor marks a missing disk whose folder another disk has taken. Only release 0.6 let that happen.
@@ -77,7 +77,7 @@ type MetaEntry struct {
 	// Number is the metaserver's index on this machine, starting at 1. It determines the metaserver's ports.
 	Number int    `json:"number"`
 	ID     string `json:"id,omitempty"`
-	// IsRetired is set if the metaserver has left the Raft group while its disk was failed (spare.go).
+	// IsRetired is set if the metaserver has left the Raft group while its disk was failed.
 	IsRetired bool `json:"-"`
 }
 
@@ -188,7 +188,10 @@ const extraFolderLevel = 6
 func (r Record) HasRoomForMetaserver(replaceable []string, level uint32) bool {
 	count := 0
 	for _, e := range r.Disks {
-		if level < extraFolderLevel && e.Meta != (MetaEntry{}) || e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID) {
+		hasFolder := e.Meta != MetaEntry{}
+		isKept := e.Meta.Number != 0 && !slices.Contains(replaceable, e.ID)
+		isCountedFolder := hasFolder && level < extraFolderLevel
+		if isKept || isCountedFolder {
 			count++
 		}
 	}

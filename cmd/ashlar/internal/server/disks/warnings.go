@@ -21,10 +21,13 @@ func (s *Set) warnOfMissingVolumes(fresh []Folder) {
 	var empty, volatile []string
 	for _, f := range fresh {
 		// MinIO's data beside the folder shows that the volume is there.
-		if _, err := os.Stat(filepath.Join(filepath.Dir(f.Path), MinIOFolder)); err != nil {
+		_, err := os.Stat(filepath.Join(filepath.Dir(f.Path), MinIOFolder))
+		if err != nil {
 			empty = append(empty, f.Path)
 		}
-		if point, _ := mount.PointOf(f.Path); IsVolatile(f.Path) || isContainer && point == "/" {
+		point, _ := mount.PointOf(f.Path)
+		isInContainerLayer := isContainer && point == "/"
+		if IsVolatile(f.Path) || isInContainerLayer {
 			volatile = append(volatile, f.Path)
 		}
 	}
