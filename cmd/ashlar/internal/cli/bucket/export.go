@@ -128,6 +128,10 @@ func (k *keepFlag) String() string {
 }
 
 func (k *keepFlag) Set(input string) (err error) {
+	if input == "" { // the default, as `ashlar config view` prints it
+		*k = keepFlag{}
+		return nil
+	}
 	k.period, err = export.ParseKeep(input)
 	k.isSet = true
 	k.doubt = nil
