@@ -140,7 +140,9 @@ func TestOnlyAStartEndsARule(t *testing.T) {
 	}
 	awaitRoles(b.operator, "- - -")
 	b.elect(b.two)
-	b.operator.AwaitSuccess("member", "remove", b.one.Address+":7400", "--accept-risk")
+	removal, err := b.operator.Command("member", "remove", b.one.Address+":7400", "--accept-risk").CombinedOutput()
+	must(t, err)
+	expect(t, string(removal), "ashlar metaserver --require-keys --join")
 	b.expectClosed(b.two)
 	b.start(b.three, "--require-keys=false")
 	b.program.AwaitSuccess(append([]string{"ls"}, flagsToAsk(b.program, b.two)...)...)

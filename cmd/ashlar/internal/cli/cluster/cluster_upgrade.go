@@ -79,14 +79,14 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 	return nil
 }
 
-// refuseOldLeader returns an error if "finalized" is the answer of an earlier release about its own upgrade, while
+// refuseOldLeader returns an error if "finalized" is the response of an earlier release about its own upgrade, while
 // other servers have begun the next one.
 func refuseOldLeader(ctx context.Context, c *client.Client, status *pb.ClusterStatus) error {
 	if status.GetFeatureLevel() >= release.FeatureLevel {
 		return nil
 	}
-	var found pb.FindingsAnswer
-	if err := c.Ask(ctx, protocol.PathFindings, &pb.FindingsRequest{}, &found); err != nil {
+	found, err := admin.New(c).Findings(ctx, false)
+	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(found.GetFindings(), advice.MixedReleases.Is) {

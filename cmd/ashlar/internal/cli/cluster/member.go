@@ -7,10 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -117,8 +119,8 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 			"--accept-risk removes the metaserver anyway.",
 		Example: "  ashlar member remove 10.0.0.3:7400\n  ashlar member remove 6f1d2a",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				return removeMember(ctx, a, c, args[0], risk)
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				return removeMember(cmd.Context(), a, c, args[0], risk)
 			})
 		},
 	}
@@ -135,8 +137,8 @@ type memberRemoval struct {
 	Responding uint32 `json:"answering"`
 }
 
-func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string, risk bool) error {
-	members, err := c.Members(ctx, false)
+func removeMember(ctx context.Context, a *app.App, c *client.Client, name string, risk bool) error {
+	members, err := admin.New(c).Members(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -148,7 +150,7 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 	if err != nil {
 		return err
 	}
-	resp, err := c.RemoveMember(ctx, m.ID, risk)
+	resp, err := admin.New(c).RemoveMember(ctx, m.ID, risk)
 	if err != nil {
 		return err
 	}
@@ -169,8 +171,9 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 	case m.Machine != "":
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
-		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver --join`",
-			text.Count(uint64(resp.GetVoters()), "voter"))
+		status, _ := c.Status(ctx) // The member is removed, so a failure here only shortens the note.
+		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver %s`",
+			text.Count(uint64(resp.GetVoters()), "voter"), advice.Join(append(advice.AccessFlags(status.GetAccessRules()), "--join")...))
 	}
 	return nil
 }
