@@ -22,7 +22,7 @@ rpm:
   buildhost: localhost
 
 scripts:
-  postinstall: package/after-install
+  postinstall: systemd/after-install
   preremove: package/before-remove
   postremove: package/after-remove
 

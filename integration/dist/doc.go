@@ -1,5 +1,6 @@
 // Package dist tests what `make dist` writes, as its users would: it installs the deb and
-// the rpm, and runs the image alone and as the compose files say.
+// the rpm, follows the pages about separate roles and blocks, and runs the image
+// alone and as the compose files say.
 // It also runs the image ashlar-minio in setups that were written for MinIO.
 //
 // All of this happens on throwaway machines. Each is a set of Linux namespaces with a real

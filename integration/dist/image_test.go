@@ -14,7 +14,7 @@ import (
 // container is what a compose file asks of a runtime.
 type container struct {
 	hostname string
-	// dnsName is the name at which the other containers find it.
+	// dnsName has the names at which the other containers find it, separated by spaces.
 	dnsName string
 	// options are flags of `podman run`.
 	options []string

@@ -125,7 +125,7 @@ const onlyThrowaway = "test -e /run/throwaway; "
 func (m *machine) try(script string, args ...string) (string, error) {
 	line := []string{"--target", m.systemd, "--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "bash", "-o", "pipefail", "-ec", onlyThrowaway + script, "bash"}
 	cmd := exec.CommandContext(m.ctx, "nsenter", append(line, args...)...)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp", "LC_ALL=C"}
+	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp", "LC_ALL=C"}
 	return output(cmd)
 }
 

@@ -80,7 +80,7 @@ func (m *machine) checkConfined(unit, user string) (pid string) {
 	return pid
 }
 
-// TestUnitsOfRoles runs a cluster from the three other units. Then it starts them in the worst order.
+// TestUnitsOfRoles runs a cluster from the three other units, with the settings of release 0.6. Then it starts them in the worst order.
 func TestUnitsOfRoles(t *testing.T) {
 	ctx := begin(t)
 	tier.NeedProgram(t, "dpkg")
@@ -97,7 +97,7 @@ func TestUnitsOfRoles(t *testing.T) {
 		printf 'ASHLAR_BLOCKSERVER_%s\n' LISTEN=$1 JOIN=$1:7430 TOKEN=$2 DATA=/srv/ashlar/disk1/blocks >>/etc/ashlar/blockserver.env`, m.address, token("block"))
 	m.must("runuser -u ashlar-s3 -- ashlar login $1:7430 --role client --token $2; echo ASHLAR_S3_ACCESS_LOG=/var/log/ashlar-s3/access.log >>/etc/ashlar/s3.env", m.address, token("client"))
 	m.must(ashlar + `key create --allow gateway --save /var/lib/ashlar-meta/gateway.key
-		install -o ashlar-s3 -m 600 /var/lib/ashlar-meta/gateway.key /etc/ashlar/; sed -i s/^#ASHLAR_USE_KEY/ASHLAR_USE_KEY/ /etc/ashlar/s3.env`)
+		install -o ashlar-s3 -m 600 /var/lib/ashlar-meta/gateway.key /etc/ashlar/; echo ASHLAR_USE_KEY=/etc/ashlar/gateway.key >>/etc/ashlar/s3.env`)
 	m.must("systemctl start ashlar-blockserver ashlar-s3")
 	m.awaitServing("ashlar-blockserver")
 	m.awaitServing("ashlar-s3")

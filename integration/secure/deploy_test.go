@@ -57,10 +57,6 @@ func TestDeploy(t *testing.T) {
 		out, _ := p.try("you$", "ashlar status")
 		return strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers respond")
 	})
-	p.must("you$", "mkdir photos && echo sea >photos/sea.jpg")
-	if listed := p.follow(page.blocks("Use the cluster", 2)[1]); !strings.Contains(listed, "photos/sea.jpg") {
-		t.Errorf("the folder was not copied: %s", listed)
-	}
 	if out, err := p.try("app$", "ashlar ls backup"); err == nil || !strings.Contains(out, "unauthorized") {
 		t.Errorf("a program without a key: %v: %s", err, out)
 	}

@@ -52,16 +52,17 @@ func deployBinary(s *site, program string) *production {
 	}
 	page.follow("Start the first metaserver")
 	lines := p.awaitLines("host1")
-	s.words["META-TOKEN"], s.words["BLOCK-TOKEN"] = joinToken.FindString(lines["metaserver"]), joinToken.FindString(lines["blockserver"])
+	for word, command := range map[string]string{"META-TOKEN": "metaserver", "BLOCK-TOKEN": "blockserver", "ADMIN-TOKEN": "login"} {
+		s.words[word] = joinToken.FindString(lines[command])
+	}
 	page.follow("Start the other metaservers")
 	page.follow("Start the blockservers")
 	// From here on, servers are also started by hand, with the flags that they usually have.
 	s.settings = append(s.settings, "ASHLAR_METASERVER_REQUIRE_KEYS=true")
 
-	s.must("you$", lines["login"])
+	page.follow("Log in")
 	p.operator = p.connect("you", "10.0.0.1:7400")
 	p.awaitWhole()
-	s.follow(page.blocks("Use the cluster", 2)[0])
 	s.must("you$", "ashlar token create --role client")
 	s.must("app$", "ashlar login 10.0.0.1:7430 --role client --token TOKEN")
 	s.must("you$", "ashlar status && ashlar key create --name app --allow 'all:*' --save ../../app/home/app.key")
@@ -69,13 +70,14 @@ func deployBinary(s *site, program string) *production {
 	return p
 }
 
-// install prepares a machine: its disks, and what the page installs.
+// install prepares a machine: its disks, the program and the units. Package dist runs the real installation.
 func (p *production) install(name, program string) {
 	p.t.Helper()
 	repository, err := os.Getwd()
 	p.check(err)
-	p.must(name+"#", fmt.Sprintf("mkdir bin; ln -s %s bin/ashlar; ln -s %s/../../deploy .", program, repository))
-	p.must(name+"#", p.open("operate/large-clusters").blocks("Install the services", 1)[0])
+	p.must(name+"#", fmt.Sprintf(`install -m 755 %s /usr/local/bin/ashlar
+		install -m 644 %s/../../deploy/systemd/*.service /etc/systemd/system/
+		mkdir -p /srv/ashlar /etc/ashlar/`, program, repository))
 	switch {
 	case !slices.Contains(blockHosts, name):
 		p.mount(name, metaDisk)

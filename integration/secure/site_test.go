@@ -1,6 +1,7 @@
 package secure_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ const (
 	diskSize = 256 << 20
 )
 
-// userIDs stand for the users that large-clusters.md adds.
+// userIDs stand for the users that the package adds.
 var userIDs = map[string]int{"ashlar-meta": 61001, "ashlar-block": 61002}
 
 func newSite(t *testing.T) *site {
@@ -182,8 +183,7 @@ func (s *site) localize(h *host, text string) string {
 }
 
 // shell stands in for the programs that need a real system.
-const shell = `useradd() { :; }
-journalctl() { cat "$HOME/../log"; }
+const shell = `journalctl() { cat "$HOME/../log"; }
 runuser() { exec setpriv --reuid "$2" --regid "$2" --clear-groups --pdeathsig KILL "${@:4}"; }
 `
 
@@ -229,6 +229,9 @@ func (s *site) must(prompt, command string) string {
 	switch {
 	case strings.HasPrefix(command, "systemctl "):
 		s.systemctl(h, strings.Fields(command)[1:])
+		return ""
+	case strings.HasPrefix(command, "ashlar service "):
+		s.setUpService(h, strings.Fields(strings.ReplaceAll(command, "\\\n", ""))[2:])
 		return ""
 	case serverStart.MatchString(command):
 		if !strings.HasPrefix(command, "runuser") {
@@ -318,6 +321,33 @@ func (s *site) systemctl(h *host, args []string) {
 	if args[0] != "stop" {
 		s.serve(h, s.service(h, args[len(args)-1]))
 	}
+}
+
+// setUpService stands in for `ashlar service`, which needs systemd, and which earlier releases lack. Package dist runs
+// the real one. args are the role and its flags.
+func (s *site) setUpService(h *host, args []string) {
+	s.t.Helper()
+	role, values := args[0], map[string][]string{}
+	for _, flag := range strings.Split(" "+strings.Join(args[1:], " "), " --")[1:] {
+		name, value, _ := strings.Cut(flag, " ")
+		values[name] = append(values[name], cmp.Or(value, "true"))
+	}
+	for _, dir := range values["data"] {
+		s.must(h.name+"#", "chown ashlar-block "+filepath.Dir(dir))
+	}
+	store := func() {
+		var settings string
+		for name, list := range values {
+			variable := strings.ToUpper(strings.ReplaceAll("ashlar-"+role+"-"+name, "-", "_"))
+			settings += variable + "=" + strings.Join(list, ",") + "\n"
+		}
+		s.check(os.WriteFile(h.root+"/etc/ashlar/"+role+".env", []byte(s.localize(h, settings)), 0o600))
+	}
+	store()
+	s.systemctl(h, []string{"restart", "ashlar-" + role})
+	delete(values, "bootstrap")
+	delete(values, "token")
+	store()
 }
 
 func (s *site) service(h *host, name string) *exec.Cmd {

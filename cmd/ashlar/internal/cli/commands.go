@@ -83,8 +83,8 @@ func commandGroups(a *app.App) []commandGroup {
 		{
 			title: "Advanced",
 			rare: list{
-				serve.S3Command(a), serve.MetaserverCommand(a), serve.BlockserverCommand(a), cluster.BlockCommand(a),
-				cluster.ExplainCommand(a), cluster.ResyncCommand(a), cluster.BenchCommand(a),
+				serve.S3Command(a), serve.MetaserverCommand(a), serve.BlockserverCommand(a), serve.ServiceCommand(a),
+				cluster.BlockCommand(a), cluster.ExplainCommand(a), cluster.ResyncCommand(a), cluster.BenchCommand(a),
 			},
 		},
 	}

@@ -76,11 +76,6 @@ type Gateway struct {
 	closers                           []io.Closer
 }
 
-// IsBareHost reports whether a value of --listen is a host without a port.
-func IsBareHost(listen string) bool {
-	return listen != "" && (!strings.Contains(listen, ":") || net.ParseIP(listen) != nil)
-}
-
 // OpenGateway opens the ports and the access log of a gateway that runs by itself. address is that of --listen.
 func OpenGateway(address string, cfg GatewayConfig) (*Gateway, error) {
 	return openGatewayAt(gatewayPlace{address: address, flag: "listen"}, cfg)

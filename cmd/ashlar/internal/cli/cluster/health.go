@@ -13,8 +13,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -81,9 +81,10 @@ func findLocalGateway(cmd *cobra.Command, a *app.App) (string, error) {
 		host, port = given["server.listen"], strconv.Itoa(base+ports.S3)
 	case given["server.listen"] != "":
 		host = given["server.listen"]
-	case server.IsBareHost(given["s3.listen"]):
-		return net.JoinHostPort(given["s3.listen"], port), nil
 	case given["s3.listen"] != "":
+		if hostport.Host(given["s3.listen"]) == given["s3.listen"] {
+			return net.JoinHostPort(given["s3.listen"], port), nil
+		}
 		host, port, err = net.SplitHostPort(given["s3.listen"])
 		if host != "" && !net.ParseIP(host).IsUnspecified() {
 			return given["s3.listen"], nil

@@ -34,6 +34,7 @@ var defaultConsoleAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(ports.Def
 type consoleFlags struct {
 	listen, url, gateway string
 	httpsCert, httpsKey  string
+	allowHTTP            bool
 }
 
 // consoleStarted is the JSON output of `ashlar console` and `ashlar console link`.
@@ -57,12 +58,13 @@ func ConsoleCommand(a *app.App) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), a) },
 	}
 	cmd.Flags().StringVar(&f.listen, "listen", "",
-		"`address` for browsers; beyond loopback it needs --https-cert (default: "+defaultConsoleAddress+", or a free port)")
+		"`address` for browsers; beyond loopback it needs --https-cert or --allow-http (default: "+defaultConsoleAddress+", or a free port)")
 	cmd.Flags().StringVar(&f.url, "console-url", "", consoleURLUsage)
 	cmd.Flags().StringVar(&f.gateway, "gateway", "",
 		"`URL` of an S3 gateway, for presigned URLs and the settings of clients (default: that in AWS_ENDPOINT_URL, or the server's --s3-url)")
 	cmd.Flags().StringVar(&f.httpsCert, "https-cert", "", "`file` with the certificate that browsers see, and those of its CAs")
 	cmd.Flags().StringVar(&f.httpsKey, "https-key", "", "`file` with the private key of that certificate (default: the file in --https-cert)")
+	cmd.Flags().BoolVar(&f.allowHTTP, "allow-http", false, "accept plain HTTP from other machines, as in a container or behind a proxy that terminates TLS")
 	cmd.AddCommand(consoleLinkCommand(a))
 	return cmd
 }
@@ -129,14 +131,14 @@ func (f *consoleFlags) openPort(logger *slog.Logger) (port *server.ConsolePort, 
 	if err := checkConsoleURL(f.url); err != nil {
 		return nil, err
 	}
-	var scheme gateway.Config
+	scheme := gateway.Config{AllowHTTP: f.allowHTTP}
 	scheme.S3.Logger = logger
 	address := cmp.Or(f.listen, defaultConsoleAddress)
 	if f.httpsCert != "" {
 		if scheme.Certificate, err = gateway.OpenCertificate(f.httpsCert, cmp.Or(f.httpsKey, f.httpsCert), logger); err != nil {
 			return nil, server.BlameFlag("https-cert", err)
 		}
-	} else if err := gateway.CheckAddress(address, ", or name a certificate with --https-cert"); err != nil {
+	} else if err := gateway.CheckAddress(address, ", name a certificate with --https-cert, or accept plain HTTP with --allow-http"); err != nil && !f.allowHTTP {
 		return nil, server.BlameFlag("listen", err)
 	}
 	if port, err = server.OpenConsolePort(address, f.url, scheme); err != nil && f.listen == "" && f.url == "" {

@@ -104,8 +104,10 @@ func (f *s3Flags) describeRole(a *app.App, logger *slog.Logger) singleRole {
 	return singleRole{Start: start, notify: f.notify, ledger: "s3 " + f.address(), logger: logger}
 }
 
+func (f *s3Flags) lacksPort() bool { return f.listen != "" && hostport.Host(f.listen) == f.listen }
+
 func (f *s3Flags) address() string {
-	if server.IsBareHost(f.listen) {
+	if f.lacksPort() {
 		return net.JoinHostPort(f.listen, gatewayPort)
 	}
 	return f.listen
@@ -136,7 +138,7 @@ func (f *s3Flags) ownKey(a *app.App) (keys s3.Keys, shown s3.OneKey, err error) 
 // openGateway opens the ports.
 func (f *s3Flags) openGateway(a *app.App, logger *slog.Logger) (*server.Gateway, error) {
 	address := f.address()
-	if server.IsBareHost(f.listen) {
+	if f.lacksPort() {
 		if err := server.CheckHost(f.listen); err != nil {
 			return nil, err
 		}

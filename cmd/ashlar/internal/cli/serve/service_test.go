@@ -1,0 +1,58 @@
+package serve
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func parseService(line ...string) (serviceSettings, error) {
+	a := app.New(app.Config{Out: &bytes.Buffer{}, Err: io.Discard, Env: func(string) (string, bool) { return "", false }})
+	root := &cobra.Command{Use: "ashlar"}
+	a.BindFlags(root)
+	root.AddCommand(MetaserverCommand(a), BlockserverCommand(a))
+	role, _, err := root.Find(line[:1])
+	if err != nil {
+		return nil, err
+	}
+	return parseServiceFlags(role, line[1:])
+}
+
+func TestServiceSettings(t *testing.T) {
+	settings, err := parseService("blockserver", "--data", "/a", "--data=/b", "--zone", "old", "--zone", `"rack" $1`, "--log-level", "debug", "--token", "secret")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const (
+		kept   = "# A comment.\n#ASHLAR_BLOCKSERVER_DATA=/example\n"
+		before = kept + " ASHLAR_BLOCKSERVER_DATA=/old\nASHLAR_BLOCKSERVER_TOKEN=old\nASHLAR_BLOCKSERVER_LISTEN=host4"
+		want   = kept + "ASHLAR_BLOCKSERVER_LISTEN=host4\nASHLAR_BLOCKSERVER_DATA=/a,/b\n" +
+			`ASHLAR_BLOCKSERVER_ZONE="\"rack\" \$1"` + "\nASHLAR_LOG_LEVEL=debug\n"
+	)
+	if got := settings.withRemoved("blockserver", "token").applyTo(before); got != want {
+		t.Errorf("the file is\n%s\nand not\n%s", got, want)
+	}
+}
+
+func TestServiceRefusesFlags(t *testing.T) {
+	for line, says := range map[string]string{
+		"blockserver --format":                 "by hand",
+		"metaserver --listen-first 1s":         "by hand",
+		"metaserver --dir meta":                "/var/lib/ashlar-meta",
+		"metaserver --quorum many":             "--quorum",
+		"metaserver --lisen host1":             "--lisen",
+		"metaserver host1":                     "only flags",
+		"blockserver --zone a\nASHLAR_USE_KEY": "line break",
+	} {
+		_, err := parseService(strings.Split(line, " ")...)
+		if protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), says) {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
