@@ -35,10 +35,14 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 		cfg.Listener, cfg.Listen = nil, s.Addr()
-		choices, err = s.runUntilChange(ctx)
+		change, err := s.runUntilChange(ctx)
 		closeErr := s.drain(ctx)
-		if len(choices) == 0 || ctx.Err() != nil {
+		if change == nil || ctx.Err() != nil {
 			return errors.Join(err, closeErr)
+		}
+		choices = cfg.folders.ChooseAgain(change)
+		if len(choices) == 0 {
+			return protocol.Errorf(protocol.Disk, "no data folder has a disk of this node any more; mount them, and start the server again")
 		}
 		s.cfg.Logger.Info("the node starts again, because its disks have changed", "close_error", closeErr)
 	}
@@ -59,8 +63,8 @@ func startWithFirst(ctx context.Context, cfg Config, choices []folders.Choice) (
 }
 
 // runUntilChange returns the next folders, or why the server cannot continue, or neither when ctx is done.
-func (s *Server) runUntilChange(ctx context.Context) ([]folders.Choice, error) {
-	changes := make(chan []folders.Choice, 1)
+func (s *Server) runUntilChange(ctx context.Context) (*folders.Change, error) {
+	changes := make(chan *folders.Change, 1)
 	if set := s.cfg.folders; set != nil {
 		set.NoteOpened(s.store)
 		// A look at a disk that hangs must not delay the end, so nothing waits for this.
@@ -72,8 +76,8 @@ func (s *Server) runUntilChange(ctx context.Context) ([]folders.Choice, error) {
 			if s.cfg.OnReady != nil {
 				s.background.Go(s.cfg.OnReady)
 			}
-		case choices := <-changes:
-			return choices, nil
+		case change := <-changes:
+			return change, nil
 		case err := <-s.failed:
 			return nil, err
 		case <-ctx.Done():

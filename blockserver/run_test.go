@@ -114,3 +114,36 @@ func TestOnlyAForgottenDiskIsReplaced(t *testing.T) {
 		t.Errorf("the new disk is %v", next)
 	}
 }
+
+func TestDiskThatLeavesWhileTheNodeClosesIsNotFormatted(t *testing.T) {
+	t.Parallel()
+	cfg, second := newTwoDisks(t)
+	first := cfg.Data[0].Path
+	mustDo(t, os.RemoveAll(second))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var starts atomic.Int32
+	cfg.Beside = func(life context.Context, s *Server) {
+		if starts.Add(1) > 1 {
+			cancel()
+			return
+		}
+		<-s.Ready()
+		// The empty folder then counts as a new disk, so the node closes.
+		forgotten := s.ForgetDisk(life, &pb.ForgetDiskRequest{Disk: s.store.MissingDisks()[0].ID[:], AcceptLoss: true})
+		if forgotten != nil {
+			t.Error(forgotten)
+			cancel()
+		}
+		<-life.Done()
+		if err := os.Rename(first, first+".away"); err != nil {
+			t.Error(err)
+		}
+	}
+	if err := Run(ctx, cfg); protocol.KindOf(err) != protocol.Disk {
+		t.Errorf("Run returns %v", err)
+	}
+	if _, err := os.Stat(first); err == nil {
+		t.Error("another node has begun in the folder of the disk")
+	}
+}

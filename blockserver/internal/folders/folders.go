@@ -202,7 +202,7 @@ func (s *Set) findFolder(path string) *folder {
 	return s.folders[slices.IndexFunc(s.folders, func(f *folder) bool { return f.dir.Path == path })]
 }
 
-// RequestClose makes AwaitChange return a choice without this failed disk.
+// RequestClose makes AwaitChange return a change that leaves out this failed disk.
 func (s *Set) RequestClose(disk protocol.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,9 +219,12 @@ func (s *Set) takeCloseRequest(disk protocol.ID) bool {
 	return isRequested
 }
 
-// AwaitChange returns the choices for the next opening as soon as one is due, or nil when ctx is done. mayClose reports
-// whether the cluster can do without reading from a failed disk.
-func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(context.Context, protocol.ID) bool) []Choice {
+// Change has the folders with which the store is to be opened again.
+type Change struct{ working, returned, replacements []*folder }
+
+// AwaitChange returns as soon as another opening is due, or nil when ctx is done. mayClose reports whether the cluster
+// can do without reading from a failed disk.
+func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(context.Context, protocol.ID) bool) *Change {
 	for sleep.For(ctx, lookEvery) {
 		var working []*folder
 		var failed []protocol.ID
@@ -241,8 +244,13 @@ func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(
 		if len(returned)+len(replacements) == 0 && !closes {
 			continue
 		}
-		if choices := s.chooseAgain(working, returned, replacements); len(choices) > 0 {
-			return choices
+		for _, f := range slices.Concat(returned, replacements) {
+			f.pause = min(max(2*f.pause, firstPause), lastPause)
+			f.nextTry = time.Now().Add(f.pause)
+		}
+		change := &Change{working: working, returned: returned, replacements: replacements}
+		if len(s.ChooseAgain(change)) > 0 {
+			return change
 		}
 	}
 	return nil
@@ -293,20 +301,16 @@ func (s *Set) refuseArrival(f *folder, seen sight, isAwaited bool) error {
 	return seen.explainEmpty(f)
 }
 
-// chooseAgain returns nil if no folder has a disk of the node.
-func (s *Set) chooseAgain(working, returned, replacements []*folder) (choices []Choice) {
+// ChooseAgain returns the choices for the next opening, or nil if no folder has a disk of the node. Call it after the
+// store was closed. That takes a while, and a disk that is unmounted meanwhile leaves a folder that must not be formatted.
+func (s *Set) ChooseAgain(change *Change) (choices []Choice) {
 	// A disk goes on working after `umount -l`, but its folder is empty then.
-	var kept []*folder
-	for i, seen := range s.lookAt(working) {
-		if seen.hasDisk() {
-			kept = append(kept, working[i])
-		}
-	}
+	hasDisk := func(_ *folder, seen sight) bool { return seen.hasDisk() }
+	isNewDisk := func(f *folder, seen sight) bool { return s.checkReplacement(f, seen) == nil }
+	kept := s.selectFolders(change.working, hasDisk)
+	returned := s.selectFolders(change.returned, hasDisk)
+	replacements := s.selectFolders(change.replacements, isNewDisk)
 	arrivals := slices.Concat(returned, replacements)
-	for _, f := range arrivals {
-		f.pause = min(max(2*f.pause, firstPause), lastPause)
-		f.nextTry = time.Now().Add(f.pause)
-	}
 	if len(arrivals) > 0 && len(kept)+len(returned) > 0 {
 		choices = append(choices, Choice{Dirs: s.listDirs(kept, arrivals), Format: len(replacements) > 0})
 	}
@@ -314,4 +318,14 @@ func (s *Set) chooseAgain(working, returned, replacements []*folder) (choices []
 		choices = append(choices, Choice{Dirs: s.listDirs(kept)})
 	}
 	return choices
+}
+
+// selectFolders looks at the folders, and returns those that match.
+func (s *Set) selectFolders(folders []*folder, matches func(*folder, sight) bool) (selected []*folder) {
+	for i, seen := range s.lookAt(folders) {
+		if matches(folders[i], seen) {
+			selected = append(selected, folders[i])
+		}
+	}
+	return selected
 }
