@@ -20,18 +20,19 @@ import (
 const mountsEvery = time.Second
 
 // ServeOnDisks calls serve once a disk of the server is mounted, and again if it ends because they were unmounted. With
-// usesEmptyFolders, the first call does not wait.
+// usesEmptyFolders, it calls serve once, without waiting: the operator has confirmed only the folders of this moment.
 func (p *Process) ServeOnDisks(ctx context.Context, usesEmptyFolders bool, serve func() error) error {
-	for waits := !usesEmptyFolders; ; waits = true {
-		if waits && !p.awaitMounts(ctx) {
-			return nil
-		}
+	if usesEmptyFolders {
+		return serve()
+	}
+	for p.awaitMounts(ctx) {
 		err := serve()
 		if err == nil || ctx.Err() != nil || p.findAbsentMount() == "" {
 			return err
 		}
 		p.cfg.Logger.Error("the server has stopped, because its disk is gone", "error", err)
 	}
+	return nil
 }
 
 // awaitMounts returns false if ctx is done first.
