@@ -1,9 +1,11 @@
 package metaserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"time"
@@ -19,7 +21,11 @@ const startTimeout = 5 * time.Second
 // server stops by itself before, Run returns the reason. A server with damaged metadata is rebuilt from the other
 // members if they have a quorum without it; Config.Beside and Config.OnReady are then called again.
 func Run(ctx context.Context, cfg Config) error {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := cfg.refuseJoinWithoutDisk(); err != nil {
+		return err
+	}
+	if err := cfg.refuseDamagedSurvivor(); err != nil {
 		return err
 	}
 	if !cfg.mayRebuild() {

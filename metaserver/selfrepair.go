@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,9 +29,9 @@ import (
 // Run rebuilds a damaged metaserver by the rules of metadamage.Rebuild. The data folder may be a mount point, so it stays
 // where it is, with its keys and its CA. That is why no join token is needed. Two steps change it:
 //
-//  1. The folder of the replica is moved aside. After a crash here, the member lacks its log. That is damage too, so it
-//     never votes again, and the next start asks the others again.
-//  2. The identity file gets a new id. From here on, this is an ordinary server that has not joined yet.
+//  1. The identity file gets a new id, so the old one never runs without its log and its votes. After a crash here, the
+//     file and the log name different servers. That is damage too, so the next start asks the others again.
+//  2. The folder of the replica is moved aside. From here on, this is an ordinary server that has not joined yet.
 
 const (
 	// damagedName is the name of a replica's folder that was moved aside, before its suffix.
@@ -50,7 +49,6 @@ func (cfg Config) mayRebuild() bool {
 }
 
 func runOrRebuild(ctx context.Context, cfg Config) error {
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.repairAuthority()
 	for rebuilds := 0; ; rebuilds++ {
 		err := cfg.checkNotedDamage()
@@ -120,6 +118,19 @@ func (cfg Config) checkNotedDamage() error {
 		return found.Damage
 	}
 	return removeNote(note) // a start finds all other damage
+}
+
+// refuseDamagedSurvivor keeps a table that may lack rows from becoming that of a new group.
+func (cfg Config) refuseDamagedSurvivor() error {
+	if !cfg.RecoverFromSurvivor {
+		return nil
+	}
+	err := cfg.checkNotedDamage()
+	if metadamage.Of(err) == nil {
+		return err
+	}
+	detail := protocol.AsError(err).Detail + ". Nothing was done. Keep this folder, and recover from another metaserver, or see docs/recover/restore.md"
+	return &protocol.Error{Kind: protocol.Corrupt, Detail: detail, Err: err}
 }
 
 func removeNote(path string) error {
@@ -248,9 +259,8 @@ func (m *damagedMember) replaceFiles(rules metadamage.Rebuild, next identity) er
 	if now, _ := loadIdentity(dir); now.Server != m.id.Server {
 		return protocol.Errorf(protocol.Disk, "%s has changed meanwhile", dir)
 	}
-	// After a crash, only this file may say whose folder this is.
-	if err := m.peers.save(dir); err != nil {
-		return protocol.Errorf(protocol.Disk, "data folder: %w", err)
+	if err := next.save(dir); err != nil {
+		return err
 	}
 	var repair metadamage.Repair
 	if old := filepath.Join(dir, replicaFolder); !isMissing(old) {
@@ -259,9 +269,6 @@ func (m *damagedMember) replaceFiles(rules metadamage.Rebuild, next identity) er
 			return err
 		}
 		_ = metadamage.Record(dir, repair) // it is only displayed
-	}
-	if err := next.save(dir); err != nil {
-		return err
 	}
 	m.cfg.Logger.Warn("a damaged metaserver is rebuilt from the others; nothing is lost", "old_files", repair.OldFiles, "damage", m.damage)
 	return nil

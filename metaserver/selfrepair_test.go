@@ -3,6 +3,7 @@ package metaserver_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,10 +13,14 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -82,6 +87,20 @@ func mustDo(t *testing.T, err error) {
 	}
 }
 
+// giveNewID does the first step of a rebuild.
+func giveNewID(t *testing.T, dir string) {
+	path := filepath.Join(dir, "ashlar-meta.json")
+	body, err := os.ReadFile(path)
+	mustDo(t, err)
+	var id map[string]any
+	mustDo(t, json.Unmarshal(body, &id))
+	id["server"], id["formed"], id["bootstrap"] = draw.ID(), false, false
+	body, err = json.Marshal(id)
+	mustDo(t, err)
+	write(t, path, body)
+	write(t, filepath.Join(dir, metadamage.NoteFile), nil)
+}
+
 const tableManifests = "replica/state/*/MANIFEST*"
 
 func TestDamagedMemberIsRebuiltFromItsPeers(t *testing.T) {
@@ -94,11 +113,16 @@ func TestDamagedMemberIsRebuiltFromItsPeers(t *testing.T) {
 			overwrite(t, dir, tableManifests)
 			overwrite(t, dir, authorityFile)
 		},
-		"crash after the move": func(t *testing.T, dir string) {
+		"crash before the move": func(t *testing.T, dir string) {
+			overwrite(t, dir, "replica/raft.db")
+			giveNewID(t, dir)
+		},
+		"crash before the move, with an intact log": giveNewID,
+		"lost replica": func(t *testing.T, dir string) {
 			mustDo(t, os.Rename(filepath.Join(dir, "replica"), filepath.Join(dir, "meta.damaged-1")))
 			write(t, filepath.Join(dir, metadamage.NoteFile), nil)
 		},
-		"crash after the move, without an identity": func(t *testing.T, dir string) {
+		"lost replica and identity": func(t *testing.T, dir string) {
 			mustDo(t, os.Rename(filepath.Join(dir, "replica"), filepath.Join(dir, "meta.damaged-1")))
 			overwrite(t, dir, "ashlar-meta.json")
 		},
@@ -144,6 +168,9 @@ func TestDamagedMemberIsNotRebuilt(t *testing.T) {
 			old, _ := metaserver.ReadGroup(first.Dir)
 			g.mustCall(protocol.PathMemberRemove, &pb.MemberRemoveRequest{Id: old.Self, AcceptRisk: true}, &pb.MemberRemoveAnswer{})
 		}, "was removed"},
+		"while it has its old id": {func(_ *keyedGroup, first metaserver.Config) {
+			mustDo(t, os.Mkdir(filepath.Join(first.Dir, "ashlar-meta.json"+durablefile.TempSuffix), 0o700))
+		}, "is a directory"},
 		"a fourth time": {func(g *keyedGroup, first metaserver.Config) {
 			for _, n := range "123" {
 				write(t, filepath.Join(first.Dir, "meta.damaged-"+string(n), "raft.db"), nil)
@@ -192,5 +219,34 @@ func TestForeignFolderIsNotTakenForADamagedOne(t *testing.T) {
 	err := metaserver.Run(t.Context(), metaserver.Config{Dir: dir, Join: []string{ownHost() + ":1"}})
 	if files := readFiles(t, dir); err == nil || metadamage.Of(err) != nil || len(files) != 1 {
 		t.Errorf("Run returns %v, and leaves %v", err, files)
+	}
+}
+
+func TestSurvivorThatLacksRowsBeginsNoGroup(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	g, cfg := startThree(t, atrest.Keys{})
+	g.stop(1)
+	g.stop(2)
+	manifests, _ := filepath.Glob(filepath.Join(cfg.Dir, tableManifests))
+	rows, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Dir(manifests[0])})
+	mustDo(t, err)
+	var losses []state.Mutation
+	mustDo(t, rows.Scan(nil, nil, func(key, _ []byte) bool {
+		if bytes.Contains(key, []byte(plantedName)) {
+			losses = append(losses, state.Mutation{Key: slices.Clone(key), Delete: true})
+		}
+		return true
+	}))
+	mustDo(t, rows.Write(losses))
+	mustDo(t, rows.Sync())
+	mustDo(t, rows.Close())
+	write(t, filepath.Join(cfg.Dir, metadamage.NoteFile), nil)
+
+	ctx, cancel := context.WithCancel(g.context())
+	defer cancel()
+	cfg.RecoverFromSurvivor, cfg.AcceptLoss, cfg.OnReady = true, true, cancel
+	if err := metaserver.Run(ctx, cfg); metadamage.Of(err) == nil {
+		t.Errorf("without %d rows, Run returns %v", len(losses), err)
 	}
 }
