@@ -44,6 +44,12 @@ func (f Facts) adviseOnSetAside(item aside.Item) []advice.Step {
 		return []advice.Step{advice.Read("keep it until " + condition + "; `ashlar doctor` then says whether it is safe to delete")}
 	}
 	isSilent := (*pb.MetaMember).GetSilent
+	// The leader counts the copies of such a node as readable, although its disk may lack them.
+	isUnproven := func(n *pb.BlockNode) bool {
+		isConfirmed := n.GetAnswered() && !n.GetSuspect()
+		return n.GetReachable() && !isConfirmed
+	}
+	isCounted := !f.Status.GetAtRiskAtMost() && !slices.ContainsFunc(f.Status.GetNodes(), isUnproven)
 	hasUnreadable := f.Status.GetUnreadableBlocks()+f.Status.GetLostBlocks() > 0
 	// The missing copies may be waiting for the space that the item takes.
 	awaitsCopies := f.Status.GetAtRiskBlocks() > 0 && !f.lacksSpace()
@@ -58,6 +64,8 @@ func (f Facts) adviseOnSetAside(item aside.Item) []advice.Step {
 		return []advice.Step{advice.Run("keep it, and copy from it the blocks that cannot be read", "heal", "--from-disk", item.Path)}
 	case hasUnreadable, awaitsCopies && item.Kind == aside.Blocks:
 		return keepUntil("all blocks have their copies")
+	case item.Kind == aside.Blocks && !isCounted:
+		return keepUntil("the leader has confirmed the copies on all nodes")
 	case item.Kind == aside.DamagedFiles && slices.ContainsFunc(f.Status.GetMembers(), isSilent):
 		return keepUntil("all metaservers respond")
 	}

@@ -25,10 +25,13 @@ func TestDeletingWhatWasSetAsideIsAdvisedOnlyIfNothingNeedsIt(t *testing.T) {
 		"blocks lack copies":       {kind: aside.Blocks, change: func(f *Facts) { f.Status.AtRiskBlocks = 1 }, want: "keep it"},
 		"the copies lack space":    {kind: aside.Blocks, change: func(f *Facts) { fill(f); f.Status.AtRiskBlocks = 1 }, want: deletes, isWarning: true},
 		"full, and unreadable":     {kind: aside.Blocks, change: func(f *Facts) { fill(f); f.Status.UnreadableBlocks = 1 }, want: "keep it", isWarning: true},
+		"an inventory is due":      {kind: aside.Blocks, change: func(f *Facts) { f.Status.Nodes[0].Suspect = true }, want: "keep it"},
+		"a new leader":             {kind: aside.Blocks, change: func(f *Facts) { f.Status.Nodes[0].Answered = false }, want: "keep it"},
+		"the leader still counts":  {kind: aside.Blocks, change: func(f *Facts) { f.Status.AtRiskAtMost = true }, want: "keep it"},
 		"a silent metaserver":      {kind: aside.DamagedFiles, change: func(f *Facts) { f.Status.Members[1].Silent = true }, want: "keep it"},
 		"metadata of another past": {kind: aside.Metadata, change: func(*Facts) {}, want: "miss none"},
 	} {
-		f := Facts{IsCurrent: true, Status: &pb.ClusterStatus{Members: []*pb.MetaMember{{Leader: true}, {}}, Nodes: []*pb.BlockNode{{Node: 1}}}}
+		f := Facts{IsCurrent: true, Status: &pb.ClusterStatus{Members: []*pb.MetaMember{{Leader: true}, {}}, Nodes: []*pb.BlockNode{{Node: 1, Reachable: true, Answered: true}}}}
 		f.Disks = []Disk{{Path: "/a", Node: 1}}
 		f.SetAside = []aside.Item{{Path: "/a/old", Kind: c.kind, Size: aside.Size{Bytes: 3 << 30, IsPartial: true}}}
 		c.change(&f)
