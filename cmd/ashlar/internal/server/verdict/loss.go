@@ -147,7 +147,8 @@ func (l loss) judgeNewGroup(v Verdict, source *Metaserver) Verdict {
 	if !l.hasAllEntries(source) {
 		v.Risks |= MayLoseChanges
 	}
-	if source.Version.IsZero() || source.IsBehindWitness || l.IsOutdated(source.Version) {
+	isEndKnown := source.HasLogEnd && !source.Version.IsZero()
+	if !isEndKnown || source.IsBehindWitness || l.IsOutdated(source.Version) {
 		v.Risks |= MayBeOlderCopy
 	}
 	switch {

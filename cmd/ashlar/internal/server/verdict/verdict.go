@@ -115,7 +115,7 @@ const (
 	// MayLoseChanges means that acknowledged changes may be missing from the metadata that is kept.
 	MayLoseChanges
 	// MayBeOlderCopy means that the witness or a blockserver has seen more than the metadata that is kept, or that its
-	// version is unknown.
+	// version or the end of its log is unknown.
 	MayBeOlderCopy
 	// SkipsBackup means that a newer backup exists, but cannot be read.
 	SkipsBackup

@@ -31,6 +31,11 @@ func TestNothingIsGivenUpWithoutConsent(t *testing.T) {
 			if v.Action == verdict.BeginGroup && w.find(v.Source).fate != current {
 				t.Fatalf("a committed entry is lost: %+v in %+v", v, w)
 			}
+			cutOff := f
+			hideInLogs(func(m *verdict.Metaserver) { m.HasLogEnd = false })(&cutOff)
+			if v := verdict.Judge(cutOff, q); v.Action == verdict.BeginGroup {
+				t.Fatalf("%+v trusts a log that has lost its end in %+v", v, w)
+			}
 			for _, f.Cost = range costs[1:] {
 				if v := verdict.Judge(f, q); changesAnything(v) {
 					t.Fatalf("%+v costs %+v in %+v", v, f.Cost, w)
