@@ -83,6 +83,24 @@ func TestNoGroupBeginsFromATableThatLacksRows(t *testing.T) {
 	expect(t, refused("--accept-loss"), "no new Raft group can begin from it")
 }
 
+func TestDoctorLeadsOnFromAMissingDiskBesideADamagedTable(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	b := newStoreBed(t, "a b")
+	awaitTwoCopies(b.Machine)
+	b.Stop()
+	b.shell(emptyManifests + "; mv b gone; mkdir b")
+	b.Launch(b.line...)
+	wait.Until(t, "the running server advises a rebuild", func() bool {
+		out, _ := b.Try("doctor")
+		return strings.Contains(out, "ashlar rebuild --data") && strings.Contains(b.Log(), "ashlar rebuild --data")
+	})
+	b.Stop()
+	b.Run(b.rebuildLine()...)
+	b.Start(b.line...)
+	b.load.Verify(b.client)
+}
+
 // The copy has passed disk b before a block arrived there, and reaches disk a after it has left. No client has written to b.
 func TestCopyNamesAnObjectWhoseBlockHasMoved(t *testing.T) {
 	tier.Need(t, tier.Full)

@@ -37,12 +37,18 @@ func (j *judge) acceptsRebuild(replaced []Disk) bool {
 			f.Disks[i].State = verdict.Replaced
 		}
 	}
-	// The command reads the voters from the logs. A diagnosis that lacks them can tell only if no other metaserver is left.
-	hasOther := len(j.Peers) > 0 || slices.ContainsFunc(f.Disks, func(d verdict.Disk) bool {
-		return d.State != verdict.Replaced && d.Meta != nil && d.Meta.State != verdict.Damaged
-	})
-	if len(f.ListVoters()) == 0 && hasOther {
-		return false
+	// The command reads the voters from the logs. A diagnosis that lacks them can tell only on a single machine without
+	// other metadata, where every metaserver normally votes.
+	if len(f.Voters) == 0 {
+		mayServe := func(d Disk) bool { return d.HasMetadata && !d.hasDamagedMetadata() && !slices.Contains(replaced, d) }
+		if len(j.Peers) > 0 || slices.ContainsFunc(j.Disks, mayServe) {
+			return false
+		}
+		for _, d := range f.Disks {
+			if d.Meta != nil && d.State != verdict.Replaced {
+				f.Voters = append(f.Voters, d.Meta.ID)
+			}
+		}
 	}
 	return verdict.Judge(f, verdict.Request{Purpose: verdict.ToRebuild}).Action == verdict.DraftRebuild
 }

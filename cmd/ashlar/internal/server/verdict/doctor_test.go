@@ -85,10 +85,13 @@ func TestDoctorAdvisesOnlyWhatIsAccepted(t *testing.T) {
 		if slices.ContainsFunc(w.all(), isUnseen) {
 			continue
 		}
+		// If no metaserver runs, only the logs show that one has no vote. The rebuild reads them, and changes nothing.
+		hidesVoters := !slices.ContainsFunc(w.all(), server.runsMetaserver) && slices.ContainsFunc(w.here, server.isNonVoter)
 		for _, cause := range slices.Concat(w.diagnose(true), w.diagnose(false)) {
 			for _, step := range cause.GetSteps() {
 				v, asks := w.follow(step)
-				if !asks {
+				isGuess := hidesVoters && v.Reason == verdict.MetadataIsMissing
+				if !asks || isGuess {
 					continue
 				}
 				advised[v.Action]++
@@ -103,5 +106,25 @@ func TestDoctorAdvisesOnlyWhatIsAccepted(t *testing.T) {
 	}
 	if len(advised) != 3 {
 		t.Errorf("doctor advises only %v", advised)
+	}
+}
+
+func (s server) runsMetaserver() bool { return s.runs() && s.role != blocksOnly }
+
+func (s server) isNonVoter() bool { return s.role == nonVoter }
+
+func TestDoctorAdvisesTheRebuildThatARunningMachineNeeds(t *testing.T) {
+	t.Parallel()
+	isUnseen := func(s server) bool { return s.isGone() || s.fate == stale || s.isNonVoter() }
+	rebuilds := func(step *pb.Step) bool { return strings.HasPrefix(step.GetCommand(), "ashlar rebuild --data") }
+	hasRebuild := func(cause *pb.Finding) bool { return slices.ContainsFunc(cause.GetSteps(), rebuilds) }
+	for w := range eachWorld() {
+		if len(w.others) > 0 || slices.ContainsFunc(w.here, isUnseen) {
+			continue
+		}
+		v := verdict.Judge(w.facts(verdict.ToRebuild), w.request(verdict.ToRebuild, false))
+		if v.Action == verdict.DraftRebuild && !slices.ContainsFunc(w.diagnose(true), hasRebuild) {
+			t.Errorf("doctor advises no rebuild in %+v", w)
+		}
 	}
 }
