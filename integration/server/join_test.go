@@ -103,3 +103,17 @@ func TestAMachineComesBackAfterItsCertificatesHaveExpired(t *testing.T) {
 		m.Run("put", "start1.out", "docs/"+filepath.Base(m.Dir))
 	}
 }
+
+func TestARefusedReplacementSaysThatItsTokenIsUsed(t *testing.T) {
+	all := newMachines(t, "one", "two")
+	t.Parallel()
+	one, two := all[0], all[1]
+	one.Start("disk", "--listen", one.Address)
+	two.Start(append(one.JoinWords(), "disk", "--listen", two.Address)...)
+	awaitStatus(one, "both machines have a node", func(s status) bool { return s.hasCopies(2) })
+	line, fresh := append(one.JoinWords(), "new", "--listen", two.Address), one.JoinWords()
+	two.Stop()
+	expect(t, two.Refused(line...), "--format", "token create --machine")
+	expect(t, two.Refused(append(line, "--format")...), "--token: ")
+	two.Start(append(fresh, "new", "--listen", two.Address, "--format")...)
+}

@@ -36,9 +36,13 @@ func (m *Machine) refuseDoubtfulReplacement(ctx context.Context) error {
 	}
 	// Otherwise these markers would stop a later start at which only some of the disks are mounted.
 	m.disks.Unmark()
+	var token string
+	if len(m.cfg.Peers) == 0 {
+		token = ". This start has used its token, so empty folders need a new one from `ashlar token create --machine`"
+	}
 	return refuse("the cluster has the machine %s at this address, and empty folders would replace it. %s. "+
-		"If its disks are lost, run `ashlar node remove --machine %s` on another machine, or start once with --format",
-		former, doubt, advice.Join(former))
+		"If its disks are lost, run `ashlar node remove --machine %s` on another machine, or start once with --format%s",
+		former, doubt, advice.Join(former), token)
 }
 
 // explainDoubtfulFolders says why the folders of a new machine may not be the ones that were meant; "" if nothing
