@@ -39,6 +39,10 @@ SECONDS  ?= 60
 SEED     ?= 0
 FROM     ?= 0
 KEEP     ?= $(CURDIR)/bin/torture
+# What the scripted operator attends to.
+INCIDENTS   ?= 50
+DEPLOYMENTS ?= server,roles
+SITES       ?= 8
 MODULE   := github.com/ashlar/ashlar
 PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-vtproto \
 	--go_out=. --go_opt=module=$(MODULE) \
@@ -196,10 +200,11 @@ faults: ## every fault alone on real processes, for minutes (some need root, nft
 	$(FULL) -timeout 1h ./integration/faults
 
 partial: ## half-broken disks, links, DNS and clocks in every layout; ONLY=3x1/dns-away chooses scenarios (root)
-	$(RELEASE) -timeout 1h -run '$(if $(ONLY),TestHalfBroken/$(ONLY),TestHalfBroken|TestLoad)' ./integration/partial
+	$(RELEASE) -timeout 2h -run '$(if $(ONLY),TestHalfBroken/$(ONLY),TestHalfBroken|TestLoad)' ./integration/partial
 
-operator: ## a scripted operator follows `ashlar doctor` after 100 random accidents, from SEED on (root)
-	$(RELEASE) -timeout 2h -run TestRandomIncidents ./integration/partial -operator.seed $(SEED)
+operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (8) at a time (root)
+	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \
+		-operator.deployments $(DEPLOYMENTS) -partial.at-once $(SITES)
 
 kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, scaling, an upgrade and a rollback (root)
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes

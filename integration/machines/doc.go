@@ -1,7 +1,7 @@
 // Package machines gives the servers of a test separate networks and small disks, as if
 // each ran on its own machine. The networks are joined by a bridge, so that a test can
 // cut any pair in either direction. A disk can be filled. A Drive can also hang, turn read-only
-// or die, a Resolver can be slow or silent, and a Clock can be wrong.
+// or die, and be the volume of a container. A Resolver can be slow or silent, and a Clock can be wrong.
 //
 // It uses Linux namespaces. [Main] runs the test process again inside new network and
 // mount namespaces. The names of the machines' namespaces and the mounts of their disks

@@ -30,6 +30,8 @@ const (
 type Drive struct {
 	// Dir is the mount point.
 	Dir string
+	// Volume is where a container sees Dir, or empty.
+	Volume string
 
 	memory *Disk
 	device *os.File
@@ -223,7 +225,7 @@ func (d *Drive) pageOut(pid int) error {
 	}
 	defer unix.Close(process)
 	for line := range strings.Lines(string(maps)) {
-		if !strings.Contains(line, d.Dir+"/") {
+		if !strings.Contains(line, d.Folder()+"/") {
 			continue
 		}
 		var low, high uintptr
@@ -247,6 +249,7 @@ func (d *Drive) Replace(size int64) error {
 	}
 	empty, err := newDrive(d.Dir, size, d.fuse != nil)
 	if err == nil {
+		empty.Volume = d.Volume
 		*d = *empty
 	}
 	return err

@@ -2,6 +2,7 @@ package partial
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/integration/machines"
 )
@@ -18,6 +21,23 @@ import (
 type Accident struct {
 	Name   string
 	Happen func(s *Scene, p Part) error
+	// Role is that of the part that it strikes. If it is empty, that is the leader or another voter.
+	Role Role
+}
+
+// At returns the same accident for a part with this role.
+func (a Accident) At(role Role) Accident {
+	return Accident{a.Name + "-at-" + string(role), a.Happen, role}
+}
+
+// AfterTokensExpired returns the same accident on a later day, when the tokens in the command lines are no longer valid.
+func (a Accident) AfterTokensExpired() Accident {
+	return Accident{a.Name + "-without-tokens", func(s *Scene, p Part) error {
+		if err := s.revokeTokens(); err != nil {
+			return err
+		}
+		return a.Happen(s, p)
+	}, a.Role}
 }
 
 const (
@@ -25,6 +45,8 @@ const (
 	renamedPrefix = "new-"
 	// batch is the number of objects that are written between two events of an accident.
 	batch = 8
+	// unattendedTime is how long clients write before somebody comes. It is enough for a server to take an empty folder for a disk.
+	unattendedTime = 25 * time.Second
 )
 
 // The accidents that an action can undo.
@@ -37,42 +59,58 @@ var (
 	PowerOff     = lasting(MachineOff, startServer)
 	Firewall     = lasting(NoCallsIn, openLink)
 	WrongClock   = lasting(ClockAhead, setClock)
-	Stopped      = Accident{"server-stopped", stopServer}
+	Stopped      = Accident{Name: "server-stopped", Happen: stopServer}
+	Mistyped     = Accident{Name: "folder-mistyped", Happen: mistypeFolder}
+	// EarlyStart is for containers, whose volumes are mount points even without their disks.
+	EarlyStart = Accident{Name: "start-before-mounts", Happen: startBeforeMounts}
 )
 
-// The accidents that nothing undoes. LiveCopy needs a single machine, and the last three a Layout with an SSD.
+// The repairs that somebody has begun without asking doctor. A machine can be replaced only if there are three or more.
 var (
-	DiskDestroyed    = Accident{"disk-destroyed", destroyDisk}
-	MachineDestroyed = Accident{"machine-destroyed", destroyMachine}
-	Renamed          = Accident{"hosts-renamed", renameHosts}
-	DiskRolledBack   = Accident{"disk-rolled-back", rollBackDisk}
-	LiveCopy         = Accident{"live-copy", restoreLiveCopy}
-	BlocksRolledBack = Accident{"blocks-rolled-back", rollBackBlocks}
-	SSDRolledBack    = Accident{"ssd-rolled-back", rollBackSSD}
-	SSDDestroyed     = Accident{"ssd-destroyed", destroySSD}
+	DiskReplaced       = Accident{Name: "disk-replaced", Happen: replaceDisk}
+	MachineReinstalled = Accident{Name: "machine-reinstalled", Happen: reinstallMachine}
+	MachineReplaced    = Accident{Name: "machine-replaced", Happen: replaceMachine}
+)
+
+// The accidents that nothing undoes. Renamed needs `ashlar server`, LiveCopy a single machine, and the last three a Layout with an SSD.
+var (
+	DiskDestroyed    = Accident{Name: "disk-destroyed", Happen: destroyDisk}
+	MachineDestroyed = Accident{Name: "machine-destroyed", Happen: destroyMachine}
+	Renamed          = Accident{Name: "hosts-renamed", Happen: renameHosts}
+	DiskRolledBack   = Accident{Name: "disk-rolled-back", Happen: rollBackDisk}
+	LiveCopy         = Accident{Name: "live-copy", Happen: restoreLiveCopy}
+	BlocksRolledBack = Accident{Name: "blocks-rolled-back", Happen: rollBackBlocks}
+	SSDRolledBack    = Accident{Name: "ssd-rolled-back", Happen: rollBackSSD}
+	SSDDestroyed     = Accident{Name: "ssd-destroyed", Happen: destroySSD}
 )
 
 // The damage to each kind of file.
 var (
-	DamagedLog    = damaging("log", `/replica/log/[^/]*\.log$`)
-	DamagedVotes  = damaging("votes", `/raft\.db$`)
-	DamagedTable  = damaging("table", `/state/[^/]*/(MANIFEST-[^/]*|[^/]*\.sst)$`)
-	DamagedBlock  = damaging("block", `/blocks/data/.*/[0-9a-f]{32}[^/]*$`)
-	DamagedOthers = []Accident{
+	DamagedLog   = damaging("log", `/replica/log/[^/]*\.log$`)
+	DamagedVotes = damaging("votes", `/raft\.db$`)
+	DamagedTable = damaging("table", `/state/[^/]*/(MANIFEST-[^/]*|[^/]*\.sst)$`)
+	DamagedBlock = damaging("block", `/blocks/data/.*/[0-9a-f]{32}[^/]*$`)
+	// The other files of a metaserver, of a blockserver, and of `ashlar server`.
+	DamagedMetaFiles = []Accident{
 		damaging("table-name", `/state/CURRENT$`),
 		damaging("identity", `/ashlar-meta\.json$`),
-		damaging("record", `/ashlar-server\.json$`),
-		damaging("certificate", `/(ashlar-tls|login)\.pem$`),
 		damaging("authority", `/ashlar-authority\.pem$`),
+		damagedCertificate,
+	}
+	DamagedBlockFiles = []Accident{
 		damaging("marker", `/ashlar-disk\.json$`),
 		damaging("acknowledgements", `/ashlar-acks$`),
 		damaging("journal", `/ashlar-journal-\d$`),
-		damaging("progress", `/(ashlar-scrub\.json|ashlar-last-start|\.growth\.json)$`),
 	}
+	DamagedOthers = slices.Concat(DamagedMetaFiles, DamagedBlockFiles, []Accident{
+		damaging("record", `/ashlar-server\.json$`),
+		damaging("progress", `/(ashlar-scrub\.json|ashlar-last-start|\.growth\.json)$`),
+	})
+	damagedCertificate = damaging("certificate", `/(ashlar-tls|login)\.pem$`)
 )
 
 func lasting(f Fault, action string) Accident {
-	return Accident{f.Name, func(s *Scene, p Part) error {
+	return Accident{Name: f.Name, Happen: func(s *Scene, p Part) error {
 		end, err := f.Strike(s.Site, p)
 		s.causes = append(s.causes, cause{action, p, end})
 		p.Host.SetBinary(p.Host.Binary) // commands see a wrong clock too
@@ -96,6 +134,113 @@ func destroyMachine(s *Scene, p Part) error {
 	return s.Network.Isolate(p.Host.Port, s.Network.Here())
 }
 
+// revokeTokens stands for the day after which the tokens expire.
+func (s *Scene) revokeTokens() error {
+	out, err := s.Command("token", "list", "-o", "json")
+	if err != nil {
+		return err
+	}
+	var tokens []struct{ ID string }
+	if err := json.Unmarshal([]byte(out), &tokens); err != nil {
+		return err
+	}
+	for _, token := range tokens {
+		if _, err := s.Command("token", "revoke", token.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leaveUnattended lets clients write for a while, whether the store takes their writes or not.
+func (s *Scene) leaveUnattended() error {
+	defer s.keepWriting()()
+	begun := time.Now()
+	return s.Await("somebody to come", func() error {
+		if time.Since(begun) < unattendedTime {
+			return errors.New("it is too early")
+		}
+		return nil
+	})
+}
+
+// mistypeFolder restarts the server with a letter missing in the name of one folder.
+func mistypeFolder(s *Scene, p Part) error {
+	h, right := p.Host, p.Host.folderOn(p.Drive)
+	name := filepath.Base(right)
+	wrong := filepath.Join(filepath.Dir(right), name[:1]+name[2:])
+	restart := func(former, folder string) {
+		h.shutDown()
+		h.Args[slices.Index(h.Args, former)] = folder
+		h.SwitchOn()
+	}
+	restart(right, wrong)
+	before := s.Ledger.Count()
+	s.causes = append(s.causes, cause{correctTypo, p, func() error {
+		restart(wrong, right)
+		// A first start on a new folder is allowed. What clients have written since is in that second store.
+		if s.countDataDrives() == 1 {
+			s.Ledger.GiveUpSince(before)
+		}
+		return nil
+	}})
+	return s.leaveUnattended()
+}
+
+// startBeforeMounts is a power cut, after which the part's machine and each one with blocks lack their last disk.
+func startBeforeMounts(s *Scene, p Part) error {
+	for _, h := range s.Servers() {
+		h.SwitchOff()
+	}
+	for _, h := range s.Servers() {
+		if h != p.Host && h.program != s.cfg.Layout.storageProgram() {
+			h.SwitchOn()
+			continue
+		}
+		if err := Unmounted.Happen(s, Part{Host: h, Drive: h.Drives[len(h.Drives)-1]}); err != nil {
+			return err
+		}
+	}
+	return s.leaveUnattended()
+}
+
+// replaceDisk swaps a disk for an empty one under the running server.
+func replaceDisk(s *Scene, p Part) error {
+	s.causes = append(s.causes, cause{action: checkDisk, Part: p})
+	return p.Host.changeMounts(func() error { return p.Drive.Replace(driveSize) })
+}
+
+// reinstallMachine keeps nothing of a machine but its name and address, and lets it join with a new token.
+func reinstallMachine(s *Scene, p Part) error {
+	h := p.Host
+	h.SwitchOff()
+	err := os.RemoveAll(filepath.Join(h.Dir, "home"))
+	for _, d := range h.listDrives() {
+		s.causes = append(s.causes, cause{action: checkDisk, Part: Part{Host: h, Drive: d}})
+		err = errors.Join(err, d.Replace(driveSize))
+	}
+	if err != nil {
+		return err
+	}
+	defer h.SwitchOn()
+	return s.deployment.admit(s.Site, h)
+}
+
+// replaceMachine destroys a machine, and lets another one join under a new name.
+func replaceMachine(s *Scene, p Part) error {
+	successor, err := s.addHost(p.Host.program, p.Host.Binary)
+	if err != nil {
+		return err
+	}
+	if err := destroyMachine(s, p); err != nil {
+		return err
+	}
+	if err := s.deployment.admit(s.Site, successor); err != nil {
+		return err
+	}
+	return s.startHost(successor)
+}
+
 func renameHosts(s *Scene, p Part) error {
 	s.causes = append(s.causes, cause{action: fixDNS, Part: p})
 	for _, h := range s.Hosts {
@@ -112,7 +257,7 @@ func renameHosts(s *Scene, p Part) error {
 // damaging harms one file after a clean stop. The other files then still have every acknowledged write.
 func damaging(kind, pattern string) Accident {
 	isOfKind := regexp.MustCompile(pattern).MatchString
-	return Accident{"damaged-" + kind, func(s *Scene, p Part) error {
+	return Accident{Name: "damaged-" + kind, Happen: func(s *Scene, p Part) error {
 		p.Host.shutDown()
 		defer p.Host.SwitchOn()
 		var paths []string
@@ -173,8 +318,7 @@ func archive(d *machines.Drive) (restore func() error, err error) {
 func (s *Scene) rollBack(h *Host, d *machines.Drive, meanwhile func() error) error {
 	h.SwitchOff()
 	restore, err := archive(d)
-	h.SwitchOn()
-	if err = errors.Join(err, s.Await("the start", h.checkStarted), meanwhile()); err != nil {
+	if err = errors.Join(err, s.startHost(h), meanwhile()); err != nil {
 		return err
 	}
 	h.SwitchOff()

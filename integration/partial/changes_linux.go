@@ -14,7 +14,7 @@ type Change struct {
 	IsUnderWay func(Status) bool
 }
 
-// The changes. Repair needs a spare disk beside another one, and Upgrade three machines and Config.Previous.
+// The changes. Repair needs a node to spare, and Upgrade three machines and Config.Previous.
 var (
 	Growth  = Change{"growth", grow, isMoving}
 	Drain   = Change{"drain", drain, isMoving}
@@ -66,12 +66,20 @@ func grow(s *Site) (func() error, error) {
 	}
 	if h := s.Hosts[0]; len(s.Hosts) == 1 {
 		h.SwitchOff()
-		err := h.AddDrive()
-		h.SwitchOn()
-		return s.awaitMoves, errors.Join(err, s.Await("the start", h.checkStarted))
+		d, err := h.addDrive()
+		if err != nil {
+			return nil, err
+		}
+		h.Args = append(h.Args, h.folderOn(d))
+		return s.awaitMoves, s.startHost(h)
 	}
-	h, err := s.startHost(s.cfg.Binary)
-	if err == nil {
+	if s.cfg.Layout.HasSeparateRoles {
+		if _, err := s.Command("node", "settings", "--auto-layout"); err != nil {
+			return nil, err
+		}
+	}
+	h, err := s.joinHost(s.cfg.Layout.storageProgram(), s.cfg.Binary)
+	if err == nil && h.S3 != nil {
 		s.startClients(h)
 	}
 	return s.awaitMoves, err
@@ -82,7 +90,7 @@ func drain(s *Site) (func() error, error) {
 	if err := s.slowDown(); err != nil {
 		return nil, err
 	}
-	_, err := s.Command("node", "drain", fmt.Sprint(len(s.Hosts)*s.cfg.Layout.Disks))
+	_, err := s.Command("node", "drain", fmt.Sprint(s.deployment.countNodes(s)))
 	return s.awaitMoves, err
 }
 
@@ -98,7 +106,7 @@ func repair(s *Site) (func() error, error) {
 	if err = errors.Join(err, s.slowDown(), s.ShortenAbsence()); err != nil {
 		return nil, err
 	}
-	spare, err := s.FindPart(st, Spare)
+	spare, err := s.FindPart(st, map[program]Role{allRoles: Spare, blockserver: Blockserver}[s.cfg.Layout.storageProgram()])
 	if err != nil {
 		return nil, err
 	}
@@ -119,27 +127,27 @@ func repair(s *Site) (func() error, error) {
 	}, err
 }
 
-// upgrade leaves the last machine at the previous release. The first one leads, because an old leader has its old faults.
+// upgrade leaves the last machine with a metaserver at the previous release. The first one leads, because an old leader has its old faults.
 func upgrade(s *Site) (func() error, error) {
 	install := func(h *Host) (Status, error) {
 		h.SwitchOff()
 		h.Binary = s.cfg.Binary
-		h.SwitchOn()
-		if err := s.Await("the start of the new release", h.checkStarted); err != nil {
+		if err := s.startHost(h); err != nil {
 			return Status{}, err
 		}
 		return s.AwaitProtection()
 	}
-	last := s.Hosts[len(s.Hosts)-1]
+	voters := s.listHosts(allRoles, metaserver)
+	last := voters[len(voters)-1]
 	var st Status
 	var err error
-	for _, h := range s.listOthers(last) {
+	for _, h := range without(s.Servers(), last) {
 		if st, err = install(h); err != nil {
 			return nil, err
 		}
 	}
 	for _, m := range st.Metaservers {
-		if m.Machine == s.Hosts[0].Name && Role(m.Role) == Voter {
+		if s.findHost(m.Address) == voters[0] && Role(m.Role) == Voter {
 			_, err = s.Command("member", "transfer", m.ID)
 		}
 	}

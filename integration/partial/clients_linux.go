@@ -67,7 +67,7 @@ var errSkipped = errors.New("no request was sent")
 
 // startClients starts a reader, a writer and a deleter at the gateway of h.
 func (s *Site) startClients(h *Host) {
-	pause := sitePause * time.Duration(len(s.Hosts))
+	pause := sitePause * time.Duration(len(s.Gateways()))
 	repeat := func(op Operation, pause time.Duration, request func(n int) error) {
 		s.clients.Go(func() {
 			for n := 0; sleep.For(s.ctx, pause); n++ {
@@ -121,10 +121,11 @@ func (s *Site) startClients(h *Host) {
 // keepWriting creates an object now and then, until stop is called.
 func (s *Site) keepWriting() (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
+	gateways := s.Gateways()
 	s.clients.Go(func() {
 		for n := 0; sleep.For(ctx, checkPause); n++ {
 			if !s.writersRest.Load() {
-				_ = s.Ledger.Put(ctx, s.Hosts[n%len(s.Hosts)].S3, s.newName(), blockSize)
+				_ = s.Ledger.Put(ctx, gateways[n%len(gateways)].S3, s.newName(), blockSize)
 			}
 		}
 	})
@@ -149,7 +150,7 @@ func (s *Site) putExpendable(h *Host, size int) error {
 func (s *Site) WriteObjects(objects int) error {
 	return s.Await("writes", func() error {
 		for ; objects > 0; objects-- {
-			if err := s.putExpendable(s.Hosts[0], blockSize); err != nil {
+			if err := s.putExpendable(s.Gateways()[0], blockSize); err != nil {
 				return err
 			}
 		}
@@ -165,7 +166,7 @@ type Service struct {
 
 // FullService returns the service of a site without a fault.
 func (s *Site) FullService() Service {
-	return Service{slices.Clone(s.Hosts), []Operation{Read, Write, Delete}}
+	return Service{s.Gateways(), []Operation{Read, Write, Delete}}
 }
 
 // AwaitService watches the requests that began after start, for at least the time watch, until the service is steady and
@@ -185,8 +186,8 @@ func (s *Site) AwaitService(want Service, start time.Time, watch time.Duration) 
 		if time.Since(start) < watch {
 			return errors.New("the watch is not over")
 		}
-		for _, h := range s.Hosts {
-			if slices.Contains(want.Hosts, h) && !h.IsReady(s.ctx) {
+		for _, h := range want.Hosts {
+			if !h.IsReady(s.ctx) {
 				return fmt.Errorf("%s serves, but fails its readiness check", h.Name)
 			}
 		}
@@ -214,7 +215,7 @@ func findSteady(all []outcome, until time.Time) (time.Time, error) {
 // AwaitHonestHealth waits until each gateway either serves reads or fails its readiness check.
 func (s *Site) AwaitHonestHealth(start time.Time) error {
 	return s.Await("honest health checks", func() error {
-		for _, h := range s.Hosts {
+		for _, h := range s.Gateways() {
 			reads := h.outcomes.since(Read, start)
 			if _, err := findSteady(reads, time.Now().Add(-healthDelay)); err != nil && h.IsReady(s.ctx) {
 				return fmt.Errorf("%s passes its readiness check, but does not serve reads: %w", h.Name, err)

@@ -2,9 +2,9 @@ package partial
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/integration/machines"
@@ -71,28 +71,10 @@ var (
 )
 
 // Expect returns the service that must go on during a fault: that of the site without the part, and what the part still allows.
-func (s *Site) Expect(f Fault, p Part) Service {
-	want := s.FullService()
-	switch {
-	case f.Scope == OfDNS:
-	case p.Role == Spare || len(s.Hosts) >= seats || f.Scope == OfDisk && s.countSeats() == seats:
-		if f.Scope != OfDisk || len(p.Host.Drives) == 1 {
-			want.Hosts = s.listOthers(p.Host)
-		}
-	case f.Scope == OfDisk && len(f.Leaves) > 0:
-		want.Operations = f.Leaves
-	case f.Scope == OfDisk && s.countSeats() == 2:
-		// The other voter has every acknowledged write.
-		want.Operations = []Operation{Read}
-	default:
-		return Service{}
-	}
-	return want
-}
+func (s *Site) Expect(f Fault, p Part) Service { return s.deployment.expect(s, f, p) }
 
-func (s *Site) listOthers(h *Host) []*Host {
-	return slices.DeleteFunc(slices.Clone(s.Hosts), func(other *Host) bool { return other == h })
-}
+// findPeer returns another host with a metaserver, or one that can have it.
+func (s *Site) findPeer(h *Host) *Host { return without(s.listHosts(allRoles, metaserver), h)[0] }
 
 type strike = func(s *Site, p Part) (end func() error, err error)
 
@@ -105,10 +87,12 @@ func breakDisk(fail func(*machines.Drive) error) strike {
 				p.Host.SwitchOff()
 				defer p.Host.SwitchOn()
 			}
-			if err := s.Await("the unmount of the failed disk", p.Drive.Unmount); err != nil {
-				return err
-			}
-			return p.Drive.Mount()
+			return p.Host.changeMounts(func() error {
+				if err := s.Await("the unmount of the failed disk", p.Drive.Unmount); err != nil {
+					return err
+				}
+				return p.Drive.Mount()
+			})
 		}, fail(p.Drive)
 	}
 }
@@ -134,9 +118,9 @@ func mountLate(s *Site, p Part) (func() error, error) {
 	defer p.Host.SwitchOn()
 	return func() error {
 		if files, err := os.ReadDir(p.Drive.Dir); err != nil || len(files) > 0 {
-			return errors.Join(errors.New("the mount point is not empty without its disk"), err)
+			return errors.Join(fmt.Errorf("the mount point of %v has %v without its disk", p, files), err)
 		}
-		return p.Drive.Mount()
+		return p.Host.changeMounts(p.Drive.Mount)
 	}, s.Await("the unmount", p.Drive.Unmount)
 }
 
@@ -153,14 +137,14 @@ func dropPackets(match string) strike {
 }
 
 func cutOneLink(s *Site, p Part) (func() error, error) {
-	return s.Network.Heal, s.Network.Cut(s.listOthers(p.Host)[0].Port, p.Host.Port)
+	return s.Network.Heal, s.Network.Cut(s.findPeer(p.Host).Port, p.Host.Port)
 }
 
 // dropNewConnections also takes the old connections of another machine away, by a restart. If only two machines exist, a
 // restart would be a second fault: meanwhile, all copies of a new block would go behind the firewall.
 func dropNewConnections(s *Site, p Part) (func() error, error) {
 	err := s.Network.Drop(p.Host.Port, CallsIn+" tcp flags & (syn|ack) == syn")
-	other := s.listOthers(p.Host)[0]
+	other := s.findPeer(p.Host)
 	if len(s.Hosts) < seats {
 		return s.Network.Heal, errors.Join(err, machines.CloseConnections(other.PID(), firstPort, lastPort))
 	}
@@ -173,13 +157,13 @@ func dropNewConnections(s *Site, p Part) (func() error, error) {
 func delayDNS(first, second time.Duration) strike {
 	return func(s *Site, _ Part) (end func() error, err error) {
 		set := func(first, second time.Duration) {
-			for _, h := range s.Hosts {
+			for _, h := range s.Servers() {
 				h.Resolvers[0].SetDelay(first)
 				h.Resolvers[1].SetDelay(second)
 			}
 		}
 		set(first, second)
-		for _, h := range s.Hosts {
+		for _, h := range s.Servers() {
 			err = errors.Join(err, machines.CloseConnections(h.PID(), firstPort, lastPort))
 		}
 		return func() error {

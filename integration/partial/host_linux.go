@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
@@ -28,22 +29,30 @@ const (
 
 var firstKey = s3.OneKey{ID: "partial", Secret: "the-secret-of-the-partial-faults"}
 
+// hostPrefixes has the names of the hosts without their numbers.
+var hostPrefixes = map[program]string{allRoles: "host", metaserver: "meta", blockserver: "block", gateway: "gateway", noServer: "workstation"}
+
 // Host is a machine of a Site.
 type Host struct {
 	*server.Machine
-	// Name is its zone and, with machines.Domain, its name in DNS.
+	// Name is, with machines.Domain, its name in DNS.
 	Name      string
 	Port      *machines.Machine
 	Drives    []*machines.Drive
 	SSD       *machines.Drive
 	Resolvers []*machines.Resolver
-	S3        *s3test.Client
+	// S3 is nil unless the host has a gateway.
+	S3 *s3test.Client
 	// Binary and Args are used at the next start.
 	Binary string
 	Args   []string
 	// Exits has the last line of each server that has ended by itself.
 	Exits []string
 
+	t       *testing.T
+	program program
+	// system is the disk with the mount points of a container's drives, or nil.
+	system *machines.Disk
 	// exited is when the end of the server was noticed; zero while it runs.
 	exited      time.Time
 	isOn        bool
@@ -52,14 +61,14 @@ type Host struct {
 	newDrive    func(dir string, size int64) (*machines.Drive, error)
 }
 
-// addHost adds a machine that is switched off.
-func (s *Site) addHost() (*Host, error) {
-	name := fmt.Sprint("host", len(s.Hosts)+1)
+// addHost adds a machine that is switched off, and has no command line yet.
+func (s *Site) addHost(p program, binary string) (*Host, error) {
+	name := fmt.Sprint(hostPrefixes[p], len(s.listHosts(p))+1)
 	port, err := s.Network.Add(name)
 	if err != nil {
 		return nil, err
 	}
-	h := &Host{Machine: server.NewMachine(s.t, s.cfg.Binary, port), Name: name, Port: port, Binary: s.cfg.Binary}
+	h := &Host{Machine: server.NewMachine(s.t, binary, port), Name: name, Port: port, Binary: binary, t: s.t, program: p}
 	s.Hosts = append(s.Hosts, h)
 	h.Quiet = true
 	h.newDrive = machines.NewDrive
@@ -68,43 +77,22 @@ func (s *Site) addHost() (*Host, error) {
 	}
 	h.outcomes.of = map[Operation][]outcome{}
 	// Released programs have only Go's resolver.
-	h.Env = append(h.Env, "GODEBUG=netdns=go", "ASHLAR_SERVER_ACCESS_KEY="+firstKey.ID, "ASHLAR_SERVER_SECRET_KEY="+firstKey.Secret)
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: requestTimeout}
-	h.S3 = &s3test.Client{Endpoint: "http://" + h.Address + ":7480", Key: firstKey, HTTP: client}
-	// A cache would hide lost blocks.
-	h.Args = []string{"--listen", name + machines.Domain, "--zone", name, "--allow-http", "--no-console", "--cache", "0", "--buckets", Bucket}
-	for range s.cfg.Layout.Disks {
-		if err := h.AddDrive(); err != nil {
-			return nil, err
-		}
+	h.Env = append(h.Env, "GODEBUG=netdns=go")
+	if p == allRoles || p == gateway {
+		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: requestTimeout}
+		h.S3 = &s3test.Client{Endpoint: "http://" + net.JoinHostPort(h.Address, s3Port), Key: firstKey, HTTP: client}
 	}
-	if s.cfg.Layout.HasSSD {
-		if h.SSD, err = h.newDrive(filepath.Join(h.Dir, "ssd"), driveSize); err != nil {
-			return nil, err
-		}
-		h.setFlags("--metadata-dir", h.SSD.Dir)
+	if p == allRoles || p == metaserver {
+		s.watchMetaserver(net.JoinHostPort(name+machines.Domain, metaPort))
+	}
+	if err := h.mountDrives(s.cfg.Layout); err != nil {
+		return nil, err
 	}
 	h.Resolvers, err = s.Network.StartResolvers(port)
 	return h, err
 }
 
-// AddDrive mounts an empty drive, which the next start uses.
-func (h *Host) AddDrive() error {
-	d, err := h.newDrive(filepath.Join(h.Dir, fmt.Sprint("disk", len(h.Drives)+1)), driveSize)
-	if err != nil {
-		return err
-	}
-	h.Drives = append(h.Drives, d)
-	h.Args = append(h.Args, d.Dir)
-	return nil
-}
-
-func (h *Host) listDrives() []*machines.Drive {
-	if h.SSD == nil {
-		return h.Drives
-	}
-	return append(slices.Clone(h.Drives), h.SSD)
-}
+func (h *Host) adminAddress() string { return net.JoinHostPort(h.Name+machines.Domain, adminPort) }
 
 // setFlags changes the command line of the next start. A flag that it has already gets the new value.
 func (h *Host) setFlags(words ...string) {
@@ -137,13 +125,19 @@ func (h *Host) SwitchOn() {
 	h.earlierLogs += h.Log() + "(the server is started)\n"
 	h.isOn, h.exited = true, time.Time{}
 	h.SetBinary(h.Binary)
-	h.Launch(h.Args...)
+	h.attachVolumes()
+	if h.program == allRoles {
+		h.Launch(h.Args...)
+	} else {
+		h.LaunchRole(string(h.program), h.Args...)
+	}
 }
 
 // SwitchOff kills the server. That waits as long as one of its drives hangs.
 func (h *Host) SwitchOff() {
 	h.isOn = false
 	h.Kill()
+	h.detachVolumes()
 }
 
 // Logs returns the logs of all starts.
@@ -162,14 +156,27 @@ func (h *Host) restartIfEnded() {
 }
 
 func (h *Host) checkStarted() error {
+	if h.program == metaserver || h.program == blockserver {
+		return h.checkListening()
+	}
 	if !strings.HasSuffix(h.Output(), "\n") {
 		return fmt.Errorf("%s has not printed its addresses", h.Name)
 	}
 	return nil
 }
 
+func (h *Host) checkListening() error {
+	port := map[program]string{metaserver: metaPort, blockserver: blockPort}[h.program]
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(h.Address, port), requestTimeout)
+	if err != nil {
+		return fmt.Errorf("%s does not listen: %w", h.Name, err)
+	}
+	return conn.Close()
+}
+
 // Ask is Try with a timeout.
 func (h *Host) Ask(args ...string) (string, error) {
+	defer h.lendVolumes()()
 	var out, complaints bytes.Buffer
 	cmd := h.Command(args...)
 	cmd.Stdout, cmd.Stderr = &out, &complaints
@@ -188,9 +195,14 @@ func (h *Host) close() (err error) {
 		err = errors.Join(err, d.Resume())
 	}
 	h.SwitchOff()
-	h.S3.HTTP.CloseIdleConnections()
+	if h.S3 != nil {
+		h.S3.HTTP.CloseIdleConnections()
+	}
 	for _, d := range h.listDrives() {
 		err = errors.Join(err, d.Close())
+	}
+	if h.isContainer() {
+		err = errors.Join(err, h.system.Discard())
 	}
 	for _, r := range h.Resolvers {
 		err = errors.Join(err, r.Close())

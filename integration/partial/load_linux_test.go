@@ -15,7 +15,7 @@ import (
 // TestLoadIsNoFault saturates clusters that have a spare, and that would replace a voter after seconds.
 func TestLoadIsNoFault(t *testing.T) {
 	needSites(t)
-	for _, layout := range tier.Pick(nil, []Layout{FourMachines}, []Layout{FourDisks, FourMachines}) {
+	for _, layout := range tier.Pick(nil, []Layout{FourMachines}, []Layout{FourDisks, FourMachines, FourBlockservers}) {
 		t.Run(layout.String(), func(t *testing.T) {
 			s := NewSite(t, Config{Layout: layout, Binary: ashlar, Limit: *limit})
 			defer func() { closeSite(t, s, t.Failed()) }()
@@ -34,7 +34,7 @@ func TestLoadIsNoFault(t *testing.T) {
 					t.Errorf("the server of %s has ended: %q", h.Name, h.Exits)
 				}
 			}
-			must(t, s.Verify(s.Hosts[0], 0))
+			must(t, s.Verify(s.Gateways()[0], 0))
 		})
 	}
 }
@@ -45,6 +45,7 @@ func saturate(t *testing.T, s *Site, duration time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	var bytes, succeeded, failed atomic.Int64
+	gateways := s.Gateways()
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() {
@@ -54,7 +55,7 @@ func saturate(t *testing.T, s *Site, duration time.Duration) {
 				if bytes.Add(int64(size)) > mostBytes {
 					size = inlineSize
 				}
-				writer, reader := s.Hosts[n%len(s.Hosts)].S3, s.Hosts[(n+1)%len(s.Hosts)].S3
+				writer, reader := gateways[n%len(gateways)].S3, gateways[(n+1)%len(gateways)].S3
 				if s.Ledger.Put(t.Context(), writer, name, size) == nil && s.Ledger.Get(t.Context(), reader, name) == nil {
 					succeeded.Add(1)
 				} else {

@@ -18,8 +18,8 @@ const (
 	patience = 30 * time.Second
 	// doctorPause is how long she waits before she looks for the effect.
 	doctorPause = 2 * time.Second
-	// mostAttempts bounds the alternatives that she tries in all.
-	mostAttempts = 20
+	// mostAttempts bounds the alternatives that she tries in all, and mostRounds how often she repeats those of one finding.
+	mostAttempts, mostRounds = 20, 2
 )
 
 // Finding is a part of what `ashlar doctor -o json` prints.
@@ -42,6 +42,10 @@ type Step struct {
 }
 
 func (f Finding) key() string { return f.Code + " " + f.Subject }
+
+func (f Finding) asksToWait() bool {
+	return slices.ContainsFunc(f.Steps, func(step Step) bool { return step.Action == "wait" })
+}
 
 // alternatives splits the steps where the text says "otherwise".
 func (f Finding) alternatives() (all [][]Step) {
@@ -90,6 +94,9 @@ func (o *Operator) Attend() error {
 		}
 		// What the machines say first, and has been tried least.
 		f := slices.MinFunc(wrong, func(a, b Finding) int { return cmp.Compare(o.rank(a), o.rank(b)) })
+		if o.rank(f) >= mostRounds && !slices.ContainsFunc(wrong, Finding.asksToWait) {
+			return fmt.Errorf("each step was taken %d times, and doctor still says %+v", mostRounds, wrong)
+		}
 		if err := o.follow(f); err != nil {
 			return fmt.Errorf("following %s: %w", f.Code, err)
 		}

@@ -15,8 +15,9 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("operator.seed", 0, "the first seed of the operator's tests; 0 draws one")
-	seeds     = flag.Int("operator.seeds", 100, "how many random incidents the operator attends to")
+	firstSeed   = flag.Uint64("operator.seed", 0, "the first seed of the operator's tests; 0 draws one")
+	seeds       = flag.Int("operator.seeds", 50, "how many random incidents the operator attends to in each deployment")
+	deployments = flag.String("operator.deployments", "server,roles", "the deployments of the random incidents")
 )
 
 // stepsAim is the number of steps above which the report marks an incident.
@@ -29,9 +30,10 @@ var (
 	fourSmall, fiveSmall = Layout{Machines: 4, Disks: 1}, Layout{Machines: 5, Disks: 1}
 	// The code of the first needs each disk. The second has a machine to spare.
 	codedDisks, codedMachines = Layout{Machines: 1, Disks: 4, Code: "2+2"}, Layout{Machines: 4, Disks: 1, Code: "2+1"}
+	codedBlockservers         = Layout{Machines: 4, Disks: 1, Code: "2+1", HasSeparateRoles: true}
 )
 
-// incident is one accident, or two at different voters.
+// incident is one accident, or two at different parts.
 type incident struct {
 	layout    Layout
 	accidents []Accident
@@ -63,6 +65,16 @@ func (in incident) leadingTo(finding *advice.Kind) incident {
 // someIncidents is the full tier, the longest first.
 var someIncidents = []incident{
 	after(fiveSmall, MachineDestroyed, MachineDestroyed).leadingTo(advice.QuorumLost),
+	after(threeWithTwoDisks.Containerized(), EarlyStart),
+	after(ThreeBlockservers.Containerized(), EarlyStart),
+	after(FourBlockservers, MachineReplaced),
+	after(FourBlockservers, MachineReinstalled.At(Blockserver)),
+	after(ThreeBlockservers, DiskReplaced.At(Blockserver).AfterTokensExpired()),
+	after(ThreeBlockservers, DamagedTable.AfterTokensExpired()),
+	after(ThreeBlockservers, HungDisk),
+	after(FourBlockservers, Unmounted.At(Blockserver)),
+	after(FourBlockservers, Mistyped),
+	after(OneDisk, Mistyped),
 	after(codedDisks, DiskDestroyed),
 	after(codedDisks, LiveCopy),
 	after(ThreeMachines, Renamed),
@@ -79,15 +91,30 @@ var someIncidents = []incident{
 	after(OneDisk, LiveCopy),
 }
 
-// drawIncident returns an incident after which some disk still holds each object that the ledger asks for.
-func drawIncident(r *rand.Rand) incident {
+// draws has a function for each deployment. It returns an incident after which some disk still holds each object that the
+// ledger asks for.
+var draws = map[string]func(*rand.Rand) incident{"server": drawServerIncident, "roles": drawRolesIncident}
+
+func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
+
+// combine returns an accident that nothing undoes, one that an action undoes, or both.
+func combine(r *rand.Rand, final, mendable Accident) []Accident {
+	pair := []Accident{final, mendable}
+	return pick(r, pair[:1], pair[:1], pair[1:], pair, pair)
+}
+
+func drawServerIncident(r *rand.Rand) incident {
 	layouts := []Layout{
 		OneDisk, OneDisk, withSSD, TwoDisks, TwoDisks, threeDisks, FourDisks, codedDisks,
-		TwoMachines, ThreeMachines, ThreeMachines, fourSmall, codedMachines,
+		TwoMachines, ThreeMachines, threeWithTwoDisks, fourSmall, codedMachines,
 	}
-	l := layouts[r.IntN(len(layouts))]
+	l := pick(r, layouts...)
+	l.InContainers = r.IntN(3) == 0
 	mendable := []Accident{LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk, Stopped}
-	final := []Accident{Renamed}
+	var final []Accident
+	if !usesPeers(l) {
+		final = append(final, Renamed)
+	}
 	if l.HasSSD {
 		final = append(final, BlocksRolledBack, SSDRolledBack, SSDDestroyed)
 	} else {
@@ -99,13 +126,44 @@ func drawIncident(r *rand.Rand) incident {
 		mendable = append(mendable, PowerOff, Firewall, WrongClock)
 	}
 	if l.Machines*l.Disks > 1 {
-		final = append(final, DamagedBlock, DiskDestroyed, DiskDestroyed, DiskRolledBack)
+		final = append(final, DamagedBlock, DiskDestroyed, DiskDestroyed, DiskReplaced, DiskRolledBack)
+	}
+	if l.Machines >= seats {
+		final = append(final, MachineReinstalled, MachineReplaced)
 	}
 	if l.Machines > seats {
 		final = append(final, MachineDestroyed, MachineDestroyed)
 	}
-	pair := []Accident{final[r.IntN(len(final))], mendable[r.IntN(len(mendable))]}
-	return after(l, [][]Accident{pair[:1], pair[:1], pair[1:], pair, pair}[r.IntN(5)]...)
+	if r.IntN(8) == 0 {
+		return after(l, pick(r, Mistyped, EarlyStart))
+	}
+	return after(l, combine(r, pick(r, final...), pick(r, mendable...))...)
+}
+
+func drawRolesIncident(r *rand.Rand) incident {
+	l := pick(r, ThreeBlockservers, ThreeBlockservers, FourBlockservers, FourBlockservers, codedBlockservers)
+	l.InContainers = r.IntN(3) == 0
+	ofAnyServer := []Accident{DiskDestroyed, DiskReplaced, DiskRolledBack, MachineReinstalled, MachineReplaced}
+	ofMetaserver := slices.Concat(ofAnyServer, []Accident{DamagedVotes, DamagedTable, DamagedTable}, DamagedMetaFiles)
+	ofBlockserver := slices.Concat(ofAnyServer, []Accident{DamagedBlock, damagedCertificate}, DamagedBlockFiles)
+	if l.Machines > seats {
+		ofBlockserver = append(ofBlockserver, MachineDestroyed)
+	}
+	final := pick(r, pick(r, ofMetaserver...), pick(r, ofBlockserver...).At(Blockserver))
+
+	ofMachine := []Accident{Stopped, PowerOff, WrongClock}
+	ofStorage := slices.Concat(ofMachine, []Accident{Firewall, LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk})
+	one := pick(r, ofStorage...)
+	mendable := pick(r, one, one, one.At(Blockserver), one.At(Blockserver), pick(r, ofMachine...).At(Gateway))
+
+	accidents := combine(r, final, mendable)
+	if r.IntN(8) == 0 {
+		accidents = []Accident{pick(r, Mistyped, Mistyped.At(Blockserver), EarlyStart)}
+	}
+	if r.IntN(2) == 0 {
+		accidents[0] = accidents[0].AfterTokensExpired()
+	}
+	return after(l, accidents...)
 }
 
 func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
@@ -126,9 +184,15 @@ func TestRandomIncidents(t *testing.T) {
 	needSites(t)
 	tier.Need(t, tier.Release)
 	first := cmp.Or(*firstSeed, rand.Uint64N(1<<32))
-	attendAll(t, *seeds, func(i int) (incident, uint64) {
-		seed := first + uint64(i)
-		return drawIncident(rand.New(rand.NewPCG(seed, 0))), seed
+	names := strings.Split(*deployments, ",")
+	for _, name := range names {
+		if draws[name] == nil {
+			t.Fatalf("the deployment %q must be server or roles", name)
+		}
+	}
+	attendAll(t, *seeds*len(names), func(i int) (incident, uint64) {
+		seed := first + uint64(i/len(names))
+		return draws[names[i%len(names)]](rand.New(rand.NewPCG(seed, 0))), seed
 	})
 }
 
@@ -143,12 +207,12 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 			in, seed := choose(i)
 			name := fmt.Sprint(in.name(), "/seed", seed)
 			t.Run(name, func(t *testing.T) {
-				hangs := slices.ContainsFunc(in.accidents, func(a Accident) bool { return a.Name == HungDisk.Name })
+				hangs := slices.ContainsFunc(in.accidents, func(a Accident) bool { return strings.HasPrefix(a.Name, HungDisk.Name) })
 				site := NewSite(t, Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true, WithoutHangs: !hangs})
 				o := &Operator{Scene: &Scene{Site: site, Random: rand.New(rand.NewPCG(seed, 1))}}
 				defer func() {
 					closeSite(t, site, t.Failed())
-					lines[i] = fmt.Sprintf("%-60s %d steps %v %s\n", name, o.Steps, slices.Compact(o.Followed), judge(t, o.Steps > stepsAim))
+					lines[i] = fmt.Sprintf("%-80s %d steps %v %s\n", name, o.Steps, slices.Compact(o.Followed), judge(t, o.Steps > stepsAim))
 					t.Log(lines[i])
 				}()
 				in.run(t, o)
@@ -162,14 +226,17 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 func (in incident) run(t *testing.T, o *Operator) {
 	s := o.Scene
 	must(t, s.Start())
+	if err := s.VerifyKeysAreRequired(); err != nil {
+		t.Error(err)
+	}
 	// The backup is older than some objects, so that a needless restore shows.
 	_, err := s.Command("cluster", "backup", "--into-blocks")
 	must(t, err)
 	must(t, s.WriteObjects(batch))
 	for _, size := range []int{inlineSize, largeSize, largeSize} {
-		must(t, s.Await("a write", func() error { return s.Ledger.Put(s.ctx, s.Hosts[0].S3, s.newName(), size) }))
+		must(t, s.Await("a write", func() error { return s.Ledger.Put(s.ctx, s.Gateways()[0].S3, s.newName(), size) }))
 	}
-	must(t, s.Ledger.Delete(s.ctx, s.Hosts[0].S3, s.Ledger.Name(0)))
+	must(t, s.Ledger.Delete(s.ctx, s.Gateways()[0].S3, s.Ledger.Name(0)))
 	st, err := s.AwaitProtection()
 	must(t, err)
 
@@ -180,16 +247,29 @@ func (in incident) run(t *testing.T, o *Operator) {
 	if voter, err := s.FindPart(st, Voter); err == nil {
 		parts = slices.Insert(parts, s.Random.IntN(2), voter)
 	}
+	// The parts are chosen first, because a drive may hang afterwards.
+	struck := make([]Part, len(in.accidents))
 	for i, a := range in.accidents {
-		p := parts[i%len(parts)]
+		struck[i] = parts[i%len(parts)]
+		if a.Role == Blockserver {
+			h := s.listHosts(blockserver)[i]
+			struck[i] = Part{Host: h, Drive: pick(s.Random, h.Drives...), Role: a.Role}
+		} else if a.Role != "" {
+			struck[i], err = s.FindPart(st, a.Role)
+			must(t, err)
+		}
+	}
+	for i, a := range in.accidents {
+		p := struck[i]
 		must(t, a.Happen(s, p))
-		s.log("%s at %s, %s", a.Name, p.Host.Name, p.Drive.Dir)
+		s.log("%s at %v", a.Name, p)
 	}
 	stopWriting := s.keepWriting()
 	defer stopWriting()
 	must(t, o.Attend())
 	stopWriting()
-	must(t, s.Verify(s.listReachable()[0], 0))
+	must(t, s.Verify(s.listReachableGateways()[0], 0))
+	must(t, s.VerifyKeysAreRequired())
 	if in.finding != nil && !slices.Contains(o.Followed, in.finding.Code()) {
 		t.Errorf("the operator has not met %s", in.finding.Code())
 	}

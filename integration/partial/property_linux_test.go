@@ -20,7 +20,7 @@ const (
 	aim = 30 * time.Second
 )
 
-// TestHalfBroken checks the first four rules of the package comment. The scenarios mostly wait, so more run at once than
+// TestHalfBroken checks the first five rules of the package comment. The scenarios mostly wait, so more run at once than
 // t.Parallel would allow.
 func TestHalfBroken(t *testing.T) {
 	needSites(t)
@@ -66,7 +66,7 @@ func (r series) run(owner *testing.T) (report []string) {
 		})
 	}
 	if s != nil {
-		err := s.Verify(s.Hosts[0], 0)
+		err := s.Verify(s.Gateways()[0], 0)
 		if err != nil {
 			owner.Errorf("%v, after all scenarios: %v", r.layout, err)
 		}
@@ -90,7 +90,7 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 	}
 	must(t, err)
 	struck := time.Now()
-	t.Logf("%s: the fault has struck %s, %s", struck.Format(time.TimeOnly), part.Host.Name, part.Drive.Dir)
+	t.Logf("%s: the fault has struck %v", struck.Format(time.TimeOnly), part)
 	took, err := s.AwaitService(want, struck, shortestFault+sc.fault.Delay)
 	sc.checkExits(t, s, part, want)
 	must(t, err)
@@ -117,7 +117,12 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 	result.protection = time.Since(ended)
 	_, err = s.AwaitService(s.FullService(), ended, 0)
 	must(t, err)
-	must(t, s.Verify(part.Host, written))
+	reader := part.Host
+	if reader.S3 == nil {
+		reader = s.Gateways()[0]
+	}
+	must(t, s.Verify(reader, written))
+	must(t, s.VerifyKeysAreRequired())
 	sc.checkExits(t, s, part, want)
 }
 
@@ -150,7 +155,8 @@ func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() erro
 // checkExits allows a server to end only if its only disk has failed, and it need not serve.
 func (sc scenario) checkExits(t *testing.T, s *Site, part Part, want Service) {
 	for _, h := range s.Hosts {
-		mayEnd := h == part.Host && sc.fault.Scope == OfDisk && !slices.Contains(want.Hosts, h)
+		hasOtherDisks := h.program == blockserver && len(h.Drives) > 1
+		mayEnd := h == part.Host && sc.fault.Scope == OfDisk && !slices.Contains(want.Hosts, h) && !hasOtherDisks
 		if len(h.Exits) > 0 && !mayEnd {
 			t.Errorf("the server of %s has ended %d times, first with: %s", h.Name, len(h.Exits), h.Exits[0])
 		}

@@ -47,6 +47,10 @@ var (
 	diskFaults  = []Fault{DiskDies, DiskReadOnly, DiskHangs, DiskHangsCold, DiskHangsAtBoot, DiskFull, DiskNearlyFull, DiskLate}
 	linkFaults  = []Fault{MachineOff, NoCallsIn, NoCallsOut, OneLinkOneWay, OldConnections}
 	clockFaults = []Fault{ClockAhead, ClockBehind, ClockLeaps, BootIn1970, BootAhead}
+	// mountFaults are those in which a bind mount differs from the disk's own.
+	mountFaults = []Fault{DiskLate, DiskDies, DiskReadOnly, DiskHangsAtBoot}
+
+	threeWithTwoDisks = Layout{Machines: 3, Disks: 2}
 
 	// fourWithCopies is for a fault on top of a dead disk, which 4+2 on four machines does not survive.
 	fourWithCopies = Layout{Machines: 4, Disks: 2}
@@ -54,6 +58,13 @@ var (
 
 // everySeries is the release tier, the longest first.
 var everySeries = []series{
+	on(ThreeBlockservers, at(Leader, diskFaults...), at(Voter, DiskHangsCold, DiskFull, DiskLate)),
+	on(ThreeBlockservers, at(Blockserver, diskFaults...), at(Leader, DNSAway, DNSFirstAway, DNSSlow)),
+	on(FourBlockservers, at(Leader, linkFaults...), at(Blockserver, linkFaults...), at(Gateway, MachineOff, NoCallsOut, OneLinkOneWay)),
+	on(FourBlockservers, at(Blockserver, diskFaults...), at(Voter, linkFaults[1:]...)),
+	on(FourBlockservers, at(Leader, clockFaults...), at(Blockserver, ClockAhead, BootIn1970), at(Gateway, ClockAhead, BootAhead)),
+	on(ThreeBlockservers.Containerized(), at(Leader, mountFaults...), at(Blockserver, mountFaults...)),
+	on(threeWithTwoDisks.Containerized(), at(Leader, mountFaults...), at(Spare, mountFaults...)),
 	on(FourMachines, at(Leader, diskFaults...), at(Leader, DNSAway), at(Voter, DiskNearlyFull)),
 	on(ThreeMachines, at(Leader, diskFaults...), at(Voter, DiskNearlyFull, DiskFull, DiskHangsCold)),
 	on(ThreeMachines, at(Leader, linkFaults...), at(Voter, linkFaults[1:]...), at(Leader, DNSAway, DNSFirstAway, DNSSlow)),
@@ -72,10 +83,14 @@ var everySeries = []series{
 	on(FourDisks, forLong(Voter, DiskDies)),
 	on(FourMachines, during(&Drain, Leader, NoCallsIn), forLong(Leader, DiskHangsCold)),
 	on(fourWithCopies, during(&Repair, Leader, DiskHangsCold), during(&Repair, Leader, NoCallsIn)),
+	on(ThreeBlockservers, during(&Growth, Leader, NoCallsIn), during(&Upgrade, Leader, DiskHangsCold)),
+	on(FourBlockservers, during(&Drain, Leader, DiskHangsCold), during(&Repair, Leader, NoCallsIn)),
+	on(TwoDisks.Containerized(), at(Leader, mountFaults...)),
 }
 
 // someSeries is the full tier.
 var someSeries = []series{
+	on(ThreeBlockservers, at(Leader, DiskHangsCold, DiskLate), at(Blockserver, DiskLate, DiskDies)),
 	on(ThreeMachines, at(Leader, NoCallsIn, DNSAway), at(Voter, DiskNearlyFull)),
 	on(FourDisks, at(Voter, DiskHangsCold, DiskLate), forLong(Voter, DiskReadOnly)),
 	on(TwoDisks, at(Leader, DiskDies, DiskFull)),

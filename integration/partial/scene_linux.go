@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -25,6 +25,8 @@ const (
 	fixDNS      = "fix-dns"
 	setClock    = "set-clock"
 	startServer = "start-server"
+	// correctTypo is no action of doctor. Any step that names the right folder has this effect.
+	correctTypo = "correct-typo"
 )
 
 var (
@@ -58,9 +60,14 @@ func (s *Scene) listReachable() []*Host {
 	})
 }
 
+// listReachableGateways returns the gateways whose machines are not switched off or destroyed.
+func (s *Scene) listReachableGateways() []*Host {
+	return slices.DeleteFunc(s.listReachable(), func(h *Host) bool { return h.S3 == nil })
+}
+
 // checkService writes through each gateway. A fault that can be ended must not be left in place.
 func (s *Scene) checkService() error {
-	for _, h := range s.listReachable() {
+	for _, h := range s.listReachableGateways() {
 		if err := s.Ledger.Put(s.ctx, h.S3, s.newName(), blockSize); err != nil {
 			return fmt.Errorf("doctor finds nothing wrong, but at %s: %w", h.Name, err)
 		}
@@ -73,21 +80,9 @@ func (s *Scene) checkService() error {
 	return nil
 }
 
-// findHost returns the machine with this name or address, or nil.
-func (s *Scene) findHost(name string) *Host {
-	if host, _, err := net.SplitHostPort(name); err == nil {
-		name = host
-	}
-	name = strings.TrimPrefix(strings.TrimSuffix(name, machines.Domain), renamedPrefix)
-	for _, h := range s.Hosts {
-		if name == h.Name || name == h.Address {
-			return h
-		}
-	}
-	return nil
+func isOnDrive(path string, d *machines.Drive) bool {
+	return strings.HasPrefix(path+"/", d.Folder()+"/")
 }
-
-func isOnDrive(path string, d *machines.Drive) bool { return strings.HasPrefix(path+"/", d.Dir+"/") }
 
 // perform takes a step that the machine h has printed.
 func (s *Scene) perform(h *Host, step Step) error {
@@ -95,6 +90,9 @@ func (s *Scene) perform(h *Host, step Step) error {
 		if h = s.findHost(step.Host); h == nil {
 			return fmt.Errorf("there is no machine %q", step.Host)
 		}
+	}
+	if err := s.noticeTypo(h, step); err != errNothingToDo {
+		return err
 	}
 	if step.Action == "wait" || step.Action == "read" {
 		return errNothingToDo
@@ -119,6 +117,9 @@ func (s *Scene) perform(h *Host, step Step) error {
 		if err := s.endCause(h, step); err != errNothingToDo {
 			return err
 		}
+		if h.program == noServer {
+			return fmt.Errorf("%s has no server", h.Name)
+		}
 		if step.Action == startServer && h.IsRunning() {
 			return errNothingToDo
 		}
@@ -133,8 +134,24 @@ func (s *Scene) perform(h *Host, step Step) error {
 func (s *Scene) endCause(h *Host, step Step) error {
 	i := slices.IndexFunc(s.causes, func(c cause) bool {
 		isThere := c.Host == h || c.Host == s.findHost(step.Address) || c.action == fixDNS
-		return c.action == step.Action && isThere && (step.Path == "" || isOnDrive(step.Path, c.Drive))
+		isOnItsDrive := step.Path == "" || c.Drive != nil && isOnDrive(step.Path, c.Drive)
+		return c.action == step.Action && isThere && isOnItsDrive
 	})
+	return s.endCauseAt(i)
+}
+
+// noticeTypo corrects a mistyped folder, if the step is harmless and names the right one.
+func (s *Scene) noticeTypo(h *Host, step Step) error {
+	if !slices.Contains([]string{"read", checkDisk, startServer, "restart-server"}, step.Action) {
+		return errNothingToDo
+	}
+	return s.endCauseAt(slices.IndexFunc(s.causes, func(c cause) bool {
+		return c.action == correctTypo && c.Host == h && strings.Contains(step.Text+" "+step.Path, h.folderOn(c.Drive))
+	}))
+}
+
+// endCauseAt takes the result of a search in causes.
+func (s *Scene) endCauseAt(i int) error {
 	if i < 0 {
 		return errNothingToDo
 	}
@@ -159,7 +176,7 @@ func (s *Scene) insertDisk(h *Host, path string) error {
 	s.causes = slices.DeleteFunc(s.causes, func(c cause) bool {
 		return c.Drive == drives[i] && (c.action == checkDisk || c.action == freeSpace)
 	})
-	return drives[i].Replace(driveSize)
+	return h.changeMounts(func() error { return drives[i].Replace(driveSize) })
 }
 
 // storeAgain uploads the objects that a command lists. It fails for one that the store should have kept.
@@ -177,7 +194,7 @@ func (s *Scene) storeAgain(h *Host, command string) error {
 		if o.Bucket != Bucket || slices.Contains(kept, o.Name) {
 			return fmt.Errorf("%s/%s is lost", o.Bucket, o.Name)
 		}
-		if err := s.Await("an upload", func() error { return s.Ledger.Put(s.ctx, h.S3, o.Name, blockSize) }); err != nil {
+		if err := s.Await("an upload", func() error { return s.Ledger.Put(s.ctx, s.listReachableGateways()[0].S3, o.Name, blockSize) }); err != nil {
 			return err
 		}
 	}
@@ -187,8 +204,14 @@ func (s *Scene) storeAgain(h *Host, command string) error {
 // paste runs a printed command. It may refuse, but it must be a complete command.
 func (s *Scene) paste(h *Host, command string) ([]byte, error) {
 	const usageError, notFound = 2, 127
+	// The binary may have another name than ashlar.
+	bin := filepath.Join(h.Dir, "bin")
+	if err := errors.Join(os.RemoveAll(bin), os.Mkdir(bin, 0o700), os.Symlink(h.Binary, filepath.Join(bin, "ashlar"))); err != nil {
+		return nil, err
+	}
+	defer h.lendVolumes()()
 	limit := fmt.Sprint(wait.Limit.Seconds())
-	words := append(h.Port.EnterCommand(), "timeout", limit, "sh", "-c", `PATH="$0:$PATH"; `+command, filepath.Dir(h.Binary))
+	words := append(h.Port.EnterCommand(), "timeout", limit, "sh", "-c", `PATH="$0:$PATH"; `+command, bin)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir, cmd.Env = h.Dir, h.Env
 	cluster.EndWithTest(cmd)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,33 +20,6 @@ import (
 
 // checkPause is the time between two checks of Await, which may each start a command.
 const checkPause = time.Second
-
-// Layout is the shape of a site: machines with equally many disks, and the erasure code of the bucket, if any.
-type Layout struct {
-	Machines, Disks int
-	Code            string
-	// HasSSD gives each machine one more disk, for the metadata.
-	HasSSD bool
-}
-
-// The layouts of the tests.
-var (
-	OneDisk       = Layout{Machines: 1, Disks: 1}
-	TwoDisks      = Layout{Machines: 1, Disks: 2}
-	FourDisks     = Layout{Machines: 1, Disks: 4}
-	TwoMachines   = Layout{Machines: 2, Disks: 2}
-	ThreeMachines = Layout{Machines: 3, Disks: 1}
-	FourMachines  = Layout{Machines: 4, Disks: 2, Code: "4+2"}
-)
-
-// String returns, for example, 4x2 for four machines with two disks each.
-func (l Layout) String() string {
-	shape := fmt.Sprintf("%dx%d", l.Machines, l.Disks)
-	if l.HasSSD {
-		return shape + "-ssd"
-	}
-	return shape
-}
 
 // Config describes a site.
 type Config struct {
@@ -67,12 +41,14 @@ type Site struct {
 	Hosts   []*Host
 	Ledger  *Ledger
 
-	t   *testing.T
-	cfg Config
+	t          *testing.T
+	cfg        Config
+	deployment deployment
+	keyless    *keylessClient
 	// ctx ends with Close.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// informant is the index of the host that runs the next command.
+	// informant chooses the host that runs the next command.
 	informant int
 	isClosed  bool
 
@@ -87,7 +63,7 @@ type Site struct {
 func NewSite(t *testing.T, cfg Config) *Site {
 	seed := rand.Uint64()
 	t.Logf("the seed of the objects is %d", seed)
-	s := &Site{t: t, cfg: cfg, Ledger: NewLedger(seed), expendable: make(chan string, mostExpendable)}
+	s := &Site{t: t, cfg: cfg, deployment: cfg.Layout.newDeployment(), Ledger: NewLedger(seed), expendable: make(chan string, mostExpendable)}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
 	return s
 }
@@ -97,20 +73,21 @@ func (s *Site) Start() (err error) {
 	if s.Network, err = machines.New(); err != nil {
 		return err
 	}
-	for range s.cfg.Layout.Machines {
-		if _, err := s.startHost(cmp.Or(s.cfg.Previous, s.cfg.Binary)); err != nil {
-			return err
-		}
+	if err := s.deployment.start(s); err != nil {
+		return err
+	}
+	if err := s.startKeylessClient(); err != nil {
+		return err
 	}
 	if _, err := s.AwaitProtection(); err != nil {
 		return err
 	}
-	// The first machine has made the bucket when no code fitted its nodes.
+	// The bucket was made when no code may have fitted the nodes.
 	if code := s.cfg.Layout.Code; code != "" {
 		if _, err := s.Command("bucket", "set", Bucket, "--code", code, "--code-writes", "on"); err != nil {
 			return err
 		}
-		for _, h := range s.Hosts {
+		for _, h := range s.Gateways() {
 			if err := s.Await("a coded write", func() error { return s.Ledger.Put(s.ctx, h.S3, s.newName(), largeSize) }); err != nil {
 				return err
 			}
@@ -119,31 +96,13 @@ func (s *Site) Start() (err error) {
 	if err := s.WriteObjects(mostExpendable / 2); err != nil || s.cfg.WithoutClients {
 		return err
 	}
-	for _, h := range s.Hosts {
+	for _, h := range s.Gateways() {
 		s.startClients(h)
 	}
 	return nil
 }
 
-func (s *Site) startHost(binary string) (*Host, error) {
-	var join []string
-	if len(s.Hosts) > 0 {
-		line, err := s.Command("token", "create", "--machine")
-		if err != nil {
-			return nil, err
-		}
-		words := strings.Fields(line)
-		join = words[len(words)-4:]
-	}
-	h, err := s.addHost()
-	if err != nil {
-		return nil, err
-	}
-	h.Binary = binary
-	h.Args = append(h.Args, join...)
-	h.SwitchOn()
-	return h, s.Await("the first start", h.checkStarted)
-}
+func (s *Site) firstBinary() string { return cmp.Or(s.cfg.Previous, s.cfg.Binary) }
 
 // Await waits until check succeeds. Meanwhile it restarts the servers that end.
 func (s *Site) Await(what string, check func() error) error {
@@ -164,18 +123,21 @@ func (s *Site) Await(what string, check func() error) error {
 	}
 }
 
-// Command runs an `ashlar` command on one machine after the other, until it succeeds.
+// Command runs an `ashlar` command on one machine with a login after the other, until it succeeds.
 func (s *Site) Command(args ...string) (out string, err error) {
 	err = s.Await("a command", func() error {
-		if out, err = s.Hosts[s.informant].Ask(args...); err != nil {
-			s.changeInformant()
+		if out, err = s.findInformant().Ask(args...); err != nil {
+			s.informant++
 		}
 		return err
 	})
 	return out, err
 }
 
-func (s *Site) changeInformant() { s.informant = (s.informant + 1) % len(s.Hosts) }
+func (s *Site) findInformant() *Host {
+	hosts := s.listLoggedIn()
+	return hosts[s.informant%len(hosts)]
+}
 
 // Close ends the clients and the servers, whatever fault is in effect, and discards the disks.
 func (s *Site) Close() (err error) {
@@ -189,4 +151,18 @@ func (s *Site) Close() (err error) {
 		err = errors.Join(err, h.close())
 	}
 	return errors.Join(err, s.Network.Close())
+}
+
+// findHost returns the machine with this name or address, or nil.
+func (s *Site) findHost(name string) *Host {
+	if host, _, err := net.SplitHostPort(name); err == nil {
+		name = host
+	}
+	name = strings.TrimPrefix(strings.TrimSuffix(name, machines.Domain), renamedPrefix)
+	for _, h := range s.Hosts {
+		if name == h.Name || name == h.Address {
+			return h
+		}
+	}
+	return nil
 }

@@ -26,6 +26,7 @@ type Status struct {
 	SurvivesNow *Survival `json:"survives_now"`
 	Metaservers []struct {
 		ID, Machine, Role string
+		Address           string `json:"client_address"`
 		Answers           bool
 	}
 	Blockservers []struct {
@@ -81,10 +82,13 @@ func (s *Site) AwaitStatus(what string, check func(Status) error) (st Status, er
 	err = s.Await(what, func() error {
 		st = Status{}
 		// The exit code also says whether the cluster is well.
-		text, err := s.Hosts[s.informant].Ask("status", "-o", "json")
+		text, err := s.findInformant().Ask("status", "-o", "json")
 		if json.Unmarshal([]byte(text), &st) != nil || st.SurvivesNow == nil {
-			s.changeInformant()
+			s.informant++
 			return errors.Join(errors.New("no status from a leader"), err)
+		}
+		for _, m := range st.Metaservers {
+			s.watchMetaserver(m.Address)
 		}
 		return check(st)
 	})
@@ -106,27 +110,23 @@ func (s *Site) AwaitProtection() (Status, error) {
 
 var errAtRisk = errors.New("blocks are at risk")
 
-// countSeats returns the number of voters. With fewer than three machines, the first has them all.
-func (s *Site) countSeats() int {
-	if len(s.Hosts) >= seats {
-		return seats
+func (s *Site) countDataDrives() (drives int) {
+	for _, h := range s.listHosts(allRoles, blockserver) {
+		drives += len(h.Drives)
 	}
-	return min(seats, len(s.Hosts[0].Drives))
+	return drives
 }
 
 func (s *Site) checkProtection(st Status) error {
-	drives := 0
-	for _, h := range s.Hosts {
-		drives += len(h.Drives)
-	}
+	drives, nodes := s.countDataDrives(), s.deployment.countNodes(s)
 	if err := st.CheckServers(); err != nil {
 		return err
 	}
 	now := *st.SurvivesNow
 	switch _, voters := st.Voters(); {
-	case len(st.Blockservers) != drives:
-		return fmt.Errorf("%d drives have %d nodes", drives, len(st.Blockservers))
-	case voters != s.countSeats():
+	case len(st.Blockservers) != nodes:
+		return fmt.Errorf("there are %d nodes instead of %d", len(st.Blockservers), nodes)
+	case voters != s.deployment.countSeats(s):
 		return fmt.Errorf("the metaservers are %+v", st.Metaservers)
 	case st.AtRisk > 0:
 		return fmt.Errorf("%d %w", st.AtRisk, errAtRisk)
@@ -141,27 +141,41 @@ func (s *Site) checkProtection(st Status) error {
 	return nil
 }
 
-// Role is what a part does for the metadata.
+// Role is what a part does for the cluster.
 type Role string
 
-// The roles. A Voter does not lead, and a Spare has no vote.
+// The roles. A Voter does not lead, and a Spare has no vote. Only separate roles have a Blockserver and a Gateway.
 const (
-	Leader Role = "leader"
-	Voter  Role = "voter"
-	Spare  Role = "spare"
+	Leader      Role = "leader"
+	Voter       Role = "voter"
+	Spare       Role = "spare"
+	Blockserver Role = "blockserver"
+	Gateway     Role = "gateway"
 )
 
 // Part is what a fault strikes: a drive, or its machine.
 type Part struct {
-	Host  *Host
+	Host *Host
+	// Drive is nil for a Gateway.
 	Drive *machines.Drive
 	Role  Role
 	// Member is the id of the drive's metaserver, if it has one.
 	Member string
 }
 
+// String returns the names of the host and the drive.
+func (p Part) String() string {
+	if p.Drive == nil {
+		return p.Host.Name
+	}
+	return p.Host.Name + ", " + p.Drive.Folder()
+}
+
 // FindPart returns the first drive with this role. If possible, a Spare is on a machine without a vote. No drive may hang.
 func (s *Site) FindPart(st Status, role Role) (Part, error) {
+	if gateways := s.listHosts(gateway); role == Gateway && len(gateways) > 0 {
+		return Part{Host: gateways[0], Role: role}, nil
+	}
 	var found []Part
 	votes := map[*Host]bool{}
 	for _, h := range s.Hosts {
@@ -169,6 +183,9 @@ func (s *Site) FindPart(st Status, role Role) (Part, error) {
 			member := readMember(d)
 			has := findRole(st, member)
 			votes[h] = votes[h] || has != Spare
+			if h.program == blockserver {
+				has = Blockserver
+			}
 			if has == role {
 				found = append(found, Part{h, d, role, member})
 			}
