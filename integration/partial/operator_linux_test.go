@@ -118,7 +118,7 @@ func drawServerIncident(r *rand.Rand) incident {
 	if l.HasSSD {
 		final = append(final, BlocksRolledBack, SSDRolledBack, SSDDestroyed)
 	} else {
-		final = slices.Concat(final, []Accident{DamagedLog, DamagedVotes, DamagedTable}, DamagedOthers)
+		final = append(final, DamagedLog, DamagedVotes, DamagedTable, pick(r, DamagedOthers...), pick(r, DamagedOthers...))
 	}
 	if l.Machines == 1 {
 		final = append(final, LiveCopy, LiveCopy)
