@@ -60,6 +60,7 @@ var (
 	Firewall     = lasting(NoCallsIn, openLink)
 	WrongClock   = lasting(ClockAhead, setClock)
 	Stopped      = Accident{Name: "server-stopped", Happen: stopServer}
+	Killed       = Accident{Name: "server-killed", Happen: killServer}
 	Mistyped     = Accident{Name: "folder-mistyped", Happen: mistypeFolder}
 	// EarlyStart is for containers, whose volumes are mount points even without their disks.
 	EarlyStart = Accident{Name: "start-before-mounts", Happen: startBeforeMounts}
@@ -120,6 +121,11 @@ func lasting(f Fault, action string) Accident {
 
 func stopServer(_ *Scene, p Part) error {
 	p.Host.shutDown()
+	return nil
+}
+
+func killServer(_ *Scene, p Part) error {
+	p.Host.SwitchOff()
 	return nil
 }
 

@@ -163,13 +163,17 @@ func (d *separateRoles) admit(s *Site, h *Host) error {
 	if err != nil {
 		return err
 	}
-	// The printed line names only the first metaserver, which may be the one that is replaced.
+	s.giveToken(h, strings.TrimSpace(token))
+	return nil
+}
+
+// giveToken also sets --join. The printed line names only the first metaserver, which may be the one that is replaced.
+func (s *Site) giveToken(h *Host, token string) {
 	var others []string
 	for _, other := range without(s.listHosts(metaserver), h) {
 		others = append(others, other.adminAddress())
 	}
-	h.setFlags("--join", strings.Join(others, ","), "--token", strings.TrimSpace(token))
-	return nil
+	h.setFlags("--join", strings.Join(others, ","), "--token", token)
 }
 
 func (*separateRoles) countSeats(*Site) int { return seats }

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/internal/sleep"
 )
@@ -28,7 +29,7 @@ var errServed = errors.New("has served a client without a key")
 
 // keylessClient has a login of the role client, and no access key. It keeps asking each metaserver for an object.
 type keylessClient struct {
-	tls *tls.Config
+	tls atomic.Pointer[tls.Config]
 	// clients has the metaservers so far, by address. Only the site's goroutine uses it.
 	clients map[string]*http.Client
 
@@ -39,20 +40,26 @@ type keylessClient struct {
 
 // logInAsClient gives h a login of the role client. flags are further ones of `ashlar login`.
 func (s *Site) logInAsClient(h *Host, flags ...string) error {
-	return s.Await("the login of a client", func() error {
+	_, err := s.AwaitStatus("the login of a client", func(st Status) error {
 		token, err := s.Command("token", "create", "--role", "client")
 		if err != nil {
 			return err
 		}
-		first := s.listHosts(allRoles, metaserver)[0]
-		_, err = h.Ask(append([]string{"login", first.adminAddress(), "--role", "client", "--token", strings.TrimSpace(token)}, flags...)...)
+		login := []string{"login", st.findLeadersAdminAddress(), "--role", "client", "--token", strings.TrimSpace(token)}
+		_, err = h.Ask(append(login, flags...)...)
 		return err
 	})
+	return err
 }
 
-func (s *Site) startKeylessClient() error {
+func newKeylessClient() *keylessClient {
+	return &keylessClient{clients: map[string]*http.Client{}, served: map[string]error{}}
+}
+
+func (s *Site) logInKeylessClient() error {
 	h := s.listLoggedIn()[0]
 	file := filepath.Join(h.Dir, "keyless.pem")
+	_ = os.Remove(file) // only a second login finds one
 	if err := s.logInAsClient(h, "--save", file); err != nil {
 		return err
 	}
@@ -66,22 +73,27 @@ func (s *Site) startKeylessClient() error {
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
 	config.RootCAs.AppendCertsFromPEM(login)
-	s.keyless = &keylessClient{tls: config, clients: map[string]*http.Client{}, served: map[string]error{}}
+	s.keyless.tls.Store(config)
 	return nil
 }
 
 // watchMetaserver has the client without a key call this address until the site is closed.
 func (s *Site) watchMetaserver(address string) {
 	k, h := s.keyless, s.findHost(address)
-	if k == nil || h == nil || k.clients[address] != nil {
+	if h == nil || k.clients[address] != nil {
 		return
 	}
 	// The test process has no DNS server.
-	_, port, _ := net.SplitHostPort(address)
+	name, port, _ := net.SplitHostPort(address)
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(h.Address, port))
+		config := k.tls.Load().Clone()
+		if config == nil {
+			return nil, errors.New("the client has not logged in yet")
+		}
+		config.ServerName = name
+		return (&tls.Dialer{Config: config}).DialContext(ctx, network, net.JoinHostPort(h.Address, port))
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: k.tls, DialContext: dial}, Timeout: requestTimeout}
+	client := &http.Client{Transport: &http.Transport{DialTLSContext: dial}, Timeout: requestTimeout}
 	k.clients[address] = client
 	s.clients.Go(func() {
 		defer client.CloseIdleConnections()
@@ -128,6 +140,10 @@ func (s *Site) VerifyKeysAreRequired() error {
 				continue
 			}
 			err := k.checkRefused(s.ctx, k.clients[m.Address], m.Address)
+			if errors.As(err, new(x509.UnknownAuthorityError)) {
+				// A rebuild without the old secrets makes a new CA.
+				err = errors.Join(err, s.logInKeylessClient())
+			}
 			if err != nil && !errors.Is(err, errServed) {
 				return err
 			}

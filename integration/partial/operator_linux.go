@@ -137,12 +137,23 @@ func (o *Operator) askDoctors() (wrong []Finding, err error) {
 		running.Go(func() { found[i], failures[i] = askDoctor(h) })
 	}
 	running.Wait()
-	for place := range slices.Concat(found...) {
+	all := slices.Concat(found...)
+	reporters := map[string]int{}
+	for _, f := range all {
+		reporters[f.key()]++
+	}
+	for place := range all {
+		var row []Finding
 		for _, list := range found {
 			if place < len(list) {
-				wrong = append(wrong, list[place])
+				row = append(row, list[place])
 			}
 		}
+		if o.Scene.cfg.Layout.HasSeparateRoles {
+			// Each metaserver repeats the symptoms that the cluster sees. Only the struck machine knows the cause.
+			slices.SortStableFunc(row, func(a, b Finding) int { return cmp.Compare(reporters[a.key()], reporters[b.key()]) })
+		}
+		wrong = append(wrong, row...)
 	}
 	return wrong, errors.Join(failures...)
 }

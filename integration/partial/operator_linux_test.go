@@ -151,10 +151,10 @@ func drawRolesIncident(r *rand.Rand) incident {
 	}
 	final := pick(r, pick(r, ofMetaserver...), pick(r, ofBlockserver...).At(Blockserver))
 
-	ofMachine := []Accident{Stopped, PowerOff, WrongClock}
-	ofStorage := slices.Concat(ofMachine, []Accident{Firewall, LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk})
-	one := pick(r, ofStorage...)
-	mendable := pick(r, one, one, one.At(Blockserver), one.At(Blockserver), pick(r, ofMachine...).At(Gateway))
+	one := pick(r, Stopped, PowerOff, WrongClock, Firewall, LooseCable, ReadOnlyDisk, HungDisk, Unmounted, FullDisk)
+	// The cluster does not miss a gateway, and one that was stopped by hand is no fault.
+	ofGateway := pick(r, Killed, WrongClock).At(Gateway)
+	mendable := pick(r, one, one, one.At(Blockserver), one.At(Blockserver), ofGateway)
 
 	accidents := combine(r, final, mendable)
 	if r.IntN(8) == 0 {

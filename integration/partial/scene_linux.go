@@ -40,6 +40,8 @@ type Scene struct {
 	Random *rand.Rand
 
 	causes []cause
+	// token is what the last `ashlar token create` of a step has printed.
+	token string
 }
 
 // cause is a fault that lasts until somebody takes the right action at the right part. If end is nil, it lasts for ever.
@@ -102,8 +104,7 @@ func (s *Scene) perform(h *Host, step Step) error {
 	}
 	switch step.Action {
 	case "run":
-		_, err := s.paste(h, step.Command)
-		return err
+		return s.run(h, step)
 	case "store-again":
 		return s.storeAgain(h, step.Command)
 	case checkDisk, freeSpace, openLink, fixDNS, setClock:
@@ -125,10 +126,28 @@ func (s *Scene) perform(h *Host, step Step) error {
 		}
 		h.shutDown()
 		h.setFlags(step.ServerFlags...)
+		if strings.Contains(step.Text, "that token") {
+			s.giveToken(h, s.token)
+		}
 		h.SwitchOn()
 		return nil
 	}
 	return fmt.Errorf("the action %q is unknown", step.Action)
+}
+
+// run takes the command to the workstation if it finds no cluster at a single role, whose user has no login.
+func (s *Scene) run(h *Host, step Step) error {
+	const unavailable = 5
+	out, err := s.paste(h, step.Command)
+	var exit *exec.ExitError
+	if !slices.Contains(s.listLoggedIn(), h) && errors.As(err, &exit) && exit.ExitCode() == unavailable {
+		s.log("  the command needs the workstation's login")
+		out, err = s.paste(s.listLoggedIn()[0], step.Command)
+	}
+	if strings.Contains(step.Command, " token create ") {
+		s.token = strings.TrimSpace(string(out))
+	}
+	return err
 }
 
 func (s *Scene) endCause(h *Host, step Step) error {

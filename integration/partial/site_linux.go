@@ -64,6 +64,7 @@ func NewSite(t *testing.T, cfg Config) *Site {
 	seed := rand.Uint64()
 	t.Logf("the seed of the objects is %d", seed)
 	s := &Site{t: t, cfg: cfg, deployment: cfg.Layout.newDeployment(), Ledger: NewLedger(seed), expendable: make(chan string, mostExpendable)}
+	s.keyless = newKeylessClient()
 	s.ctx, s.cancel = context.WithCancel(t.Context())
 	return s
 }
@@ -76,7 +77,7 @@ func (s *Site) Start() (err error) {
 	if err := s.deployment.start(s); err != nil {
 		return err
 	}
-	if err := s.startKeylessClient(); err != nil {
+	if err := s.logInKeylessClient(); err != nil {
 		return err
 	}
 	if _, err := s.AwaitProtection(); err != nil {

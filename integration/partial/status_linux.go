@@ -27,6 +27,7 @@ type Status struct {
 	Metaservers []struct {
 		ID, Machine, Role string
 		Address           string `json:"client_address"`
+		AdminAddress      string `json:"admin_address"`
 		Answers           bool
 	}
 	Blockservers []struct {
@@ -57,6 +58,15 @@ func (st Status) Voters() (ids []string, responding int) {
 	}
 	slices.Sort(ids)
 	return ids, responding
+}
+
+func (st Status) findLeadersAdminAddress() string {
+	for _, m := range st.Metaservers {
+		if m.Role == string(Leader) {
+			return m.AdminAddress
+		}
+	}
+	return ""
 }
 
 // CheckServers returns an error if a server does not respond, or a node has a full or failed disk.
