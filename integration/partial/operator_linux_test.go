@@ -2,6 +2,7 @@ package partial
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -261,7 +262,11 @@ func (in incident) run(t *testing.T, o *Operator) {
 	}
 	for i, a := range in.accidents {
 		p := struck[i]
-		must(t, a.Happen(s, p))
+		err := a.Happen(s, p)
+		if errors.Is(err, errors.ErrUnsupported) && strings.HasPrefix(a.Name, WrongClock.Name) {
+			t.Skip(err)
+		}
+		must(t, err)
 		s.log("%s at %v", a.Name, p)
 	}
 	stopWriting := s.keepWriting()
