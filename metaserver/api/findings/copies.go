@@ -87,12 +87,11 @@ func (j *judge) judgeCopies() {
 	j.add(advice.BlocksAtRisk, "", next, "%s%s fewer copies than wanted%s", j.upTo(), countThatHave(missing, "block"), why)
 }
 
-// whyTooFew returns why copies are missing, as the end of a sentence, and what
-// the operator can do. Both are empty unless the leader responds, because only the leader
-// knows this.
+// whyTooFew returns why copies are missing, as the end of a sentence, and what the operator can do. Only the leader knows
+// the cause.
 func (j *judge) whyTooFew() (why string, next steps) {
 	if !j.leads {
-		return "", nil
+		return "", steps{advice.Wait("wait for a leader, which knows the cause and repairs the blocks")}
 	}
 	silent, away := j.silentNodes(), 0
 	for _, n := range silent {

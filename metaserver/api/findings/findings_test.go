@@ -104,6 +104,7 @@ func TestList(t *testing.T) {
 		{"blocks-unreadable", func(f *Facts) { f.Status.UnreadableBlocks = 1 }, critical, "1 block has no reachable copy", "ashlar disk list"},
 		{"blocks-unreadable", func(f *Facts) { silence(f, 1, 3); f.Status.UnreadableBlocks = 1 }, critical, "cannot be read", "start blockserver 1 again; start blockserver 3 again"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Status.AtRiskAtMost = 5, true }, warning, "up to 5 blocks have fewer copies than wanted; all can still be read", "automatically"},
+		{"blocks-at-risk", func(f *Facts) { f.Status.AnsweredBy, f.Status.AtRiskBlocks = "b", 5 }, warning, "5 blocks have fewer copies", "wait for a leader"},
 		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks = 5 }, warning, "5 blocks have fewer copies than wanted, because blockserver 2 does not respond; all", "start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) {
 			silence(f, 1, 2)
