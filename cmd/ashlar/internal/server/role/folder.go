@@ -139,7 +139,8 @@ func (r record) inspect(ctx context.Context, how look) diagnosis.Machine {
 		})
 	}
 	m := r.describe()
-	if how.isOutside {
+	// The error of the start says more about a malformed address than DNS can.
+	if how.isOutside && join.IsHost(r.Listen) {
 		m.CheckListen(ctx, r.Listen)
 	}
 	looking.Wait()
