@@ -81,6 +81,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathKeyOwners, reads, &pb.KeyOwnersRequest{Owners: []string{victim}})
 	add(protocol.PathOwnKeyList, reads, &pb.KeyListRequest{}, &pb.KeyListRequest{Id: "control"})
 	add(protocol.PathCertificateUpdate, reads, &pb.CertificateUpdateRequest{})
+	add(protocol.PathCertificateHTTPS, reads, &pb.CertificateHttpsRequest{})
 
 	add(protocol.PathCommit, writes, &pb.CommitRequest{Bucket: b, Name: secret})
 	add(protocol.PathCommit, alters,
