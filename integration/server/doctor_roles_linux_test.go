@@ -332,6 +332,20 @@ func TestDoctorOnTheMachineOfABlockserver(t *testing.T) {
 	m.AwaitSuccess("doctor")
 }
 
+func TestDoctorNamesTheDamagedFileOfABlockserver(t *testing.T) {
+	c := newSingleRoles(t)
+	m := c.addMachine("block")
+	c.startMetaserver(c.addMachine("meta"), "meta", "--redundancy", "1", "--quorum", "1")
+	c.startBlockserver(m, "--data", "blocks")
+	m.Stop()
+	marker := filepath.Join(m.Dir, "blocks/data/ashlar-disk.json")
+	intact, err := os.ReadFile(marker)
+	must(t, err)
+	must(t, os.WriteFile(marker, []byte(strings.Replace(string(intact), `"identity": "`, `"identity": "x`, 1)), 0o600))
+	m.RefusedRole(m.line[0], m.line[1:]...)
+	expect(t, advice.Line(awaitCause(m.Machine, "files-damaged", advice.ActionRead).Steps...), "disk forget --node 1")
+}
+
 func TestDoctorOnTheMachineOfAGateway(t *testing.T) {
 	c := newSingleRoles(t)
 	meta, block, m := c.addMachine("meta"), c.addMachine("block"), c.addMachine("gateway")

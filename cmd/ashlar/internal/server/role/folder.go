@@ -238,6 +238,11 @@ func (r record) lookAt(dir string, how look) (seen sight, err error) {
 	if r.IsDenied && seen.owner.UID != user.UID && strings.Contains(r.Error, dir) {
 		return seen, protocol.Errorf(protocol.Disk, "%s belongs to the user %d: %w", dir, seen.owner.UID, fs.ErrPermission)
 	}
+	// Only a start reads all the small files of a blockserver.
+	isBlamed := len(r.Folders) == 1 || strings.Contains(r.Error, dir)
+	if r.Role == diagnosis.Blockserver && r.IsCorrupt && isBlamed {
+		return seen, protocol.Errorf(protocol.Corrupt, "%s", r.Error)
+	}
 	return seen, installation.CheckFreeSpace(dir, leastFree)
 }
 

@@ -84,6 +84,7 @@ type ending struct {
 	Error      string `json:"error,omitempty"`
 	IsClone    bool   `json:"is_clone,omitempty"`
 	IsDamaged  bool   `json:"is_damaged,omitempty"`
+	IsCorrupt  bool   `json:"is_corrupt,omitempty"`
 	IsDenied   bool   `json:"is_denied,omitempty"`
 	IsRemoved  bool   `json:"is_removed,omitempty"`
 	NeedsToken bool   `json:"needs_token,omitempty"`
@@ -96,6 +97,7 @@ func describeEnding(err error) ending {
 	e := ending{Error: protocol.AsError(err).Detail, IsDamaged: metadamage.Of(err) != nil, IsDenied: errors.Is(err, fs.ErrPermission)}
 	e.IsClone = errors.Is(err, metaserver.ErrCopy) || fork.IsClone(err)
 	e.IsRemoved = protocol.KindOf(err) == protocol.Removed
+	e.IsCorrupt = protocol.KindOf(err) == protocol.Corrupt
 	// Each refusal of a certificate or a token names the flag that helps.
 	isRefusal := slices.Contains([]protocol.Kind{protocol.InvalidArgument, protocol.Unauthorized}, protocol.KindOf(err))
 	namesToken := strings.Contains(e.Error, "--token") || strings.Contains(e.Error, "join token")
