@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -258,16 +259,39 @@ func prepareDisks(ctx context.Context, data string) error {
 		if _, err := os.Stat(place); err != nil {
 			place = filepath.Dir(place)
 		}
-		if isDisk, _ := mount.IsPoint(place); isDisk && strings.HasPrefix(place, disksFolder) {
-			if _, err := runProgram(ctx, "chown", blockUser, place); err != nil {
+		if disk := findDisk(place, disksFolder); disk != "" {
+			if _, err := runProgram(ctx, "chown", "-h", blockUser, disk); err != nil {
 				return err
 			}
 		}
 		if _, err := runProgram(ctx, "runuser", "-u", blockUser, "--", "test", "-w", place); err != nil {
-			return protocol.Errorf(protocol.PreconditionFailed,
-				"%s is not a disk that is mounted below %s, and %s cannot write to it; mount the disk, or if this folder needs none, run `install -d -o %[3]s %[1]s`",
-				place, disksFolder, blockUser)
+			return refuseFolder(place)
 		}
 	}
 	return nil
+}
+
+// findDisk returns the mount point that dir leads to, or "" unless that is below parent. The blockserver's user can
+// replace a folder on its disk by a link to any other file system.
+func findDisk(dir, parent string) string {
+	dir, dirErr := filepath.EvalSymlinks(dir)
+	parent, parentErr := filepath.EvalSymlinks(parent)
+	if dirErr != nil || parentErr != nil || !strings.HasPrefix(dir, parent+string(filepath.Separator)) {
+		return ""
+	}
+	if isDisk, _ := mount.IsPoint(dir); !isDisk {
+		return ""
+	}
+	return dir
+}
+
+// refuseFolder offers to give only a folder directly in disksFolder to the blockserver's user. Any other may be one of
+// the system, such as /var/lib.
+func refuseFolder(dir string) error {
+	next := "mount the disk there, and name a folder on it, such as " + disksFolder + "disk1/blocks"
+	if filepath.Dir(dir) == filepath.Clean(disksFolder) {
+		next = "mount the disk, or if this folder needs none, run `" + advice.Join("install", "-d", "-o", blockUser, dir) + "`"
+	}
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"%s is not a disk that is mounted below %s, and %s cannot write to it; %s", dir, disksFolder, blockUser, next)
 }

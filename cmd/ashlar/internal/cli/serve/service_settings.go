@@ -20,12 +20,16 @@ type serviceSetting struct {
 
 type serviceSettings []serviceSetting
 
+// recoveryFlags are for one start. As settings, they would turn off the repair from peers, and restore an old backup
+// whenever the folder is empty.
+var recoveryFlags = []string{"restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor"}
+
 // parseServiceFlags checks the flags of a role's command, and returns them as variables.
 func parseServiceFlags(role *cobra.Command, args []string) (settings serviceSettings, err error) {
 	inherited, flags := role.InheritedFlags(), role.Flags()
 	err = flags.ParseAll(args, func(f *pflag.Flag, value string) error {
 		switch {
-		case f.Hidden || f.Name == "config" || config.IsConfirmation(f):
+		case f.Hidden || f.Name == "config" || config.IsConfirmation(f) || slices.Contains(recoveryFlags, f.Name):
 			return protocol.Errorf(protocol.InvalidArgument, "--%s cannot be a setting of a service; run `ashlar %s` by hand for it", f.Name, role.Name())
 		case f.Name == "dir" && role.Name() == "metaserver":
 			return protocol.Errorf(protocol.InvalidArgument, "the service keeps its state in /var/lib/ashlar-meta; leave out --dir, and mount a disk there if it has one")

@@ -3,6 +3,9 @@ package serve
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -44,6 +47,8 @@ func TestServiceRefusesFlags(t *testing.T) {
 	for line, says := range map[string]string{
 		"blockserver --format":                 "by hand",
 		"metaserver --listen-first 1s":         "by hand",
+		"metaserver --restore-from backup":     "by hand",
+		"metaserver --recover-from-survivor":   "by hand",
 		"metaserver --dir meta":                "/var/lib/ashlar-meta",
 		"metaserver --quorum many":             "--quorum",
 		"metaserver --lisen host1":             "--lisen",
@@ -53,6 +58,36 @@ func TestServiceRefusesFlags(t *testing.T) {
 		_, err := parseService(strings.Split(line, " ")...)
 		if protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
+func TestServiceFollowsNoLinkToAnotherFileSystem(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("this test needs the mount points of Linux")
+	}
+	parent := t.TempDir()
+	link := filepath.Join(parent, "blocks")
+	if err := os.Symlink("/dev/pts", link); err != nil {
+		t.Fatal(err)
+	}
+	if disk := findDisk(link, "/dev/"); disk != "/dev/pts" {
+		t.Errorf("the mount point /dev/pts is not found, but %q", disk)
+	}
+	for _, dir := range []string{link, parent, filepath.Join(parent, "absent")} {
+		if disk := findDisk(dir, parent); disk != "" {
+			t.Errorf("for %s, the blockserver's user would get %s", dir, disk)
+		}
+	}
+}
+
+func TestServiceOffersNoFolderOfTheSystem(t *testing.T) {
+	for dir, isOffered := range map[string]bool{
+		"/srv/ashlar/disk1": true, "/srv/ashlar/disk1/link": false, "/srv/ashlar": false, "/var/lib": false, "/": false,
+	} {
+		err := refuseFolder(filepath.FromSlash(dir))
+		if strings.Contains(err.Error(), "install -d") != isOffered {
+			t.Error(err)
 		}
 	}
 }
