@@ -35,10 +35,13 @@ func (c checkup) concernsRole(r role.Report, cluster protocol.ID, status *pb.Clu
 		addresses = append(addresses, member.GetClientAddress(), member.GetAdminAddress())
 	}
 	sharesAddress := slices.ContainsFunc(append(m.Peers, m.Address), func(address string) bool { return slices.Contains(addresses, address) })
+	// The cluster does not miss a process that was started by hand and has never tried to join, such as a gateway
+	// with the user's login.
+	isEndedTrial := !m.IsRunning && !m.IsMember() && m.Place.Unit == nil && len(m.AdminPeers) == 0
 	switch {
 	case len(c.folders) > 0:
 		return true
-	case r.IsUnconfirmed && status != nil:
+	case status != nil && (r.IsUnconfirmed || isEndedTrial):
 		return false
 	case cluster.IsZero():
 		mayBeOfLogin := !c.app.NamesEndpoints() && m.Place.Unit != nil
