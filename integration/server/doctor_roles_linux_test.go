@@ -241,6 +241,7 @@ func TestDoctorExaminesAMetaserverWithoutTLSOrPeers(t *testing.T) {
 	t.Parallel()
 	m.LaunchRole("metaserver", "--dir", "meta", "--bootstrap")
 	m.AwaitSuccess("bucket", "create", "one")
+	awaitNoCause(m, "server-waits") // It takes writes before it has recorded that it serves.
 	m.Stop()
 	awaitCause(m, "server-stopped", advice.ActionStartServer)
 	damageMetadata(t, filepath.Join(m.Dir, "meta"))
