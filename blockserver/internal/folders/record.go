@@ -96,6 +96,10 @@ func (s *Set) DescribeMissing(disk protocol.ID) (path, why string) {
 
 // NoteOpened records where the disks of a store are that has just opened.
 func (s *Set) NoteOpened(open *store.Store) {
+	// A request that has outlived its store would close the disk at its next failure, without the check for last copies.
+	s.mu.Lock()
+	s.closing = nil
+	s.mu.Unlock()
 	var present []entry
 	for _, d := range open.Disks() {
 		f := s.findFolder(d.Path)

@@ -52,6 +52,7 @@ func (s *Set) Adopt(d *Disk) bool {
 	err := s.Rewrite(func(r *Record) {
 		r.Revision = max(r.Revision, d.found.Marker.Revision)
 		r.NoteFound(d.found)
+		r.Entry(d.ID).Source = d.found.Source
 	})
 	// The disk is used even if no disk takes the record, as full disks are at a start.
 	if err != nil {
