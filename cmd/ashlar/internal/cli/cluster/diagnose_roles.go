@@ -38,16 +38,17 @@ func (c checkup) concernsRole(r role.Report, cluster protocol.ID, status *pb.Clu
 	// The cluster does not miss a process that was started by hand and has never tried to join, such as a gateway
 	// with the user's login.
 	isEndedTrial := !m.IsRunning && !m.IsMember() && m.Place.Unit == nil && len(m.AdminPeers) == 0
+	mayBeOfLogin := !c.app.NamesEndpoints() && m.Place.Unit != nil
 	switch {
 	case len(c.folders) > 0:
 		return true
 	case status != nil && (r.IsUnconfirmed || isEndedTrial):
 		return false
 	case cluster.IsZero():
-		mayBeOfLogin := !c.app.NamesEndpoints() && m.Place.Unit != nil
 		return !c.app.NamesCluster() || sharesAddress || mayBeOfLogin
 	case m.Cluster.IsZero():
-		return sharesAddress
+		// Its --join may spell an address differently, or wrongly.
+		return sharesAddress || mayBeOfLogin
 	case m.Cluster != cluster:
 		return false
 	case m.IsRunning || !m.IsMember() || status == nil:

@@ -24,6 +24,9 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 		{"has never started", func(m *diagnosis.Machine) { m.Cluster = protocol.ID{} }, false},
 		{"runs", func(m *diagnosis.Machine) { m.IsRunning = true }, true},
 		{"has a unit", func(m *diagnosis.Machine) { m.Place.Unit = &advice.Unit{} }, true},
+		{"has a unit, and has never reached the cluster", func(m *diagnosis.Machine) {
+			m.Place.Unit, m.Cluster, m.Peers = &advice.Unit{}, protocol.ID{}, []string{"mistyped:7400"}
+		}, true},
 		{"joins", func(m *diagnosis.Machine) { m.AdminPeers = []string{"10.0.0.1:7430"} }, true},
 	} {
 		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Gateway}, Cluster: cluster, Peers: []string{address}}

@@ -43,7 +43,7 @@ func ServiceCommand(a *app.App) *cobra.Command {
 		Long: "service takes the flags of `ashlar metaserver`, `ashlar blockserver` or `ashlar s3`, and stores them in\n" +
 			"/etc/ashlar/ROLE.env. Other settings in that file stay. It then starts or restarts the unit ashlar-ROLE,\n" +
 			"enables it at boot, and waits until it serves. Run it as root, after installing the package.\n\n" +
-			"--bootstrap and --token are kept only for this start. A disk of --data that is mounted below /srv/ashlar\n" +
+			"--bootstrap and --token are kept only until it serves. A disk of --data that is mounted below /srv/ashlar\n" +
 			"is given to the service's user. If the server fails, service shows its log and restores the settings.",
 		Example: "  ashlar service metaserver --listen 10.0.0.1 --require-keys --bootstrap\n" +
 			"  ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430 --token ashlar-join.…\n" +

@@ -86,6 +86,7 @@ func (p *Process) claimRecord() error {
 		return err
 	}
 	var former record
+	var obsolete []string
 	for _, r := range readRecords(p.cfg.Memory) {
 		isFailedAttempt := r.Role == p.cfg.Role && r.Address == p.cfg.Address && !r.HasServed
 		isReplaced := r.isSameServer(p.cfg.Start) || isFailedAttempt || r.isAbandoned()
@@ -96,7 +97,7 @@ func (p *Process) claimRecord() error {
 			former = r
 		}
 		if r.file != file {
-			_ = os.Remove(r.file) // the next start tries again
+			obsolete = append(obsolete, r.file)
 		}
 	}
 	p.mu.Lock()
@@ -105,6 +106,10 @@ func (p *Process) claimRecord() error {
 	p.mu.Unlock()
 	if err := p.snapshot().save(); err != nil {
 		return err
+	}
+	// They go last, so that a crash does not lose the remembered mounts.
+	for _, old := range obsolete {
+		_ = os.Remove(old) // the next start tries again
 	}
 	return p.control.Listen(file)
 }
