@@ -220,8 +220,9 @@ func TestDoctorLeadsSeparateMetaserversOutOfTheirLosses(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Join(last.Dir, "meta")))
 	steps := awaitCause(last.Machine, "disk-missing", advice.ActionCheckDisk).Steps
 	at := slices.IndexFunc(steps, func(s advice.Step) bool { return strings.Contains(s.Command, "token create") })
-	steps[at+1].Command += " --token " + joinToken.FindString(c.operator.Run(strings.Fields(steps[at].Command)[1:]...))
-	last.pasteStart(steps[at+1])
+	start := steps[len(steps)-1]
+	start.Command += " --token " + joinToken.FindString(c.operator.Run(strings.Fields(steps[at].Command)[1:]...))
+	last.pasteStart(start)
 	awaitNoCause(last.Machine, "disk-missing")
 	awaitStatus(c.operator, "three voters", func(s status) bool { return s.voters() == 3 })
 

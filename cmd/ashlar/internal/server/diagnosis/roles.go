@@ -98,7 +98,8 @@ func (j *judge) addRoleDisk(d Disk) {
 	}
 	steps = append(steps, j.replaceRoleDisk(d)...)
 	// The folders of a trial are deleted with their whole cluster.
-	if d.Fault == Missing && !j.IsRunning && j.Status == nil && j.Place.Unit == nil && j.Record != "" {
+	isClusterGone := j.Status == nil && !j.hasOpenLink()
+	if d.Fault == Missing && !j.IsRunning && isClusterGone && j.Place.Unit == nil && j.Record != "" {
 		steps = append(steps, j.deleteRecord())
 	}
 	name := d.Path
@@ -150,10 +151,14 @@ func insertRoleDisk(d Disk) advice.Step {
 	return advice.InsertDisk("keep the old disk, and mount an empty one for "+d.Path+" that the server's user owns", d.Path)
 }
 
+func (j *judge) hasOpenLink() bool {
+	return slices.ContainsFunc(j.Links, func(l Link) bool { return l.State == Open })
+}
+
 // replaceRoleDisk returns the alternative to mendRoleDisk. It is offered only while the cluster can do without the disk.
 func (j *judge) replaceRoleDisk(d Disk) []advice.Step {
 	// Without its disk, a server may have no certificate with which to ask.
-	mayHaveLeader := j.Status == nil && slices.ContainsFunc(j.Links, func(l Link) bool { return l.State == Open })
+	mayHaveLeader := j.Status == nil && j.hasOpenLink()
 	mayBeAccepted := j.IsFromLeader() || mayHaveLeader
 	if !d.mayBeLost() || d.IsSurplus || !mayBeAccepted {
 		return nil
@@ -166,7 +171,11 @@ func (j *judge) replaceRoleDisk(d Disk) []advice.Step {
 	case j.IsAlone:
 		return nil
 	case j.Role == Metaserver:
-		return slices.Concat([]advice.Step{advice.StopServer(ifLost + "stop the server, if it runs").Else(), insert}, j.joinAgain())
+		// The token comes first: without a leader it is refused, while the old disk may still be needed for the quorum.
+		join := j.joinAgain()
+		token, start := join[0].Else(), join[1]
+		token.Text = ifLost + token.Text
+		return []advice.Step{token, advice.StopServer("stop the server, if it runs"), insert, start}
 	case j.countUnreadable() > 0:
 		return []advice.Step{advice.Read("it may hold the last copy of some data, so do not erase it").See("docs/recover/disk.md").Else()}
 	case hasOther && !j.IsRunning:
