@@ -117,7 +117,7 @@ func followUpgradePage(t *testing.T, released string) {
 	// upgrade types the page's commands for its example on another host.
 	upgrade := func(heading, example, name string) {
 		t.Helper()
-		p.must(name+"#", "ln -sf "+binary+" bin/ashlar")
+		p.must(name+"#", "mkdir -p bin && ln -sf "+binary+" bin/ashlar")
 		p.follow(strings.NewReplacer(example, name, p.host(example).address, p.host(name).address).Replace(page.blocks(heading, 1)[0]))
 	}
 	leader := ""
