@@ -75,6 +75,7 @@ var someIncidents = []incident{
 	after(ThreeBlockservers, HungDisk),
 	after(FourBlockservers, Unmounted.At(Blockserver)),
 	after(FourBlockservers, Mistyped),
+	after(ThreeBlockservers, WrongClock.At(Gateway)).leadingTo(advice.ClockWrong),
 	after(OneDisk, Mistyped),
 	after(codedDisks, DiskDestroyed),
 	after(codedDisks, LiveCopy),

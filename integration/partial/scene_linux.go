@@ -96,6 +96,9 @@ func (s *Scene) perform(h *Host, step Step) error {
 	if err := s.noticeTypo(h, step); err != errNothingToDo {
 		return err
 	}
+	if strings.Contains(step.Command, " layout plan ") {
+		return s.applyLayout(step.Command)
+	}
 	if step.Action == "wait" || step.Action == "read" {
 		return errNothingToDo
 	}
@@ -147,6 +150,21 @@ func (s *Scene) run(h *Host, step Step) error {
 	if strings.Contains(step.Command, " token create ") {
 		s.token = strings.TrimSpace(string(out))
 	}
+	return err
+}
+
+// applyLayout runs a command that plans a layout, and then the command that the plan ends with.
+func (s *Scene) applyLayout(plan string) error {
+	h := s.listLoggedIn()[0]
+	out, err := s.paste(h, plan)
+	if err != nil {
+		return err
+	}
+	_, flags, hasCommand := strings.Cut(string(out), "\nashlar layout apply ")
+	if !hasCommand {
+		return fmt.Errorf("the plan has no command that applies it: %s", out)
+	}
+	_, err = s.paste(h, "ashlar layout apply "+flags)
 	return err
 }
 

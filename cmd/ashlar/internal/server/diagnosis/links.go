@@ -16,6 +16,8 @@ import (
 const (
 	// maxClockOffset is the offset from which a clock counts as a cause. The leader reports smaller ones.
 	maxClockOffset = time.Hour
+	// maxGatewayClockOffset leaves clients a part of the 15 minutes that S3 signatures allow.
+	maxGatewayClockOffset = 10 * time.Minute
 	// noticeTime is how long the leader may take to notice a server that has started.
 	noticeTime = 20 * time.Second
 )
@@ -29,14 +31,7 @@ func (j *judge) judgeClocks() {
 	const step = "set the clock of %s, and synchronize it with NTP; the servers then continue by themselves"
 	timed := filter(j.Links, func(l Link) bool { return l.HasClock })
 	off := filter(timed, func(l Link) bool { return l.Ahead.Abs() > maxClockOffset })
-	var evidence []string
-	for _, l := range off {
-		way := "ahead of"
-		if l.Ahead < 0 {
-			way = "behind"
-		}
-		evidence = append(evidence, fmt.Sprintf("the clock of %s is %s %s this machine's", l.Machine, text.Age(l.Ahead.Abs().Round(time.Minute)), way))
-	}
+	evidence := describeClocks(off)
 	here := advice.SetClock(fmt.Sprintf(step, "this machine"))
 	if j.IsClockBehind && !j.IsCurrent || len(off) > 1 && len(off) == len(timed) && !j.IsCurrent {
 		j.add(advice.ClockWrong.New(j.subject(), "the clock of this machine is wrong, so certificates are not valid here", here), evidence...)
@@ -50,6 +45,17 @@ func (j *judge) judgeClocks() {
 		j.explainMachine(l.Machine)
 		j.add(advice.ClockWrong.New(machineSubject(l.Machine), evidence[i], steps...))
 	}
+}
+
+func describeClocks(links []Link) (lines []string) {
+	for _, l := range links {
+		way := "ahead of"
+		if l.Ahead < 0 {
+			way = "behind"
+		}
+		lines = append(lines, fmt.Sprintf("the clock of %s is %s %s this machine's", l.Machine, text.Age(l.Ahead.Abs().Round(time.Minute)), way))
+	}
+	return lines
 }
 
 func (j *judge) judgeLinks() {

@@ -66,6 +66,8 @@ type target struct {
 	// raftAddresses are probed with TCP alone, because they serve no HTTP.
 	raftAddresses []string
 	isSilent      bool
+	// needsClock means that its clock is read even while the leader responds.
+	needsClock bool
 }
 
 // listTargets returns the other machines that may be a cause. With a leader, only those with a silent server are.
@@ -140,8 +142,8 @@ func (f Facts) probeMachine(ctx context.Context, t *target) Link {
 	ports := make([]port, min(len(t.addresses), maxProbedPorts))
 	var probing sync.WaitGroup
 	probe := probePort
-	if f.Role != "" && f.IsFromLeader() {
-		probe = connect // Its clock and its cluster are right, and each request would be logged.
+	if f.Role != "" && f.IsFromLeader() && !t.needsClock {
+		probe = connect // The leader has checked its clock and its cluster, and each request would be logged.
 	}
 	for i := range ports {
 		probing.Go(func() { ports[i] = probe(ctx, t.addresses[i]) })

@@ -52,7 +52,11 @@ func (d Disk) nodeNumber() string { return strconv.FormatUint(uint64(d.Node), 10
 
 // judgeRole is the whole diagnosis of a single role.
 func (j *judge) judgeRole() {
-	j.judgeClocks()
+	if j.Role == Gateway && j.IsFromLeader() {
+		j.judgeClockOfGateway()
+	} else {
+		j.judgeClocks()
+	}
 	j.judgeOwnAddress()
 	for _, d := range filter(j.Disks, Disk.IsFaulty) {
 		if j.IsRunning || !j.IsRemoved {

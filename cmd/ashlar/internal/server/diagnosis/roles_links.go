@@ -40,6 +40,7 @@ func (f Facts) listTargetsOfRole() (all []*target) {
 			continue
 		}
 		t := find(m.GetClientAddress())
+		t.needsClock = f.Role == Gateway
 		if f.Role != Gateway {
 			t.addresses = append(t.addresses, m.GetAdminAddress())
 		}
@@ -80,6 +81,17 @@ func (f Facts) FindOwnServer() (*pb.MetaMember, *pb.BlockNode) {
 		}
 	}
 	return nil, nil
+}
+
+// judgeClockOfGateway compares this clock with those of the metaservers. The leader does that only for its own servers.
+func (j *judge) judgeClockOfGateway() {
+	timed := filter(j.Links, func(l Link) bool { return l.HasClock })
+	off := filter(timed, func(l Link) bool { return l.Ahead.Abs() > maxGatewayClockOffset })
+	if len(off) <= len(timed)/2 {
+		return
+	}
+	j.add(advice.ClockWrong.New(j.subject(), "the clock of this machine is wrong, and the gateway refuses requests that were signed 15 minutes from its time",
+		advice.SetClock("set the clock of this machine, and synchronize it with NTP")), describeClocks(off)...)
 }
 
 // judgeInboundOfRole finds a firewall in front of this machine: the server and its disks work, and it reaches the
