@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/metaserver"
@@ -83,7 +84,7 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 			HTTP: &http.Client{Transport: s.gateway.cfg.InProcess},
 		},
 	}
-	history := overview.NewHistory(s.machine.GrowthFile(), s.traffic)
+	history := overview.NewHistory(s.machine.Disks().FileOnFirst(disks.GrowthFile), s.traffic)
 	started, err := s.console.Start(ctx, cfg, history)
 	if err == nil && s.cfg.Interactive {
 		s.consoleLink = started.NewLink()

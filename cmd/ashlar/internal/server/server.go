@@ -40,6 +40,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
@@ -172,15 +173,16 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.opened.Store(s.machine)
 	s.handleCheckups()
 	control.Handle(&s.control, giveup.Path, s.machine.GiveUp)
+	certificateFile := s.machine.Disks().FileOnFirst(disks.HTTPSFile)
 	place := gatewayPlace{
 		address: address, flag: "s3-listen",
-		machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), folderKey: s.machine.HTTPSKey(), metrics: metrics},
+		machine: &gatewayMachine{host: s.machine.Host(), certificateFile: certificateFile, folderKey: s.machine.Disks().KeyFor(certificateFile), metrics: metrics},
 	}
 	if s.gateway, err = openGatewayAt(place, s.cfg.Gateway); err != nil {
 		return err
 	}
 	defer s.gateway.Close()
-	s.gateway.cfg.AllDisksHang = s.machine.AllDisksHang
+	s.gateway.cfg.AllDisksHang = s.machine.Disks().AllHang
 	s.gateway.cfg.S3.CheckRedundancy, s.gateway.cfg.S3.CheckMaintenance = s.machine.CheckRedundancy, s.machine.CheckMaintenance
 	s.gateway.cfg.Obstacle = s.obstacle
 	if err := s.openConsole(); err != nil {
@@ -308,7 +310,7 @@ func (s *runningServer) announce(ctx context.Context) error {
 func (s *runningServer) shareLogin(text []byte) {
 	var encrypted []string
 	if s.cfg.Machine.Keys.Root != nil {
-		encrypted = s.machine.Folders()
+		encrypted = s.machine.Disks().ListResponding()
 	}
 	path, isExposed, err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text, encrypted)
 	if err == nil {

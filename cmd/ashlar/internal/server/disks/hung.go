@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -100,4 +101,20 @@ func (d *Disk) Probe() { d.revision.Store(0) }
 // Touch reaches the device past the page cache. It changes only the folder's access time.
 func (d *Disk) Touch() error {
 	return errors.Join(os.Chtimes(d.Path, time.Now(), time.Time{}), durablefile.SyncDir(d.Path))
+}
+
+// ListResponding returns the paths of the disks in use that respond.
+func (s *Set) ListResponding() (paths []string) {
+	for _, d := range s.All() {
+		if d.Responds() {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}
+
+// AllHang reports whether no data disk responds. It does no I/O.
+func (s *Set) AllHang() bool {
+	data := s.DataDisks()
+	return len(data) > 0 && !slices.ContainsFunc(data, func(d *Disk) bool { return d.Stalled() <= HungAfter })
 }

@@ -136,6 +136,9 @@ func (s *Set) Missing() []Entry {
 	return slices.DeleteFunc(s.Record().Disks, func(e Entry) bool { return s.Find(e.ID) != nil })
 }
 
+// FileOnFirst returns the path of a file that the machine keeps only once, such as HTTPSFile.
+func (s *Set) FileOnFirst(name string) string { return s.All()[0].File(name) }
+
 // Named returns the folders of the command line, as Open has found them.
 func (s *Set) Named() []Folder { return s.named }
 

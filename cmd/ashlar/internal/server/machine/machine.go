@@ -17,7 +17,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
-	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -148,21 +147,8 @@ func (m *Machine) Host() string {
 	return m.cfg.Advertise
 }
 
-// Folders returns the paths of the disks in use that respond.
-func (m *Machine) Folders() (paths []string) {
-	for _, d := range m.disks.All() {
-		if d.Responds() {
-			paths = append(paths, d.Path)
-		}
-	}
-	return paths
-}
-
-// HTTPSFile returns a place on a disk for the gateway's certificate.
-func (m *Machine) HTTPSFile() string { return m.disks.All()[0].File(disks.HTTPSFile) }
-
-// GrowthFile returns a path on a disk for the samples of the console's capacity forecast.
-func (m *Machine) GrowthFile() string { return m.disks.All()[0].File(disks.GrowthFile) }
+// Disks returns the open disks.
+func (m *Machine) Disks() *disks.Set { return m.disks }
 
 // IsNew reports whether the machine has neither founded nor joined a cluster yet.
 func (m *Machine) IsNew() bool {
@@ -322,6 +308,3 @@ func isPassing(err error) bool {
 	}
 	return errors.Is(err, context.DeadlineExceeded)
 }
-
-// HTTPSKey returns the key that encrypts the private key in HTTPSFile; nil on an unencrypted disk.
-func (m *Machine) HTTPSKey() *atrest.Key { return m.disks.KeyFor(m.HTTPSFile()) }

@@ -23,12 +23,6 @@ func (m *Machine) noteResponse(d *disks.Disk) {
 	}
 }
 
-// AllDisksHang reports whether no data disk of this machine responds. It does no I/O.
-func (m *Machine) AllDisksHang() bool {
-	data := m.disks.DataDisks()
-	return len(data) > 0 && !slices.ContainsFunc(data, func(d *disks.Disk) bool { return d.Stalled() <= disks.HungAfter })
-}
-
 func (m *Machine) isFailing(d *disks.Disk) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
