@@ -42,6 +42,8 @@ type Scene struct {
 	causes []cause
 	// token is what the last `ashlar token create` of a step has printed.
 	token string
+	// lastOutput is that of the last command that the operator has run.
+	lastOutput string
 }
 
 // cause is a fault that lasts until somebody takes the right action at the right part. If end is nil, it lasts for ever.
@@ -113,6 +115,9 @@ func (s *Scene) perform(h *Host, step Step) error {
 	case checkDisk, freeSpace, openLink, fixDNS, setClock:
 		return s.endCause(h, step)
 	case "insert-disk":
+		if s.hasNewDisk(step) {
+			return errNothingToDo
+		}
 		return s.insertDisk(h, step.Path)
 	case "stop-server":
 		h.shutDown()
@@ -150,7 +155,13 @@ func (s *Scene) run(h *Host, step Step) error {
 	if strings.Contains(step.Command, " token create ") {
 		s.token = strings.TrimSpace(string(out))
 	}
+	s.lastOutput = string(out)
 	return err
+}
+
+// hasNewDisk reports whether a step excepts a disk that is replaced already, and the last command has said so.
+func (s *Scene) hasNewDisk(step Step) bool {
+	return strings.Contains(step.Text, "unless one has taken its place") && strings.Contains(s.lastOutput, "The empty disk at "+step.Path+" takes its place")
 }
 
 // applyLayout runs a command that plans a layout, and then the command that the plan ends with.

@@ -136,7 +136,7 @@ func (j *judge) replaceDisk(d Disk) []advice.Step {
 		return nil
 	}
 	forget := ifLost + "continue without it; this is refused if any object needs it"
-	insert := advice.InsertDisk("mount an empty disk at "+d.Path+", if you have one, and keep the old one", d.Path)
+	insert := advice.InsertDisk("mount an empty disk at "+d.Path+", unless one has taken its place already, and keep the old one", d.Path)
 	switch v := j.askForget(d); {
 	case j.mayHoldLastCopy(d):
 		return []advice.Step{advice.Read("it may hold the last copy of some data, so do not erase it; if it is failing, " +

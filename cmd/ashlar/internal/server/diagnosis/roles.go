@@ -247,7 +247,10 @@ func (j *judge) judgeStoppedRole() {
 		steps = []advice.Step{advice.Read("keep only one of the two; if this one is the clone, leave it stopped").See("docs/recover/machine.md")}
 	case j.IsRemoved:
 		what = j.command() + " does not start, because the cluster has removed it"
-		steps = append([]advice.Step{advice.Read("to use this machine again, keep the old folders elsewhere, and begin on empty ones")}, j.joinAgain()...)
+		if j.Role == Metaserver {
+			what += ", or its folder is an older copy"
+		}
+		steps = append([]advice.Step{j.setFoldersAside()}, j.joinAgain()...)
 	case len(j.LaterFolders) > 0:
 		former := strings.Join(pathsOf(j.Disks), ", ")
 		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.LaterFolders, ", ")
@@ -266,6 +269,16 @@ func (j *judge) judgeStoppedRole() {
 		steps = append(steps, j.deleteRecord())
 	}
 	j.add(kind.New(j.subject(), what, steps...), j.LastError)
+}
+
+// setFoldersAside returns the step before a removed server joins again. It uses a name that package aside finds.
+func (j *judge) setFoldersAside() advice.Step {
+	if j.Role != Metaserver || len(j.Disks) != 1 || j.Disks[0].Member == "" {
+		return advice.Read("to use this machine again, keep the old folders elsewhere, and begin on empty ones")
+	}
+	d := j.Disks[0]
+	return advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
+		"mv", d.Path, d.Path+".removed-"+d.Member)
 }
 
 func (j *judge) deleteRecord() advice.Step {
