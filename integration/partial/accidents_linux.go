@@ -316,7 +316,9 @@ func archive(d *machines.Drive) (restore func() error, err error) {
 		return nil, fmt.Errorf("tar: %w: %s", err, out)
 	}
 	return func() error {
-		return errors.Join(d.Replace(driveSize), exec.Command("tar", "-xf", file, "-C", d.Dir).Run(), os.Remove(file))
+		// Without the sync, a second accident could lose the restored files.
+		extract := exec.Command("sh", "-c", `tar -xf "$0" -C "$1" && sync -f "$1"`, file, d.Dir)
+		return errors.Join(d.Replace(driveSize), extract.Run(), os.Remove(file))
 	}, nil
 }
 

@@ -237,6 +237,27 @@ func TestDoctorLeadsSeparateMetaserversOutOfTheirLosses(t *testing.T) {
 	c.operator.Run("bucket", "show", "kept")
 }
 
+func TestAMistypedFolderDoesNotReplaceAMetaserver(t *testing.T) {
+	c := newSingleRoles(t)
+	for _, name := range []string{"one", "two", "three"} {
+		c.startMetaserver(c.addMachine(name), "meta")
+	}
+	last := c.metas[2]
+	awaitNoCause(last.Machine, "server-waits")
+	hasThree := func(s status) bool { return s.voters() == 3 && len(s.Metaservers) == 3 }
+	typo := []string{"--dir", "mta", "--listen", last.Address, "--join", c.admin(), "--token", c.createToken("meta")}
+
+	last.Stop()
+	expect(t, last.RefusedRole("metaserver", typo...), filepath.Join(last.Dir, "meta"), "--format")
+	last.pasteStart(awaitCause(last.Machine, "server-stopped", advice.ActionRestartServer).Steps[0])
+	awaitStatus(c.operator, "the member is back", hasThree)
+
+	last.Stop()
+	awaitStatus(c.operator, "the member is missed", func(s status) bool { return s.voters() == 2 })
+	last.LaunchRole("metaserver", append(typo, "--format")...)
+	awaitStatus(c.operator, "the new folder has replaced the old one", hasThree)
+}
+
 func TestDoctorExaminesAMetaserverWithoutTLSOrPeers(t *testing.T) {
 	m := newMachines(t, "one")[0]
 	t.Parallel()

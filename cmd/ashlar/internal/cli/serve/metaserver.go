@@ -82,7 +82,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&m.cfg.RaftAdvertise, "raft-advertise", "", "`address` to advertise for the Raft port (default: the listen address)")
 	f.StringVar(&m.cfg.AdminAdvertise, "admin-advertise", "", "`address` to advertise for the admin port (default: the listen address)")
 	f.BoolVar(&m.cfg.Bootstrap, "bootstrap", false, "make a new cluster if the folder is empty")
-	f.BoolVar(&m.format, "format", false, "begin a cluster in a folder that exists and is empty: its disk is new, not missing")
+	f.BoolVar(&m.format, "format", false, "use an empty folder: it is new, and neither mistyped nor that of a missing disk")
 	f.StringSliceVar(&m.cfg.Join, "join", nil,
 		"admin `addresses` of other members: to join through if the folder is empty, and to find them if they have moved")
 	f.StringVar(&m.cfg.Token, "token", "", "join `token` with the role meta, for a cluster that makes its own certificates")
@@ -173,6 +173,11 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 }
 
 func (m *metaserverFlags) serve(ctx context.Context, a *app.App, p *role.Process) (err error) {
+	if !m.format && len(m.cfg.Join) > 0 {
+		if err := p.RefuseMistypedFolder(m.cfg.Token); err != nil {
+			return err
+		}
+	}
 	m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) {
 		var backups sync.WaitGroup
 		defer backups.Wait()
