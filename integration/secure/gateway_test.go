@@ -135,6 +135,9 @@ func TestGatewayJoins(t *testing.T) {
 
 	j.must("ashlar certificate replace-authority --log-in-again")
 	j.wantRefused("", "ashlar token create --role gateway")
+	// A little later, the metaserver no longer presents a chain that leads to the old CA. curl then exits with 60.
+	j.awaitSuccess("curl -s --noproxy '*' --cacert ca.pem https://" + j.hosts["meta1"].Address + ":7430/readyz && exit 1; [ $? = 60 ]")
+	j.wantRefused("", "has replaced its CA; start the gateway with --join and a --token")
 	j.must("ashlar login " + j.hosts["meta1"].Address + ":7430 --dir meta1; ashlar certificate ca >ca.pem")
 	j.start("web", j.line+j.tokenFlag("gateway"))
 	j.awaitServing()
