@@ -33,7 +33,7 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	if ans.AccessRules, err = a.AccessRules(ctx); err != nil {
 		return nil, err
 	}
-	ans.AnsweredBy = a.cfg.Self
+	ans.AnsweredBy, ans.Padding = a.cfg.Self, q.GetPadding()
 	ans.Reports = a.reports.count()
 	if !isOperator(ctx) {
 		hideReasons(ans)

@@ -239,8 +239,10 @@ func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
 }
 
 type ClusterStatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Level         Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Level Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	// The response repeats it. That shows whether large packets pass in both directions.
+	Padding       []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +282,13 @@ func (x *ClusterStatusRequest) GetLevel() Level {
 		return x.Level
 	}
 	return Level_LEVEL_LINEARIZABLE
+}
+
+func (x *ClusterStatusRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type Counters struct {
@@ -957,7 +966,9 @@ type ClusterStatus struct {
 	// Absent if the responding metaserver runs a release before 0.6.
 	Upgrade *Upgrade `protobuf:"bytes,900,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
 	// What the responding metaserver enforces. Absent if it runs a release before 0.7.
-	AccessRules   *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
+	AccessRules *AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
+	// That of the request.
+	Padding       []byte `protobuf:"bytes,1086,opt,name=padding,proto3" json:"padding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1282,6 +1293,13 @@ func (x *ClusterStatus) GetUpgrade() *Upgrade {
 func (x *ClusterStatus) GetAccessRules() *AccessRules {
 	if x != nil {
 		return x.AccessRules
+	}
+	return nil
+}
+
+func (x *ClusterStatus) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
 	}
 	return nil
 }
@@ -2859,7 +2877,9 @@ type Finding struct {
 	// The observations that led to the finding, one per line.
 	Evidence []string `protobuf:"bytes,6,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// What to do, in order. Harmless steps come first.
-	Steps         []*Step `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []*Step `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
+	// Set in a symptom: the code and the subject of the finding that causes it, with a space between them.
+	Cause         string `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2941,6 +2961,13 @@ func (x *Finding) GetSteps() []*Step {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *Finding) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
 }
 
 // Step is one thing that an operator does about a finding.
@@ -3093,9 +3120,10 @@ var File_wire_cluster_proto protoreflect.FileDescriptor
 const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x12wire_cluster.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\">\n" +
+	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"Y\n" +
 	"\x14ClusterStatusRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf9\x10\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x19\n" +
+	"\apadding\x18\xbe\b \x01(\fR\apadding\"\xf9\x10\n" +
 	"\bCounters\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12#\n" +
 	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytes\x12\x1f\n" +
@@ -3172,7 +3200,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\xa2\x0e\n" +
+	"encryption\"\xbd\x0e\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3224,7 +3252,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"newBuckets\x12:\n" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12-\n" +
 	"\aupgrade\x18\x84\a \x01(\v2\x12.ashlar.v1.UpgradeR\aupgrade\x12:\n" +
-	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRulesB\x0e\n" +
+	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12\x19\n" +
+	"\apadding\x18\xbe\b \x01(\fR\apaddingB\x0e\n" +
 	"\f_lost_blocks\"U\n" +
 	"\vAccessRules\x12#\n" +
 	"\rkeys_required\x18\x01 \x01(\bR\fkeysRequired\x12!\n" +
@@ -3373,7 +3402,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04Data\x12\b\n" +
 	"\x04LOST\x10\x00\x12\x12\n" +
 	"\x0eALL_BUT_NEWEST\x10\x01\x12\b\n" +
-	"\x04KEPT\x10\x02\"\x99\x02\n" +
+	"\x04KEPT\x10\x02\"\xaf\x02\n" +
 	"\aFinding\x127\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1b.ashlar.v1.Finding.SeverityR\bseverity\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
@@ -3381,7 +3410,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04next\x18\x04 \x01(\tR\x04next\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x1a\n" +
 	"\bevidence\x18\x06 \x03(\tR\bevidence\x12%\n" +
-	"\x05steps\x18\a \x03(\v2\x0f.ashlar.v1.StepR\x05steps\"<\n" +
+	"\x05steps\x18\a \x03(\v2\x0f.ashlar.v1.StepR\x05steps\x12\x14\n" +
+	"\x05cause\x18\b \x01(\tR\x05cause\"<\n" +
 	"\bSeverity\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bCRITICAL\x10\x01\x12\v\n" +
