@@ -30,3 +30,18 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	}
 	return now, nil
 }
+
+// ProbeTransfer sends size bytes to the readiness check of a blockserver, which returns them without using a disk. It
+// fails if the blockserver is not ready, or if the link to it loses large packets.
+func (c *Client) ProbeTransfer(ctx context.Context, address string, size int) error {
+	ctx, end, err := c.beginCall(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
+	defer fasthttp.ReleaseRequest(req)
+	defer fasthttp.ReleaseResponse(resp)
+	req.SetBodyRaw(make([]byte, max(size, 0)))
+	return c.nodes.Do(ctx, address, "/readyz", req, resp)
+}
