@@ -136,6 +136,9 @@ func (d Folder) listFiles() ([]file, error) {
 		if d.OnlyPebble && !pebbleName.MatchString(e.Name()) {
 			continue
 		}
+		if d.Omit != nil && d.Omit(e.Name()) {
+			continue
+		}
 		info, err := e.Info()
 		if err != nil {
 			return nil, err

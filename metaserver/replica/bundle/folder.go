@@ -16,6 +16,10 @@ type Folder struct {
 	Key *atrest.Key
 	// OnlyPebble makes Size and Pack ignore all names that Pebble does not use.
 	OnlyPebble bool
+	// Omit names the files that Size and Pack leave out. It may be nil.
+	Omit func(name string) bool
+	// Verified is called by Unpack for each file that is complete, verified and synced. It may move the file, and may be nil.
+	Verified func(name string) error
 }
 
 var pebbleName = regexp.MustCompile(`^(\d+\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|CURRENT|marker\.[a-z-]+\.\d+\.(MANIFEST-)?\d+)$`)

@@ -35,7 +35,11 @@ func (d Folder) Unpack(r io.Reader, check Check) (Header, error) {
 	defer root.Close()
 	previous := ""
 	for range h.files {
-		if previous, err = in.readFile(root, previous); err != nil {
+		previous, err = in.readFile(root, previous)
+		if err == nil && d.Verified != nil {
+			err = d.Verified(previous)
+		}
+		if err != nil {
 			return Header{}, err
 		}
 	}

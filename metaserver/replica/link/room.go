@@ -64,7 +64,8 @@ const (
 // member reports Short. They go on without a member that reports None, and ignore its readiness.
 type Room struct {
 	Level Plenty
-	// Text is a human-readable description of how much space is left, and where. It is empty if the level is Enough.
+	// Text is a human-readable description of how much space is left, and where. If the level is Enough, it is
+	// empty, or warns that the space is small for the size of the metadata.
 	Text string
 	// Sync is how long an append to the member's log takes; 0 if that is not known.
 	Sync time.Duration
