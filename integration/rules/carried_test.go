@@ -36,7 +36,7 @@ var fieldsOfProperties = map[any]string{
 		"client.Bucket.WebsiteAt client.BucketChange.WebsiteSnapshot",
 	carry.Published: "record.Bucket.shows pb.BucketChange.shows client.Bucket.Shows client.BucketChange.Shows",
 
-	carry.Content: "record.Object.size record.Object.digest record.Object.inline record.Object.blocks record.Object.upload record.Object.block_count " +
+	carry.Content: "record.Object.size record.Object.digest record.Object.inline record.Object.inline_key record.Object.blocks record.Object.upload record.Object.block_count " +
 		"record.Object.delete_marker client.Object.Size client.Object.Digest client.Object.Inline client.Object.Blocks",
 	carry.ContentType: "record.Object.content_type client.Object.ContentType",
 	carry.Metadata:    "record.Object.user_metadata client.Object.UserMetadata", // with Checksums and Parts, it covers every key

@@ -487,7 +487,8 @@ type lifeMoment struct {
 func TestLivesOfAName(t *testing.T) {
 	events := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
-		draw, l := newDraw(rt), newLifeTest(t, 6, ofAlice(0))
+		draw := newDraw(rt)
+		l := newLifeTest(t, []uint32{6, state.FeatureLevel}[draw(2)], ofAlice(0))
 		l.unchecked = true
 		life, lives, hasLost := 1, 1, false
 		var moments []lifeMoment

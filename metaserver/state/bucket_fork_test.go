@@ -104,7 +104,8 @@ func TestForkIsOneMoment(t *testing.T) {
 	for seed := range uint64(tier.Pick(12, 100, 1000)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			c := newForker(t, &pb.BucketChange{Versioning: pb.Versioning(seed % 3)})
+			c := newCopierAt(t, []uint32{4, state.FeatureLevel}[random.IntN(2)], 3)
+			c.mustApply(createBucketCommand("docs", &pb.BucketChange{Versioning: pb.Versioning(seed % 3)}))
 			c.putBucket("docs", 0, seed/6%2*1000)
 			change := func(times int) {
 				for range times {

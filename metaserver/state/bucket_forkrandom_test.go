@@ -41,7 +41,8 @@ func (g *generator) anyForkCommand() *record.Command {
 func TestRandomForks(t *testing.T) {
 	draw, compared := rand.New(rand.NewPCG(testSeed(t), 0)).IntN, 0
 	for round := 0; round < runLength(400) || compared == 0 && round < 100; round++ {
-		m, single := newCopierAt(t, 4, someNodes), newCopierAt(t, 4, someNodes)
+		level := []uint32{4, state.FeatureLevel}[round%2]
+		m, single := newCopierAt(t, level, someNodes), newCopierAt(t, level, someNodes)
 		g := newGenerator(m.machine, draw)
 		m.unchecked = false
 		m.storeLongObjects(g, single)

@@ -63,6 +63,7 @@ var invariants = []struct {
 	{"forks", checkForks},
 	{"spans", checkSpans},
 	{"shadows", checkShadows},
+	{"inline content", checkInline},
 	{"dates", checkDates},
 	{"codes", checkCodes},
 	{"stripe counts", checkStripeCounts},

@@ -21,6 +21,7 @@ type world struct {
 	nodes          []keyed[*record.Node]
 	objects        tableRows[*record.Object]
 	history        tableRows[*record.Object]
+	inlineSizes    tableRows[int]
 	versionIDs     tableRows[[]byte]
 	cursors        tableRows[*pb.ImportCursor]
 	uploads        tableRows[*record.Upload]
@@ -136,6 +137,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.rowSource, &w.objects, key, value, len(id))
 	case tableHistory:
 		return addRow(&w.rowSource, &w.history, key, value, len(id))
+	case tableInline:
+		w.inlineSizes.add(&w.rowSource, key, value, len(value), func(_, value []byte) (int, error) { return len(value), nil })
 	case tableVersionIDs:
 		addBytes(&w.rowSource, &w.versionIDs, key, value)
 	case tableCursors:

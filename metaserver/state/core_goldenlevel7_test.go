@@ -11,6 +11,7 @@ import (
 func sampleLevel7() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleAccessRules()...)
+	all = append(all, sampleInline()...)
 	return all
 }
 
@@ -18,6 +19,7 @@ func sampleLevel7() []*record.Command {
 func sampleRowsLevel7() []sample {
 	var all []sample
 	all = append(all, sampleRowsOfAccessRules()...)
+	all = append(all, sampleRowsOfInline()...)
 	return all
 }
 

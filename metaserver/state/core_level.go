@@ -78,6 +78,7 @@ import (
 //	   keys name their makers (key_makers.go), and the sessions and jobs of a person end with a later user (identity_person.go)
 //	7  a member that does not support it is refused, as at every level
 //	   the rows of metaservers have their flags that decide access, and the cluster keeps the resulting rules (access_rules.go)
+//	   the content of a small object has a row of its own (object_inline.go)
 const FeatureLevel = 7
 
 // Level returns the current feature level; 0 before Bootstrap.

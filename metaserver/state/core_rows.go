@@ -32,7 +32,7 @@ func load(r Reader, key []byte, out row) (bool, error) {
 	return true, decode(key, value, out)
 }
 
-// decodeSharingInline does not copy the content of a small object, which is most of its row: o.Inline is a part of value.
+// decodeSharingInline does not copy the content in a row from before feature level 7: o.Inline is a part of value.
 func decodeSharingInline(key, value []byte, o *record.Object) error {
 	const inlineField = 7
 	for at := 0; at < len(value); {

@@ -197,6 +197,8 @@ const (
 	NextSnapshotPins
 	// MoveLeavesPinned: a move does not take over the references of a source that a snapshot needs.
 	MoveLeavesPinned
+	// CopyOwnsInline: the copy of a small object gets its own row of content, which outlives the source.
+	CopyOwnsInline
 	// SnapshotIsReadable: a snapshot of an earlier version is made only while the bucket can be read at it.
 	SnapshotIsReadable
 	// ShadowKeepsSpan: an object that becomes noncurrent or is undeleted leaves a record of when it was current.

@@ -66,6 +66,7 @@ import (
 //	'x' id uint64                    record.Stripe
 //	'y' kind byte ...                empty: the spans by what they wait for (snapshot_span.go)
 //	'z' bucket 0x00 name             pb.Snapshot
+//	'~' version(12)                  the content of a small object (object_inline.go)
 //
 // The index of background work is derived from blocks and stripes (work_index.go). It has at most one row per hash,
 // work class and queue (lane). A long block list is stored in batches (pages), and one seek finds the batch for a byte
@@ -127,12 +128,21 @@ const (
 	tableStripes        = 'x'
 	tableSpanWaits      = 'y'
 	tableSnapshots      = 'z'
+	tableInline         = '~'
 )
 
 // IsListed reports whether a key is in a table that clients list: objects, their tags, their older versions, the trash,
-// or the history entries for point-in-time reads.
+// or the history entries for point-in-time reads. The content of small objects counts too, because it is deleted with
+// those rows.
 func IsListed(key []byte) bool {
-	return len(key) > 0 && (key[0] == tableObjects || key[0] == tableTags || key[0] == tableHistory || key[0] == tableTrash || key[0] == tableSpans)
+	if len(key) == 0 {
+		return false
+	}
+	switch key[0] {
+	case tableObjects, tableTags, tableHistory, tableTrash, tableSpans, tableInline:
+		return true
+	}
+	return false
 }
 
 func keyBlock(hash []byte) []byte {

@@ -32,7 +32,7 @@
 //   - core: the machine, the list of commands, feature levels, table keys and the counted time.
 //   - cluster: bootstrap, metaservers, the replication factor, digests and status.
 //   - session: client sessions, which make retried requests idempotent.
-//   - object: commit, delete, lookup, listing, tags, ACLs and holds.
+//   - object: commit, delete, lookup, listing, inline content, tags, ACLs and holds.
 //   - upload: long block lists, and multipart uploads.
 //   - version: bucket versioning and delete markers.
 //   - trash: deleted objects, undelete, and emptying the trash.
@@ -148,6 +148,8 @@
 //   - forks: a running fork, its bucket and its snapshot name each other.
 //   - spans: each history entry waits for its expiry, for a snapshot's deletion, or for the cleanup after that
 //     deletion. Some row holds the block references of every readable shadow.
+//   - inline content: each row of content belongs to exactly one object (current, noncurrent, in the trash or kept for a
+//     snapshot), and has its size. No object or readable shadow lacks its content.
 //   - dates: the date-to-version index has exactly the latest rows of each resolution, and their versions ascend.
 //   - buckets: a bucket's row differs from the default settings, and lists exactly its rows of
 //     settings. Only a bucket that is created, or frozen for its adoption, has such rows.

@@ -4,6 +4,7 @@ package state
 var (
 	KeyBlock    = keyBlock
 	KeyObject   = keyObject
+	KeyInline   = keyInline
 	KeyCluster  = keyCluster
 	KeyNode     = keyNode
 	KeyIdentity = keyIdentity
@@ -32,6 +33,9 @@ const (
 	TableTrash   = tableTrash
 	TableSpans   = tableSpans
 )
+
+// TableInline is the first byte of the keys of inline content.
+const TableInline = tableInline
 
 // MaxPastNames and MaxDates are limits of the past.
 const (

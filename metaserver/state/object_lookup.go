@@ -63,7 +63,9 @@ func LookupObject(r Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 	if q.Offset > object.Size || q.Offset == object.Size && object.Size > 0 {
 		return nil, protocol.Errorf(protocol.RangeInvalid, "the object has %d bytes; offset %d is out of range", object.Size, q.Offset)
 	}
-	answer.Inline = object.Inline
+	if answer.Inline, err = ReadInline(r, object); err != nil {
+		return nil, err
+	}
 	return answer, lookupBlocks(r, cluster, object, 0, q, answer)
 }
 

@@ -74,8 +74,10 @@ func (a *applier) placePartTable(t *partTableCopy) {
 	}
 	a.promisedRows = 0
 	key, value := protocol.NameAsMetadata(protocol.GatewayNameKey, t.objectName)
+	inline, err := ReadInline(a, t.source)
+	a.noteError(err)
 	table := &record.Object{
-		Size: t.source.Size, Digest: t.source.Digest, Inline: t.source.Inline, BlockCount: t.source.BlockCount,
+		Size: t.source.Size, Digest: t.source.Digest, Inline: inline, BlockCount: t.source.BlockCount,
 		UserMetadata: []*pb.Meta{{Key: key, Value: value}}, ModifiedUnixMs: a.nowUnixMs,
 	}
 	if table.BlockCount > 0 {

@@ -209,7 +209,7 @@ func (l *referenceList) resumeOffset(o *record.Object) uint64 {
 
 func (l *referenceList) addObject(o *record.Object, keptBy pb.KeptBy) error {
 	if l.q.Snapshot == "" || keptBy == pb.KeptBy_KEPT_BY_SNAPSHOT {
-		l.answer.InlineBytes += uint64(len(o.Inline))
+		l.answer.InlineBytes += inlineSize(o)
 	}
 	if len(o.Upload) == 0 {
 		return l.addBlocks(o.Blocks, o.Redundancy, keptBy)

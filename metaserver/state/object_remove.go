@@ -7,7 +7,7 @@ import (
 )
 
 // rowsOfEnd is the most rows that deleting one object touches: the object's row, and either
-// a job or two trash rows.
+// a job, its inline content or two trash rows.
 const rowsOfEnd = 3
 
 // removeObject deletes the current object o at a new log version, and returns its line for the audit. Every kind of
@@ -72,12 +72,20 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 	} else if a.countSnapshots(v.Bucket) > 0 && a.keepForSnapshot(v.Bucket, v.Name, lastSpanOf(v.Object, VersionToPB(ended), a.nowUnixMs)) {
 		return nil
 	}
-	job := jobOf(v.Object)
 	if !a.m.enforces(ObjectKeepsRedundancy) {
-		job.Redundancy = a.bucketRedundancy(v.Bucket)
+		v.Redundancy = a.bucketRedundancy(v.Bucket)
 	}
-	a.startJob(job, ended)
+	a.releaseContent(v.Object, ended)
 	return nil
+}
+
+// releaseContent frees the content of an object that no bucket, trash or snapshot keeps any more. Inline content goes
+// at once. A job with the id ended releases the block references.
+func (a *applier) releaseContent(o *record.Object, ended protocol.Version) {
+	if o.InlineKey != nil {
+		a.delete(keyInline(o.InlineKey))
+	}
+	a.startJob(jobOf(o), ended)
 }
 
 // jobOf returns the job that releases an object's references.

@@ -84,11 +84,19 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		return true
 	}
 
+	inline, err := ReadInline(s, source)
+	if err != nil { // A failure of the table is in s.err, and fails the whole entry.
+		s.noteFailure(p, protocol.DataLost)
+		return true
+	}
 	// The source's legacy gateway labels are not copied, just as an undelete does not restore them.
 	object := &record.Object{
 		Size: source.Size, ContentType: source.ContentType, UserMetadata: source.UserMetadata, Digest: source.Digest,
-		ModifiedUnixMs: s.nowUnixMs, Inline: source.Inline, BlockCount: source.BlockCount,
+		ModifiedUnixMs: s.nowUnixMs, Inline: inline, BlockCount: source.BlockCount,
 		Attributes: attributes,
+	}
+	if source.InlineKey != nil && !s.m.enforces(CopyOwnsInline) {
+		object.Inline, object.InlineKey = nil, source.InlineKey
 	}
 	if to.Fork != nil {
 		keepDateAndETag(object, source)
@@ -106,6 +114,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		}
 	}
 	s.bytes += len(p.name) + source.SizeVT() + len(key) + old.SizeVT()
+	if source.InlineKey != nil {
+		s.bytes += len(inline)
+	}
 	s.placePartTable(table)
 	s.placeObject(to.ToBucket, name, object, old, &eventDetails{copied: true})
 	to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, object)
@@ -166,7 +177,7 @@ func (s *copyStep) compareObjects(p pendingCopy, source, old *record.Object) (sa
 	case len(source.Digest) == protocol.HashSize && !protocol.Hash(source.Digest).IsZero():
 		return true, true
 	case source.BlockCount == 0 || old.BlockCount == 0:
-		return bytes.Equal(source.Inline, old.Inline), true
+		return s.hasSameInline(source, old), true
 	case s.mustKeep(s.job, old) && p.Same > 0:
 		return false, true // earlier steps may have compared another object
 	}
@@ -190,6 +201,16 @@ func (s *copyStep) compareObjects(p pendingCopy, source, old *record.Object) (sa
 		s.budget -= n
 	}
 	return true, true
+}
+
+// hasSameInline compares the inline content of two objects. Its reads count toward the step's bytes.
+func (s *copyStep) hasSameInline(source, old *record.Object) bool {
+	x, errX := ReadInline(s, source)
+	y, errY := ReadInline(s, old)
+	if s.level() >= 7 {
+		s.bytes += len(x) + len(y)
+	}
+	return errX == nil && errY == nil && bytes.Equal(x, y)
 }
 
 func isSamePair(x, y *pb.Meta) bool { return x.Key == y.Key && x.Value == y.Value }

@@ -129,13 +129,24 @@ func checkShadows(w *world) error {
 // movedShadows yields the readable history entries that own no block references (shadows), except those whose object is
 // still stored under the same name.
 func (w *world) movedShadows(yield func(keyed[*record.Span]) bool) {
+	for s := range w.readableShadows {
+		o := spanObject(s.row)
+		bucket, name, _ := bytes.Cut(s.key[:len(s.key)-protocol.VersionSize-1], []byte{0})
+		if o.BlockCount > 0 && !isStoredUnder(w, string(bucket), string(name), o) && !yield(s) {
+			return
+		}
+	}
+}
+
+// readableShadows yields the history entries without content of their own that a point-in-time read can find.
+func (w *world) readableShadows(yield func(keyed[*record.Span]) bool) {
 	var snapshots keyed[[]keyed[*pb.Snapshot]]
 	for s := range w.past.spans.all {
 		o := spanObject(s.row)
-		if o.BlockCount == 0 || s.row.Owns {
+		if s.row.Owns {
 			continue
 		}
-		bucket, name, _ := bytes.Cut(s.key[:len(s.key)-protocol.VersionSize-1], []byte{0})
+		bucket, _, _ := bytes.Cut(s.key, []byte{0})
 		if !bytes.Equal(snapshots.key, bucket) {
 			snapshots.key, snapshots.row = bucket, slices.Collect(w.past.snapshots.withPrefix(keySnapshot(string(bucket), "")[1:]))
 		}
@@ -147,7 +158,7 @@ func (w *world) movedShadows(yield func(keyed[*record.Span]) bool) {
 			slices.ContainsFunc(snapshots.row, func(n keyed[*pb.Snapshot]) bool {
 				return !VersionFromPB(n.row.At).Less(begun) && VersionFromPB(n.row.At).Less(ended)
 			})
-		if isReadable && !isStoredUnder(w, string(bucket), string(name), o) && !yield(s) {
+		if isReadable && !yield(s) {
 			return
 		}
 	}

@@ -66,7 +66,8 @@ func TestRestoreEqualsTheSnapshot(t *testing.T) {
 	for seed := range uint64(tier.Pick(12, 100, 1000)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			c := newRestorer(t, &pb.BucketChange{Versioning: pb.Versioning(seed % 3)})
+			c := newCopierAt(t, []uint32{3, state.FeatureLevel}[random.IntN(2)], 3)
+			c.mustApply(createBucketCommand("docs", &pb.BucketChange{Versioning: pb.Versioning(seed % 3)}))
 			c.putBucket("docs", 0, seed%2*1000)
 			change := func() map[string]string {
 				for range 40 {

@@ -56,7 +56,7 @@ func (a *applier) trimPast(q *record.TrimPast) *record.Result {
 			a.putSpan(item.Bucket, item.Name, s)
 		case s.Owns:
 			ended := a.takeVersion()
-			a.startJob(jobOf(o), ended)
+			a.releaseContent(o, ended)
 			row = a.auditInBucket(row, pb.AuditKind_AUDIT_KIND_SNAPSHOT_FREED, item.Bucket, &pb.AuditObject{
 				Name: item.Name, Version: o.Version, Ended: VersionToPB(ended),
 			})

@@ -46,7 +46,7 @@ func checkContentOf(w *world, o *record.Object) error {
 		}
 		count, size = upload.BlockCount, upload.Size
 	}
-	if count != o.BlockCount || size+uint64(len(o.Inline)) != o.Size {
+	if count != o.BlockCount || size+inlineSize(o) != o.Size {
 		return protocol.Errorf(protocol.Corrupt, "has %d blocks and %d bytes, its content %d and %d", o.BlockCount, o.Size, count, size)
 	}
 	return nil

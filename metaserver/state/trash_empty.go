@@ -59,7 +59,7 @@ func (a *applier) emptyTrash(q *record.EmptyTrash) *record.Result {
 			a.noteVersionGone(item.Bucket, trashed.Ended)
 		}
 		if !a.keepForSnapshot(item.Bucket, item.Name, last) {
-			a.startJob(jobOf(trashedObject(trashed)), ended)
+			a.releaseContent(trashedObject(trashed), ended)
 		}
 		row = a.auditInBucket(row, pb.AuditKind_AUDIT_KIND_TRASH_EMPTIED, item.Bucket, &pb.AuditObject{
 			Name: item.Name, Version: VersionToPB(VersionFromPB(item.Version)), Ended: VersionToPB(ended),

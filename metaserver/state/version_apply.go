@@ -19,13 +19,16 @@ const rowsOfVersionEnd = 2 + rowsOfEnd + 2
 const rowsOfVersions = 2 * (rowsOfVersionEnd - rowsOfEnd + 1)
 
 // rowsOfVersions returns how many extra rows a command must reserve for versioning, the change feed, the point-in-time
-// history and the tag index.
+// history, the tag index and inline content.
 func (a *applier) rowsOfVersions() (rows int) {
 	if a.cluster.VersioningUsed {
 		rows = rowsOfVersions
 	}
 	if a.level() >= 3 {
 		rows += rowsOfTags
+	}
+	if a.level() >= 7 {
+		rows += rowsOfInline
 	}
 	if a.cluster.Feeds > 0 {
 		rows += rowsOfEvents
@@ -126,7 +129,7 @@ func (a *applier) makeNoncurrent(v *Stored) {
 		a.keepShadow(v.Bucket, v.Name, lastSpanOf(v.Object, nil, 0))
 	}
 	if !a.m.enforces(HistoryKeepsReferences) {
-		a.startJob(jobOf(v.Object), a.version())
+		a.releaseContent(v.Object, a.version())
 	}
 }
 

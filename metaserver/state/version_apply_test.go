@@ -25,12 +25,15 @@ func deleteVersionsCommand(bucket string, items ...*pb.DeleteItem) *record.Comma
 }
 
 // modelStore is the bucket "docs" as a store for package versionmodel. An object has one block, and its
-// content type says what the content is. So the invariants also check the references.
+// content type says what the content is. So the invariants also check the references. From feature level 7 on, the
+// content is inline instead, and each lookup compares it.
 type modelStore struct{ bucketTest }
 
-func newModelStore(tb testing.TB) modelStore {
+func newModelStore(tb testing.TB) modelStore { return newModelStoreAt(tb, 3) }
+
+func newModelStoreAt(tb testing.TB, level uint32) modelStore {
 	m := newMachine(tb)
-	m.bootstrapAt(3, 3)
+	m.bootstrapAt(level, 3)
 	m.mustApply(createBucketCommand("docs", nil))
 	return modelStore{bucketTest{m}}
 }
@@ -40,11 +43,14 @@ func (s modelStore) SetVersioning(status string) {
 }
 
 func (s modelStore) commit(name, content string, from *pb.ObjectVersion) string {
-	blocks := blocksOf(content)
-	blocks.PlainSizes[0], blocks.StoredSizes[0] = uint32(len(content)), uint32(len(content))
-	return s.mustApply(commitCommand(&pb.CommitRequest{
-		Bucket: "docs", Name: name, ContentType: content, Size: uint64(len(content)), Blocks: blocks, Claims: claimsOf(1, s.Version(), 1, 2), AttributesFrom: from,
-	})).GetCommit().VersionId
+	q := &pb.CommitRequest{Bucket: "docs", Name: name, ContentType: content, Size: uint64(len(content)), AttributesFrom: from}
+	if s.Level() >= 7 {
+		q.Inline = []byte(content)
+	} else {
+		q.Blocks, q.Claims = blocksOf(content), claimsOf(1, s.Version(), 1, 2)
+		q.Blocks.PlainSizes[0], q.Blocks.StoredSizes[0] = uint32(len(content)), uint32(len(content))
+	}
+	return s.mustApply(commitCommand(q)).GetCommit().VersionId
 }
 
 func (s modelStore) Put(name, content string) string { return s.commit(name, content, nil) }
@@ -53,6 +59,9 @@ func (s modelStore) lookup(name, id string) *pb.ObjectInfo {
 	ans, err := state.LookupObject(s.table, &pb.LookupRequest{Bucket: "docs", Name: name, VersionId: id, Markers: true})
 	if err != nil && protocol.KindOf(err) != protocol.NotFound {
 		s.tb.Fatal(err)
+	}
+	if want := ans.GetObject().GetContentType(); s.Level() >= 7 && string(ans.GetInline()) != want {
+		s.tb.Fatalf("%s %s has the content %q, not %q", name, id, ans.GetInline(), want)
 	}
 	return ans.GetObject()
 }
@@ -147,7 +156,7 @@ func (s modelStore) deleteAndPutBack(h *model.History) {
 
 func TestVersionsAgainstModel(t *testing.T) {
 	for seed := range tier.Pick[uint64](4, 12, 12) {
-		s := newModelStore(t)
+		s := newModelStoreAt(t, []uint32{3, state.FeatureLevel}[seed/2%2])
 		h := model.NewHistory(s, rand.New(rand.NewPCG(seed, 30)))
 		hasTrash := seed%2 == 1
 		if hasTrash {

@@ -117,5 +117,5 @@ func countObject(c *pb.Counters, area Area, o *record.Object, sign uint64) {
 	}
 	*objects += sign
 	*logical += sign * o.Size
-	*inline += sign * uint64(len(o.Inline))
+	*inline += sign * inlineSize(o)
 }

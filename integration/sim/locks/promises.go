@@ -46,6 +46,11 @@ func (w *world) look() view {
 	for _, bucket := range buckets {
 		v.rows[bucket] = w.bucketRow(bucket)
 	}
+	for _, version := range v.versions {
+		var err error
+		version.Inline, err = state.ReadInline(w.table, version.Object)
+		w.Require(err)
+	}
 	nodes := w.nodes()
 	for _, h := range slices.Concat(hashes(), codedHashes()) {
 		row, _, err := state.BlockRow(w.table, h)

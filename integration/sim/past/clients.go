@@ -76,10 +76,10 @@ func (w *world) put(bucket, name string) {
 	hash, present := protocol.HashOf([]byte(content)), w.m.Version()
 	blocks := &pb.Blocks{Hashes: hash[:], PlainSizes: []uint32{uint32(q.Size)}, StoredSizes: []uint32{uint32(q.Size)}}
 	claims := []*pb.Claim{{Node: 1, Incarnation: 1, Ack: uint64(w.numbers), Generation: present.Generation, Counter: present.Counter}}
-	switch w.rng.IntN(8) {
-	case 0:
+	switch n := w.rng.IntN(8); {
+	case n == 0, n > 4 && w.level >= 7:
 		q.Inline = []byte(content)
-	case 1:
+	case n == 1:
 		w.upload(q, func(call *pb.Call) *record.Command {
 			return &record.Command{Body: &record.Command_AppendUpload{AppendUpload: &pb.UploadAppendRequest{
 				Call: call, Upload: q.Upload, Blocks: blocks, Claims: claims,

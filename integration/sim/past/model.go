@@ -106,6 +106,9 @@ func (w *world) lookUp(bucket, name string, at *pb.Version) (object, error) {
 		return object{}, err
 	}
 	o := ans.Object
+	if o.IsInline && o.ContentType != "text/"+string(ans.Inline) {
+		w.Fail("inline", "%s/%s was put as %s, and has %q", bucket, name, o.ContentType, ans.Inline)
+	}
 	return object{state.VersionFromPB(o.Version), o.Size, o.ModifiedUnixMs, o.ContentType, string(ans.Inline), string(ans.Blocks.GetHashes())}, nil
 }
 

@@ -9,6 +9,7 @@
 //   - exact: at every version that the state accepts, lookups and listings equal the model. It accepts no version
 //     that a restore has lost.
 //   - blocks: the blocks of these objects are live.
+//   - inline: a small object has the content that was put, wherever it is read.
 //   - promise: the state accepts the version of every snapshot, and every version within a trash's retention period, in
 //     true time.
 //   - date: a date resolves to a version with the content that the bucket had at that date.
@@ -79,7 +80,7 @@ func Run(seed uint64, open seeded.Open) seeded.Result {
 		rng: rand.New(rand.NewPCG(seed, 0x70617374)), open: open,
 		Result: seeded.Result{Counts: map[string]int{}}, now: epoch, ledFrom: epoch, term: 1, generation: 1,
 	}
-	w.model, w.level = newModel(), 3+uint32(seed%2)
+	w.model, w.level = newModel(), []uint32{3, state.FeatureLevel, 4, state.FeatureLevel}[seed%4]
 	w.load(nil)
 	upgradeAt, restores := seeded.Pick(w.rng, 0, 0, 0, 60), w.chance(0.3)
 	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{

@@ -194,10 +194,13 @@ type Object struct {
 	UserMetadata   []*pb.Meta             `protobuf:"bytes,4,rep,name=user_metadata,json=userMetadata,proto3" json:"user_metadata,omitempty"`
 	Digest         []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	ModifiedUnixMs int64                  `protobuf:"varint,6,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"`
-	Inline         []byte                 `protobuf:"bytes,7,opt,name=inline,proto3" json:"inline,omitempty"`
-	Blocks         *pb.Blocks             `protobuf:"bytes,8,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	Upload         []byte                 `protobuf:"bytes,9,opt,name=upload,proto3" json:"upload,omitempty"`
-	BlockCount     uint64                 `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
+	// The content of a small object that was stored below feature level 7.
+	Inline []byte `protobuf:"bytes,7,opt,name=inline,proto3" json:"inline,omitempty"`
+	// From feature level 7 on: the key of a small object's content, which has a row of its own (state/object_inline.go).
+	InlineKey  *pb.Version `protobuf:"bytes,16,opt,name=inline_key,json=inlineKey,proto3" json:"inline_key,omitempty"`
+	Blocks     *pb.Blocks  `protobuf:"bytes,8,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Upload     []byte      `protobuf:"bytes,9,opt,name=upload,proto3" json:"upload,omitempty"`
+	BlockCount uint64      `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// What its references ask for; 0: the cluster's replication factor.
 	Redundancy uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	// From feature level 2 on.
@@ -300,6 +303,13 @@ func (x *Object) GetModifiedUnixMs() int64 {
 func (x *Object) GetInline() []byte {
 	if x != nil {
 		return x.Inline
+	}
+	return nil
+}
+
+func (x *Object) GetInlineKey() *pb.Version {
+	if x != nil {
+		return x.InlineKey
 	}
 	return nil
 }
@@ -794,7 +804,7 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\rR\x05count\"C\n" +
 	"\x11UnreferenceResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\rR\x05stale\"\x86\a\n" +
+	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xb9\a\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12!\n" +
@@ -802,7 +812,9 @@ const file_record_object_proto_rawDesc = "" +
 	"\ruser_metadata\x18\x04 \x03(\v2\x0f.ashlar.v1.MetaR\fuserMetadata\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12(\n" +
 	"\x10modified_unix_ms\x18\x06 \x01(\x03R\x0emodifiedUnixMs\x12\x16\n" +
-	"\x06inline\x18\a \x01(\fR\x06inline\x12)\n" +
+	"\x06inline\x18\a \x01(\fR\x06inline\x121\n" +
+	"\n" +
+	"inline_key\x18\x10 \x01(\v2\x12.ashlar.v1.VersionR\tinlineKey\x12)\n" +
 	"\x06blocks\x18\b \x01(\v2\x11.ashlar.v1.BlocksR\x06blocks\x12\x16\n" +
 	"\x06upload\x18\t \x01(\fR\x06upload\x12\x1f\n" +
 	"\vblock_count\x18\n" +
@@ -892,25 +904,26 @@ var file_record_object_proto_depIdxs = []int32{
 	9,  // 1: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
 	9,  // 2: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
 	10, // 3: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	11, // 4: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	12, // 5: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	13, // 6: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	9,  // 7: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	9,  // 8: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	5,  // 9: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	9,  // 10: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	14, // 11: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	4,  // 12: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	9,  // 13: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	11, // 14: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	9,  // 15: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	6,  // 16: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	9,  // 17: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	9,  // 4: ashlar.record.v1.Object.inline_key:type_name -> ashlar.v1.Version
+	11, // 5: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	12, // 6: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	13, // 7: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	9,  // 8: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	9,  // 9: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	5,  // 10: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	9,  // 11: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	14, // 12: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	4,  // 13: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	9,  // 14: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	11, // 15: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	9,  // 16: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	6,  // 17: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	9,  // 18: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_record_object_proto_init() }
