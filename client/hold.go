@@ -44,7 +44,7 @@ func (h *hold) send(ctx context.Context, q *pb.HoldRequest) error {
 	switch kind := protocol.KindOf(err); {
 	case kind == protocol.Changed: // the log says this only of a hold that it does not have
 		h.mayExist.Store(false)
-	case kind != protocol.LimitExceeded && !isRefusedForGood(err):
+	case kind != protocol.LimitExceeded && kind != protocol.Full && !isRefusedForGood(err):
 		h.mayExist.Store(true)
 	}
 	if err != nil && ctx.Err() == nil {

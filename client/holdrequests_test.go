@@ -37,6 +37,7 @@ func (s *holdServer) Call(_ context.Context, _, path string, req, _ rpc.Message)
 // TestRequestsOfHolds: each request costs a log entry. The call lasts for two renewals.
 func TestRequestsOfHolds(t *testing.T) {
 	const failed, changed, gone, limit = protocol.Unavailable, protocol.Changed, protocol.ClaimsRefused, protocol.LimitExceeded
+	const full = protocol.Full
 	list := &pb.Blocks{PlainSizes: []uint32{1}}
 	read := func(ctx context.Context, c *Client) {
 		r := &Reader{client: c, ctx: ctx, hold: c.newHold("bucket", "name", &pb.Version{Counter: 1})}
@@ -56,6 +57,9 @@ func TestRequestsOfHolds(t *testing.T) {
 		{"a read whose blocks are gone", read, []protocol.Kind{changed, gone}, "version blocks"},
 		{"a read whose blocks are gone after a failure", read, []protocol.Kind{failed, changed, gone}, "version version blocks"},
 		{"a read at the limit", read, []protocol.Kind{limit, limit, limit}, "version version version"},
+		{"a read on a full disk", read, []protocol.Kind{full, full}, "version version version version version release"},
+		{"a read whose object is deleted on a full disk", read, []protocol.Kind{full, changed, full, changed, gone}, "version version blocks version blocks"},
+		{"a put on a full disk", put, []protocol.Kind{full}, "blocks"},
 		{"a read without answers", read, []protocol.Kind{failed, failed, failed}, "version version version release"},
 		{"a put", put, nil, "blocks version version release"},
 		{"a put whose blocks are gone", put, []protocol.Kind{gone}, "blocks"},

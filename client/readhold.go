@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -11,7 +12,7 @@ import (
 const (
 	// holdAfter is how long a read whose block list fits in one lookup runs before it pins its blocks against garbage
 	// collection. Most reads finish sooner, and so write nothing to the Raft log. Until then, the garbage collection
-	// grace period protects the blocks.
+	// grace period protects the blocks, also on a full disk. It is also the pause after a full disk has refused a hold.
 	holdAfter = time.Second
 	// holdTimeout bounds how long Get waits to pin an object against garbage collection, when its block list needs
 	// several lookups.
@@ -82,13 +83,22 @@ func (r *Reader) holdLater(after time.Duration, all *pb.LookupAnswer) {
 
 // takeForRead creates or renews the hold that protects the object from garbage collection. If the object is already
 // gone and the lookup response all is not nil, it protects the blocks listed in that response instead. It returns false
-// after a permanent refusal.
+// after a permanent refusal. If the metadata's disk is full, it keeps trying: a delete frees space for the hold, but
+// leaves it only seconds.
 func (h *hold) takeForRead(ctx context.Context, all *pb.LookupAnswer) bool {
-	err := h.send(ctx, &pb.HoldRequest{})
-	if protocol.KindOf(err) == protocol.Changed && all != nil {
-		err = h.send(ctx, &pb.HoldRequest{Blocks: all.GetBlocks(), Offset: all.GetFirstOffset(), Passes: all.GetPasses()})
+	err := h.sendForRead(ctx, all)
+	for protocol.KindOf(err) == protocol.Full && sleep.For(ctx, holdAfter) {
+		err = h.sendForRead(ctx, all)
 	}
 	return !isRefusedForGood(err)
+}
+
+func (h *hold) sendForRead(ctx context.Context, all *pb.LookupAnswer) error {
+	err := h.send(ctx, &pb.HoldRequest{})
+	if protocol.KindOf(err) == protocol.Changed && all != nil {
+		return h.send(ctx, &pb.HoldRequest{Blocks: all.GetBlocks(), Offset: all.GetFirstOffset(), Passes: all.GetPasses()})
+	}
+	return err
 }
 
 // keepForRead renews the hold that protects a read's blocks from garbage collection, until ctx is done. A renewal also

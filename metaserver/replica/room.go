@@ -362,16 +362,22 @@ func (r *Replica) makeRoom(s space) {
 	w.snapshot = time.Now().Add(max(r.cfg.Pace/4, snapshotWork*time.Since(began)))
 }
 
-// isGrowing reports whether a command adds data that only a user can delete.
+// isGrowing reports whether a command adds data that only a user can delete, or prepares for that.
 func isGrowing(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
 	case *record.Command_Commit, *record.Command_CreateUpload, *record.Command_AppendUpload, *record.Command_CopyPage,
-		*record.Command_CopyPrefix, *record.Command_CopyPrefixStep, *record.Command_Hold:
+		*record.Command_CopyPrefix, *record.Command_CopyPrefixStep:
 		return true
+	case *record.Command_Hold:
+		return !isHoldOfRead(cmd)
 	default:
 		return false
 	}
 }
+
+// isHoldOfRead reports whether a command protects a running read from garbage collection. A full disk must accept it,
+// because it also ends the grace period. Such holds expire, and protocol.MaxHolds bounds their space.
+func isHoldOfRead(cmd *record.Command) bool { return cmd.GetHold().GetVersion() != nil }
 
 // isDeleting reports whether a client that deletes waits for a command.
 func isDeleting(cmd *record.Command) bool {
@@ -392,7 +398,13 @@ func (r *Replica) checkRoom(cmd *record.Command) error {
 		return nil
 	case now.refused != "" && isGrowing(cmd):
 		return protocol.Errorf(protocol.Full, "%s; %s", now.refused, giveWay)
-	case now.own.Level != link.None || !isGrowing(cmd) && r.findWorkingSpace(now.needed && isDeleting(cmd)):
+	case now.own.Level != link.None:
+		return nil
+	case isHoldOfRead(cmd):
+		if r.findSpaceForHold(now.needed) {
+			return nil
+		}
+	case !isGrowing(cmd) && r.findWorkingSpace(now.needed && isDeleting(cmd)):
 		return nil
 	}
 	kind := protocol.Full

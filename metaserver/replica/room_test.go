@@ -295,16 +295,7 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 			m.stop()
 		}
 		other := filepath.Join(m.dir, "..", "other")
-		f, err := os.Create(other)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for size := 1 << 20; size > 0; size /= 2 { // until not one byte is left
-			for err = error(nil); err == nil; {
-				_, err = f.Write(make([]byte, size))
-			}
-		}
-		_ = f.Close()
+		fillDisk(t, other)
 		if restart {
 			m.start()
 		}

@@ -36,6 +36,9 @@ func (p *planner) planCondemn() error {
 				return blocked, p.noteNextDue(w, state.Place{})
 			case state.IsPinned(p.cluster, b):
 				return full, p.awaitBackup(w, b)
+			case p.timeLeftOfShortGrace(w) > 0:
+				p.noteDueIn(p.timeLeftOfShortGrace(w))
+				return full, p.addWaitingLane(w.Class, w.Lane, "a few seconds, in which running reads can protect them")
 			}
 		}
 		packed = append(packed, w.Hash[:]...)

@@ -22,13 +22,14 @@ func TestFullNodesEndTheGrace(t *testing.T) {
 	if p := b.plan(b.observe()); len(p.Commands) != 0 {
 		t.Fatalf("the grace is cut short:\n%s", p)
 	}
+	b.now, b.elapsed = b.now+5_000, b.elapsed+5_000
 	obs := b.observe()
 	obs.Nodes[0].Full = true
 	p := b.plan(obs)
 	if len(p.Commands) != 1 || string(p.Commands[0].GetCondemn().GetHashes()) != string(hashBytes("a")) {
 		t.Fatalf("with node 1 full:\n%s", p)
 	}
-	if p.NextDueUnixMs != b.now+600_000 {
+	if p.NextDueUnixMs != b.now+595_000 {
 		t.Errorf("the other block is due at %d", p.NextDueUnixMs)
 	}
 	b.mustApply(p.Commands[0])
@@ -41,6 +42,7 @@ func TestFullNodesEndTheGrace(t *testing.T) {
 // TestGarbageGoesBeforeANodeIsFull: nodes 1 to 3 each have 60 bytes of garbage, and node 4 has none.
 func TestGarbageGoesBeforeANodeIsFull(t *testing.T) {
 	const usual, longer = gc.DefaultGrace, 48 * time.Hour
+	isCondemn := func(c *record.Command) bool { return c.GetCondemn() != nil }
 	for _, c := range []struct {
 		name   string
 		grace  time.Duration
@@ -62,7 +64,13 @@ func TestGarbageGoesBeforeANodeIsFull(t *testing.T) {
 		obs := b.observe()
 		c.change(&obs)
 		p := b.plan(obs)
-		if goes := slices.ContainsFunc(p.Commands, func(c *record.Command) bool { return c.GetCondemn() != nil }); goes != c.goes {
+		wakesInTime := !c.goes || p.NextDueUnixMs == b.now+5_000
+		if slices.ContainsFunc(p.Commands, isCondemn) || !wakesInTime {
+			t.Errorf("%s: a read that has just begun gets no time to take its hold:\n%s", c.name, p)
+		}
+		obs.NowUnixMs, obs.ElapsedMs = b.now+5_000, b.elapsed+5_000
+		p = b.plan(obs)
+		if slices.ContainsFunc(p.Commands, isCondemn) != c.goes {
 			t.Errorf("%s:\n%s", c.name, p)
 		}
 	}

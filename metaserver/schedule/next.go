@@ -151,8 +151,10 @@ func (p *planner) noteNextDue(w state.DueWork, from state.Place) error {
 }
 
 // noteDue lowers the plan's next wake-up time to when the work item w becomes due.
-func (p *planner) noteDue(w state.DueWork) {
-	if due := state.AddWait(p.obs.NowUnixMs, uint64(p.timeUntilDue(w))); p.plan.NextDueUnixMs == 0 || due < p.plan.NextDueUnixMs {
+func (p *planner) noteDue(w state.DueWork) { p.noteDueIn(p.timeUntilDue(w)) }
+
+func (p *planner) noteDueIn(waitMs int64) {
+	if due := state.AddWait(p.obs.NowUnixMs, uint64(waitMs)); p.plan.NextDueUnixMs == 0 || due < p.plan.NextDueUnixMs {
 		p.plan.NextDueUnixMs = due
 	}
 }

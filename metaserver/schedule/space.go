@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
@@ -12,7 +13,11 @@ import (
 // last until a backup is complete and the garbage is deleted.
 const crowdedShare = 4
 
-// listShortOfSpace returns the responding nodes whose garbage must not wait for its grace period.
+// shortGraceMs is what remains of the grace period on a node that is short of space. A read takes its hold only after a
+// second, and until then nothing else protects its blocks.
+const shortGraceMs = 5_000
+
+// listShortOfSpace returns the responding nodes whose garbage must not wait for its whole grace period.
 func (p *planner) listShortOfSpace() (nodes []uint32) {
 	mayShorten := p.cluster.GetSettings().GetGraceMs() <= uint64(gc.DefaultGrace.Milliseconds())
 	for _, n := range p.obs.Nodes {
@@ -43,4 +48,10 @@ func (p *planner) estimateGarbageOn(node uint32) uint64 {
 
 func (p *planner) isOnNodeShortOfSpace(b *record.Block) bool {
 	return slices.ContainsFunc(b.GetCopies(), func(h *record.Held) bool { return slices.Contains(p.shortOfSpace, h.Node) })
+}
+
+// timeLeftOfShortGrace returns how many milliseconds an unreferenced block still waits if space is short.
+func (p *planner) timeLeftOfShortGrace(w state.DueWork) int64 {
+	skipped := max(int64(p.cluster.GetSettings().GetGraceMs())-shortGraceMs, 0)
+	return max(p.timeUntilDue(w)-skipped, 0)
 }

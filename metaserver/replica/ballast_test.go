@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// holdCommand returns the hold of a read of this version, or of a put if version is nil.
+func holdCommand(version *pb.Version) *record.Command {
+	q := &pb.HoldRequest{Hold: draw.IDBytes(), Bucket: "bucket", Name: "film", Version: version}
+	return &record.Command{Body: &record.Command_Hold{Hold: q}}
+}
+
+// TestHoldsOfReadsYieldOnlyToDeletes: a read gets its hold on a full disk, but never the space that deletes need.
+func TestHoldsOfReadsYieldOnlyToDeletes(t *testing.T) {
+	t.Parallel()
+	var d disks
+	g := newGroup(t, 1, d.configure(t))
+	m, ballastSize := g.leader(), space{total: diskSize}.ballastSize()
+	for _, c := range []struct {
+		name         string
+		free         uint64
+		acceptsReads bool
+	}{
+		{"in the reserve", diskSize / 10, true},
+		{"on a full disk", diskSize / 50, true},
+		{"with space only for deletes", ballastSize / workingShare, false},
+	} {
+		d.freeOf(m).Store(c.free)
+		wait.Until(t, "the disk is measured", func() bool {
+			free, _, _ := m.DiskRoom()
+			return free == c.free
+		})
+		if _, err := m.Propose(testContext(t), holdCommand(&pb.Version{Counter: 1})); (err == nil) != c.acceptsReads {
+			t.Errorf("the hold of a read %s: %v", c.name, err)
+		}
+		if _, err := m.Propose(testContext(t), holdCommand(nil)); protocol.KindOf(err) != protocol.Full {
+			t.Errorf("the hold of a put %s: %v", c.name, err)
+		}
+		if _, err := m.Propose(testContext(t), deleteCommand("film")); err != nil {
+			t.Errorf("a delete %s: %v", c.name, err)
+		}
+	}
+}
+
+// fillDisk appends to a file until not one byte of its disk is left.
+func fillDisk(t *testing.T, path string) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for size := 1 << 20; size > 0; size /= 2 {
+		for err = nil; err == nil; {
+			_, err = f.Write(make([]byte, size))
+		}
+	}
+}
+
+// TestHoldsLeaveHalfOfTheBallast: another program takes every byte, also those that were released for a hold.
+func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
+	t.Parallel()
+	g, m := newGroupOnDisk(t, "m0", "64M")
+	isBallastWhole := func() bool {
+		info, err := os.Stat(ballastIn(m.dir).path)
+		return err == nil && uint64(info.Size()) == space{total: 64 << 20}.ballastSize()
+	}
+	wait.Until(t, "there is ballast", isBallastWhole)
+	other := filepath.Join(m.dir, "..", "other")
+	holdOnAFullDisk := func() error {
+		fillDisk(t, other)
+		wait.Until(t, "it sees the full disk", func() bool {
+			free, _, _ := m.DiskRoom()
+			return free < 1<<19
+		})
+		_, err := m.Propose(testContext(t), holdCommand(&pb.Version{Counter: 1}))
+		return err
+	}
+	if err := holdOnAFullDisk(); err != nil {
+		t.Fatalf("the first hold: %v", err)
+	}
+	if err := os.Remove(other); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the ballast is whole again", isBallastWhole)
+
+	g.awaitRoom()
+	if err := holdOnAFullDisk(); err != nil {
+		t.Fatalf("the second hold: %v", err)
+	}
+	if err := holdOnAFullDisk(); protocol.KindOf(err) != protocol.Full {
+		t.Fatalf("a hold that needs the rest of the ballast: %v", err)
+	}
+	if r, err := m.Propose(testContext(t), deleteCommand("new")); err != nil || r.Kind != 0 {
+		t.Errorf("delete: %v, %v", r, err)
+	}
+}
