@@ -39,6 +39,8 @@ SECONDS  ?= 60
 SEED     ?= 0
 FROM     ?= 0
 KEEP     ?= $(CURDIR)/bin/torture
+# How many network faults are drawn.
+LINKS    ?= 100
 # What the scripted operator attends to.
 INCIDENTS   ?= 50
 DEPLOYMENTS ?= server,roles
@@ -54,7 +56,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial operator kubernetes browser sign-in screenshots vuln generate clean
+	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -89,7 +91,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
-	$(MAKE) partial operator kubernetes
+	$(MAKE) partial links operator kubernetes
 	$(MAKE) soak
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
@@ -199,8 +201,12 @@ outside: ## what a user does: install the command and the SDK outside this folde
 faults: ## every fault alone on real processes, for minutes (some need root, nftables, strace)
 	$(FULL) -timeout 1h ./integration/faults
 
-partial: ## half-broken disks, links, DNS and clocks in every layout; ONLY=3x1/dns-away chooses scenarios (root)
+partial: ## half-broken disks, DNS and clocks in every layout; ONLY=3x1/dns-away chooses scenarios (root)
 	$(RELEASE) -timeout 2h -run '$(if $(ONLY),TestHalfBroken/$(ONLY),TestHalfBroken|TestLoad)' ./integration/partial
+
+links: ## network faults: LINKS (100) drawn from SEED on, SITES (8) at a time; ONLY=3x1/link-all-both-large/leader names some instead (root)
+	$(RELEASE) -timeout 0 -run TestBadLinks ./integration/partial -links.seed $(SEED) -links.seeds $(LINKS) -links.only '$(ONLY)' \
+		-partial.at-once $(SITES)
 
 operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (8) at a time (root)
 	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \

@@ -33,6 +33,7 @@ type Drive struct {
 	// Volume is where a container sees Dir, or empty.
 	Volume string
 
+	// memory and device are nil for a drive of BindDrive.
 	memory *Disk
 	device *os.File
 	// fuse is nil if the drive cannot hang.
@@ -53,6 +54,14 @@ func NewDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, siz
 
 // NewQuickDrive is NewDrive without FUSE. The drive takes less CPU, but cannot hang.
 func NewQuickDrive(dir string, size int64) (*Drive, error) { return newDrive(dir, size, false) }
+
+// BindDrive creates dir and shows there the file system that is mounted at source. The drive cannot fail.
+func BindDrive(dir, source string) (*Drive, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return &Drive{Dir: dir}, os.NewSyscallError("bind mount of "+source, unix.Mount(source, dir, "", unix.MS_BIND, ""))
+}
 
 func newDrive(dir string, size int64, canHang bool) (*Drive, error) {
 	memory, err := NewDisk(dir+".device", 2*size)
@@ -257,6 +266,9 @@ func (d *Drive) Replace(size int64) error {
 
 // Close discards the drive. No process may use it.
 func (d *Drive) Close() error {
+	if d.memory == nil {
+		return unix.Unmount(d.Dir, unix.MNT_DETACH)
+	}
 	if d.device != nil {
 		_ = d.Resume()
 		_ = unix.Unmount(d.Dir, unix.MNT_DETACH) // it need not be mounted

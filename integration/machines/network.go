@@ -168,11 +168,12 @@ func (n *Network) otherMachines(m *Machine, but []*Machine) []*Machine {
 	return slices.DeleteFunc(all, func(o *Machine) bool { return o == m || slices.Contains(but, o) })
 }
 
-// Drop drops the packets from other machines that arrive at m and match a condition of nftables, such as "tcp dport 7400".
-func (n *Network) Drop(m *Machine, match string) error {
+// Drop drops the packets from other machines that arrive at m and match one of these conditions of nftables, such as
+// "tcp dport 7400".
+func (n *Network) Drop(m *Machine, matches ...string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	m.drops = append(m.drops, match)
+	m.drops = append(m.drops, matches...)
 	return m.setFirewall()
 }
 

@@ -340,6 +340,7 @@ func rollBackDisk(s *Scene, p Part) error {
 			return err
 		}
 		_, err := s.AwaitProtection()
+		s.Checker.SuspectCopies()
 		return err
 	})
 }

@@ -110,6 +110,7 @@ func repair(s *Site) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.Checker.SuspectCopies()
 	end, err := DiskDies.Strike(s, spare)
 	return func() error {
 		if err := s.awaitMoves(); err != nil {

@@ -25,8 +25,6 @@ const (
 )
 
 const (
-	// requestTimeout is when a client gives a request up.
-	requestTimeout = 10 * time.Second
 	// A gateway serves if its last steadyRequests requests of a kind have succeeded, and all in the last steadyTime.
 	steadyRequests, steadyTime = 4, 6 * time.Second
 	// healthDelay is how long a gateway that serves no read may still say that it is ready.
@@ -37,12 +35,9 @@ const (
 	mostExpendable = 64
 	// The sizes of objects: stored in the metadata, in one block, and large enough to be coded as it is written.
 	inlineSize, blockSize, largeSize = 100, 50_000, 1_200_000
+	// largeInlineSize makes a log entry that does not fit into a packet.
+	largeInlineSize = 2_000
 )
-
-type outcome struct {
-	began, ended time.Time
-	err          error
-}
 
 // outcomes has the requests to one gateway.
 type outcomes struct {
@@ -88,6 +83,9 @@ func (s *Site) startClients(h *Host) {
 	})
 	repeat(Write, pause, func(n int) error {
 		size := []int{inlineSize, blockSize}[n%2]
+		if size == inlineSize && s.hasLargeEntries.Load() {
+			size = largeInlineSize
+		}
 		if n%32 == 31 {
 			size = largeSize
 		}
@@ -118,17 +116,19 @@ func (s *Site) startClients(h *Host) {
 	})
 }
 
-// keepWriting creates an object now and then, until stop is called.
+// keepWriting creates an object at each gateway now and then, until stop is called.
 func (s *Site) keepWriting() (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	gateways := s.Gateways()
-	s.clients.Go(func() {
-		for n := 0; sleep.For(ctx, checkPause); n++ {
-			if !s.writersRest.Load() {
-				_ = s.Ledger.Put(ctx, gateways[n%len(gateways)].S3, s.newName(), blockSize)
+	for _, h := range gateways {
+		s.clients.Go(func() {
+			for sleep.For(ctx, checkPause*time.Duration(len(gateways))) {
+				if !s.writersRest.Load() {
+					_ = s.Ledger.Put(ctx, h.S3, s.newName(), blockSize)
+				}
 			}
-		}
-	})
+		})
+	}
 	return cancel
 }
 
@@ -162,11 +162,13 @@ func (s *Site) WriteObjects(objects int) error {
 type Service struct {
 	Hosts      []*Host
 	Operations []Operation
+	// Steadiness is how long no request may have failed, if that is more than steadyTime.
+	Steadiness time.Duration
 }
 
 // FullService returns the service of a site without a fault.
 func (s *Site) FullService() Service {
-	return Service{s.Gateways(), []Operation{Read, Write, Delete}}
+	return Service{Hosts: s.Gateways(), Operations: []Operation{Read, Write, Delete}}
 }
 
 // AwaitService watches the requests that began after start, for at least the time watch, until the service is steady and
@@ -179,6 +181,9 @@ func (s *Site) AwaitService(want Service, start time.Time, watch time.Duration) 
 				first, err := findSteady(h.outcomes.since(op, start), start.Add(watch))
 				if err != nil {
 					return fmt.Errorf("%s at %s: %w", op, h.Name, err)
+				}
+				if time.Since(first) < want.Steadiness {
+					return fmt.Errorf("%s at %s has worked only since %s", op, h.Name, first.Format(time.TimeOnly))
 				}
 				took = max(took, first.Sub(start))
 			}

@@ -94,7 +94,8 @@ func (allInOne) countNodes(s *Site) int { return s.countDataDrives() }
 
 func (d allInOne) expect(s *Site, f Fault, p Part) Service {
 	want, voters := s.FullService(), d.countSeats(s)
-	keepsQuorum := p.Role == Spare || len(s.Hosts) >= seats
+	hasNoVote := p.Role != Leader && p.Role != Voter
+	keepsQuorum := hasNoVote || len(s.Hosts) >= seats
 	hasSpareDisk := f.Scope == OfDisk && voters == seats
 	switch {
 	case f.Scope == OfDNS:

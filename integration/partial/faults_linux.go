@@ -13,10 +13,11 @@ import (
 // Scope is what would be switched off in place of a fault.
 type Scope int
 
-// The scopes. A clock belongs to its machine. DNS fails for all machines, and all must go on.
+// The scopes. A link or a clock belongs to its machine. DNS fails for all machines, and all must go on.
 const (
 	OfDisk Scope = iota
 	OfMachine
+	OfLink
 	OfClock
 	OfDNS
 )
@@ -31,16 +32,15 @@ type Fault struct {
 	Leaves []Operation
 	// Delay is how long the fault may take to show.
 	Delay time.Duration
+	// RestartsPeer means that Strike also restarts another machine.
+	RestartsPeer bool
 }
 
 const (
 	// Servers call each other at these ports.
-	firstPort, lastPort, clusterPorts = 7400, 7479, "7400-7479"
-	year                              = 365 * 24 * time.Hour
+	firstPort, lastPort = 7400, 7479
+	year                = 365 * 24 * time.Hour
 )
-
-// CallsIn matches the packets with which other servers call a machine, for [machines.Network.Drop].
-const CallsIn = "tcp dport " + clusterPorts
 
 // The faults. DiskDies and MachineOff are the complete failures with which the others are compared.
 var (
@@ -53,11 +53,8 @@ var (
 	DiskNearlyFull  = Fault{Name: "disk-nearly-full", Strike: fillDisk(driveSize / 12), Leaves: []Operation{Read, Delete}}
 	DiskLate        = Fault{Name: "disk-mounted-late", Strike: mountLate}
 
-	MachineOff     = Fault{Name: "machine-off", Scope: OfMachine, Strike: switchOff}
-	NoCallsIn      = Fault{Name: "link-no-calls-in", Scope: OfMachine, Strike: dropPackets(CallsIn)}
-	NoCallsOut     = Fault{Name: "link-no-calls-out", Scope: OfMachine, Strike: dropPackets("tcp sport " + clusterPorts)}
-	OneLinkOneWay  = Fault{Name: "link-one-way", Scope: OfMachine, Strike: cutOneLink}
-	OldConnections = Fault{Name: "link-old-connections", Scope: OfMachine, Strike: dropNewConnections}
+	MachineOff = Fault{Name: "machine-off", Scope: OfMachine, Strike: switchOff}
+	NoCallsIn  = LinkFault{Traffic: AllTraffic, Direction: In, Loss: Everything}.Fault()
 
 	DNSAway      = Fault{Name: "dns-away", Scope: OfDNS, Strike: delayDNS(machines.Never, machines.Never)}
 	DNSFirstAway = Fault{Name: "dns-first-away", Scope: OfDNS, Strike: delayDNS(machines.Never, 0)}
@@ -70,11 +67,11 @@ var (
 	BootAhead   = Fault{Name: "clock-boots-years-ahead", Scope: OfClock, Strike: bootWithClock(10 * year)}
 )
 
+// TakesCopies reports whether the fault makes some copies of blocks unavailable to every machine.
+func (f Fault) TakesCopies() bool { return f.Scope == OfDisk || f.Scope == OfMachine }
+
 // Expect returns the service that must go on during a fault: that of the site without the part, and what the part still allows.
 func (s *Site) Expect(f Fault, p Part) Service { return s.deployment.expect(s, f, p) }
-
-// findPeer returns another host with a metaserver, or one that can have it.
-func (s *Site) findPeer(h *Host) *Host { return without(s.listHosts(allRoles, metaserver), h)[0] }
 
 type strike = func(s *Site, p Part) (end func() error, err error)
 
@@ -130,27 +127,6 @@ func switchOff(s *Site, p Part) (func() error, error) {
 		defer p.Host.SwitchOn()
 		return s.Network.Heal()
 	}, s.Network.Isolate(p.Host.Port, s.Network.Here())
-}
-
-func dropPackets(match string) strike {
-	return func(s *Site, p Part) (func() error, error) { return s.Network.Heal, s.Network.Drop(p.Host.Port, match) }
-}
-
-func cutOneLink(s *Site, p Part) (func() error, error) {
-	return s.Network.Heal, s.Network.Cut(s.findPeer(p.Host).Port, p.Host.Port)
-}
-
-// dropNewConnections also takes the old connections of another machine away, by a restart. If only two machines exist, a
-// restart would be a second fault: meanwhile, all copies of a new block would go behind the firewall.
-func dropNewConnections(s *Site, p Part) (func() error, error) {
-	err := s.Network.Drop(p.Host.Port, CallsIn+" tcp flags & (syn|ack) == syn")
-	other := s.findPeer(p.Host)
-	if len(s.Hosts) < seats {
-		return s.Network.Heal, errors.Join(err, machines.CloseConnections(other.PID(), firstPort, lastPort))
-	}
-	other.SwitchOff()
-	other.SwitchOn()
-	return s.Network.Heal, err
 }
 
 // delayDNS also closes the connections between the servers. The clients would keep them from ever being idle.

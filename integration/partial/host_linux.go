@@ -71,9 +71,9 @@ func (s *Site) addHost(p program, binary string) (*Host, error) {
 	h := &Host{Machine: server.NewMachine(s.t, binary, port), Name: name, Port: port, Binary: binary, t: s.t, program: p}
 	s.Hosts = append(s.Hosts, h)
 	h.Quiet = true
-	h.newDrive = machines.NewDrive
-	if s.cfg.WithoutHangs {
-		h.newDrive = machines.NewQuickDrive
+	h.newDrive = s.cfg.NewDrive
+	if h.newDrive == nil {
+		h.newDrive = machines.NewDrive
 	}
 	h.outcomes.of = map[Operation][]outcome{}
 	// Released programs have only Go's resolver.
@@ -81,6 +81,10 @@ func (s *Site) addHost(p program, binary string) (*Host, error) {
 	if p == allRoles || p == gateway {
 		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: requestTimeout}
 		h.S3 = &s3test.Client{Endpoint: "http://" + net.JoinHostPort(h.Address, s3Port), Key: firstKey, HTTP: client}
+		s.addDoctor(h, h)
+		for _, workstation := range s.listHosts(noServer) {
+			s.addDoctor(workstation, h)
+		}
 	}
 	if p == allRoles || p == metaserver {
 		s.watchMetaserver(net.JoinHostPort(name+machines.Domain, metaPort))

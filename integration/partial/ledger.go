@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
 )
@@ -31,17 +32,24 @@ type write struct {
 // Ledger sends S3 requests without retries, and checks each read against all writes. It is safe for concurrent use,
 // except that the writes to one name must follow each other.
 type Ledger struct {
+	// Checker is told of each request, unless it is nil.
+	Checker *Checker
+
 	seed uint64
 
 	mu     sync.Mutex
 	writes map[string][]write
+	// sizes has the size of each object after its last acknowledged write.
+	sizes map[string]int
 	// acknowledged has the name of each acknowledged write, the oldest first.
 	acknowledged []string
 	violations   []error
 }
 
 // NewLedger returns the ledger of an empty bucket. The contents of its objects follow from seed.
-func NewLedger(seed uint64) *Ledger { return &Ledger{seed: seed, writes: map[string][]write{}} }
+func NewLedger(seed uint64) *Ledger {
+	return &Ledger{seed: seed, writes: map[string][]write{}, sizes: map[string]int{}}
+}
 
 // Put stores new content of this size.
 func (l *Ledger) Put(ctx context.Context, c *s3test.Client, name string, size int) error {
@@ -51,17 +59,33 @@ func (l *Ledger) Put(ctx context.Context, c *s3test.Client, name string, size in
 	content := make([]byte, size)
 	_, _ = rand.NewChaCha8(seed).Read(content)
 	return l.record(name, sha256.Sum256(content), func() error {
-		_, err := send(ctx, c, http.MethodPut, name, content)
-		return err
+		return l.change(ctx, c, http.MethodPut, name, content)
 	})
 }
 
 // Delete deletes an object.
 func (l *Ledger) Delete(ctx context.Context, c *s3test.Client, name string) error {
 	return l.record(name, digest{}, func() error {
-		_, err := send(ctx, c, http.MethodDelete, name, nil)
-		return err
+		return l.change(ctx, c, http.MethodDelete, name, nil)
 	})
+}
+
+func (l *Ledger) change(ctx context.Context, c *s3test.Client, method, name string, content []byte) error {
+	began := time.Now()
+	_, err := send(ctx, c, method, name, content)
+	l.report(c, Classify(method, len(content)), began, err)
+	if err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sizes[name] = len(content)
+	}
+	return err
+}
+
+func (l *Ledger) report(c *s3test.Client, kind RequestKind, began time.Time, err error) {
+	if l.Checker != nil {
+		l.Checker.Record(c.Endpoint, kind, began, err)
+	}
 }
 
 func (l *Ledger) record(name string, content digest, request func() error) error {
@@ -81,7 +105,11 @@ func (l *Ledger) record(name string, content digest, request func() error) error
 
 // Get reads an object. The error says that the request has failed; a wrong result goes to Violations.
 func (l *Ledger) Get(ctx context.Context, c *s3test.Client, name string) error {
-	return l.check(name, c.Endpoint, func() (digest, error) {
+	l.mu.Lock()
+	kind := Classify(http.MethodGet, l.sizes[name])
+	l.mu.Unlock()
+	began := time.Now()
+	err := l.check(name, c.Endpoint, func() (digest, error) {
 		a, err := send(ctx, c, http.MethodGet, name, nil)
 		switch {
 		case a != nil && a.Status == http.StatusNotFound:
@@ -91,6 +119,8 @@ func (l *Ledger) Get(ctx context.Context, c *s3test.Client, name string) error {
 		}
 		return sha256.Sum256(a.Body), nil
 	})
+	l.report(c, kind, began, err)
+	return err
 }
 
 func (l *Ledger) check(name, where string, read func() (digest, error)) error {

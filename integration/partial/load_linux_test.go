@@ -2,6 +2,7 @@ package partial
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,8 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/harddisk"
+	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/internal/tier"
 )
+
+// slowness is how many times as long as a usual hard disk the slow ones take.
+const slowness = 2
 
 // TestLoadIsNoFault saturates clusters that have a spare, and that would replace a voter after seconds.
 func TestLoadIsNoFault(t *testing.T) {
@@ -21,22 +27,53 @@ func TestLoadIsNoFault(t *testing.T) {
 			defer func() { closeSite(t, s, t.Failed()) }()
 			must(t, s.Start())
 			must(t, s.ShortenAbsence())
-			before, err := s.AwaitProtection()
-			must(t, err)
-			saturate(t, s, tier.Pick(0, 25*time.Second, 45*time.Second))
-			after, err := s.AwaitProtection()
-			must(t, err)
-			if after.Term != before.Term || !slices.Equal(after.Metaservers, before.Metaservers) {
-				t.Errorf("term %d with %+v has become term %d with %+v", before.Term, before.Metaservers, after.Term, after.Metaservers)
-			}
-			for _, h := range s.Hosts {
-				if len(h.Exits) > 0 {
-					t.Errorf("the server of %s has ended: %q", h.Name, h.Exits)
-				}
-			}
-			must(t, s.Verify(s.Gateways()[0], 0))
+			checkLoad(t, s)
 		})
 	}
+}
+
+// TestLoadOnSlowHardDisks saturates clusters whose metadata and blocks are all on emulated hard disks.
+func TestLoadOnSlowHardDisks(t *testing.T) {
+	needSites(t)
+	for _, layout := range tier.Pick(nil, []Layout{ThreeMachines}, []Layout{ThreeMachines, FourDisks, smallRoles}) {
+		t.Run(layout.String(), func(t *testing.T) {
+			var disks []*harddisk.Disk
+			newDrive := func(dir string, _ int64) (*machines.Drive, error) {
+				disk := harddisk.New(t)
+				disks = append(disks, disk)
+				return machines.BindDrive(dir, disk.Dir)
+			}
+			s := NewSite(t, Config{Layout: layout, Binary: ashlar, Limit: *limit, NewDrive: newDrive})
+			defer func() { closeSite(t, s, t.Failed()) }()
+			must(t, s.Start())
+			for _, disk := range disks {
+				disk.SetSlowness(slowness)
+			}
+			checkLoad(t, s)
+		})
+	}
+}
+
+// checkLoad requires that a heavy load changes neither the leader nor the voters, and that doctor finds nothing wrong.
+func checkLoad(t *testing.T, s *Site) {
+	before, err := s.AwaitProtection()
+	must(t, err)
+	begun := time.Now()
+	saturate(t, s, tier.Pick(0, 40*time.Second, 55*time.Second))
+	after, err := s.AwaitProtection()
+	must(t, err)
+	if after.Term != before.Term || !slices.Equal(after.Metaservers, before.Metaservers) {
+		t.Errorf("term %d with %+v has become term %d with %+v", before.Term, before.Metaservers, after.Term, after.Metaservers)
+	}
+	if err := s.Checker.CheckQuiet(begun); err != nil {
+		t.Errorf("the load has raised an alarm: %v", err)
+	}
+	for _, h := range s.Hosts {
+		if len(h.Exits) > 0 {
+			t.Errorf("the server of %s has ended: %q", h.Name, h.Exits)
+		}
+	}
+	must(t, s.Verify(s.Gateways()[0], 0))
 }
 
 // saturate writes and reads without a pause. After mostBytes, all objects are small, so that no disk fills up.
@@ -64,7 +101,14 @@ func saturate(t *testing.T, s *Site, duration time.Duration) {
 			}
 		})
 	}
+	err := s.Await("the end of the load", func() error {
+		if ctx.Err() == nil {
+			return errors.New("it still runs")
+		}
+		return nil
+	})
 	running.Wait()
+	must(t, err)
 	t.Logf("%d clients have written and read %d objects, and failed at %d", clients, succeeded.Load(), failed.Load())
 	if succeeded.Load() < max(clients, failed.Load()) {
 		t.Error("too few requests have succeeded for a heavy load")

@@ -48,6 +48,10 @@ func must(t *testing.T, err error) {
 func closeSite(t *testing.T, s *Site, showLogs bool) {
 	t.Helper()
 	const printed = 6 << 10
+	if err := s.Checker.Violations(); err != nil {
+		t.Error(err)
+		showLogs = true
+	}
 	for _, h := range s.Hosts {
 		switch log := h.Logs(); {
 		case !showLogs:

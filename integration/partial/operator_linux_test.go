@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -96,8 +97,6 @@ var someIncidents = []incident{
 // draws has a function for each deployment. It returns an incident after which some disk still holds each object that the
 // ledger asks for.
 var draws = map[string]func(*rand.Rand) incident{"server": drawServerIncident, "roles": drawRolesIncident}
-
-func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 // combine returns an accident that nothing undoes, one that an action undoes, or both.
 func combine(r *rand.Rand, final, mendable Accident) []Accident {
@@ -209,8 +208,11 @@ func attendAll(t *testing.T, count int, choose func(int) (incident, uint64)) {
 			in, seed := choose(i)
 			name := fmt.Sprint(in.name(), "/seed", seed)
 			t.Run(name, func(t *testing.T) {
-				hangs := slices.ContainsFunc(in.accidents, func(a Accident) bool { return strings.HasPrefix(a.Name, HungDisk.Name) })
-				site := NewSite(t, Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true, WithoutHangs: !hangs})
+				cfg := Config{Layout: in.layout, Binary: ashlar, Limit: *limit, WithoutClients: true}
+				if !slices.ContainsFunc(in.accidents, func(a Accident) bool { return strings.HasPrefix(a.Name, HungDisk.Name) }) {
+					cfg.NewDrive = machines.NewQuickDrive
+				}
+				site := NewSite(t, cfg)
 				o := &Operator{Scene: &Scene{Site: site, Random: rand.New(rand.NewPCG(seed, 1))}}
 				defer func() {
 					closeSite(t, site, t.Failed())
@@ -263,6 +265,9 @@ func (in incident) run(t *testing.T, o *Operator) {
 	}
 	for i, a := range in.accidents {
 		p := struck[i]
+		if a.Name != Firewall.Name {
+			s.Checker.SuspectCopies()
+		}
 		err := a.Happen(s, p)
 		if errors.Is(err, errors.ErrUnsupported) && strings.HasPrefix(a.Name, WrongClock.Name) {
 			t.Skip(err)

@@ -10,21 +10,27 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
 const (
 	// shortestFault is how long a fault lasts even if no request fails.
 	shortestFault = 12 * time.Second
+	// linkSteadiness is longer than usual, because a bad link may let requests pass for a while.
+	linkSteadiness = 15 * time.Second
 	// aim is the time until service above which the report marks a scenario.
 	aim = 30 * time.Second
 )
 
-// TestHalfBroken checks the first five rules of the package comment. The scenarios mostly wait, so more run at once than
-// t.Parallel would allow.
+// TestHalfBroken checks the rules of the package comment with the listed faults.
 func TestHalfBroken(t *testing.T) {
 	needSites(t)
-	all := tier.Pick(nil, someSeries, everySeries)
+	runSeries(t, tier.Pick(nil, someSeries, everySeries))
+}
+
+// runSeries runs more series at once than t.Parallel would allow, because they mostly wait.
+func runSeries(t *testing.T, all []series) {
 	reports := make([][]string, len(all))
 	places := make(chan struct{}, *atOnce)
 	var running sync.WaitGroup
@@ -38,7 +44,7 @@ func TestHalfBroken(t *testing.T) {
 	running.Wait()
 	lines := slices.Concat(reports...)
 	slices.Sort(lines)
-	t.Logf("the time from the fault until service, and from its end until full protection:\n%s", strings.Join(lines, "\n"))
+	t.Logf("the time from the fault until service, and from its end until full protection; what doctor found:\n%s", strings.Join(lines, "\n"))
 }
 
 func (r series) run(owner *testing.T) (report []string) {
@@ -59,6 +65,9 @@ func (r series) run(owner *testing.T) (report []string) {
 				if sc.change == &Upgrade {
 					cfg.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 				}
+				if !r.needsHangs() {
+					cfg.NewDrive = machines.NewQuickDrive
+				}
 				s = NewSite(owner, cfg)
 				must(t, s.Start())
 			}
@@ -76,12 +85,29 @@ func (r series) run(owner *testing.T) (report []string) {
 }
 
 func (sc scenario) run(t *testing.T, s *Site, result *result) {
-	defer func() { must(t, s.Ledger.Violations()) }()
+	defer func() {
+		if err := errors.Join(s.Ledger.Violations(), s.Checker.Violations()); err != nil {
+			t.Error(err)
+		}
+	}()
 	written := max(0, s.Ledger.Count()-mostExpendable)
-	part, finish := sc.prepare(t, s)
+	before, part, finish := sc.prepare(t, s)
 	want := s.Expect(sc.fault, part)
 	for _, h := range s.Hosts {
 		h.Exits = nil
+	}
+
+	if sc.fault.TakesCopies() {
+		s.Checker.SuspectCopies()
+	}
+	if sc.fault.Scope == OfLink {
+		want.Steadiness = linkSteadiness
+	}
+	// A single machine cannot tell whether its clock is wrong or that of the client.
+	canKnow := sc.fault.Scope != OfClock || len(s.Hosts) > 1
+	if !canKnow {
+		s.hasNoDoctors = true
+		defer func() { s.hasNoDoctors = false }()
 	}
 
 	end, err := sc.fault.Strike(s, part)
@@ -91,13 +117,14 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 	must(t, err)
 	struck := time.Now()
 	t.Logf("%s: the fault has struck %v", struck.Format(time.TimeOnly), part)
+	defer func() { result.problems = s.Checker.ListProblems(struck) }()
 	took, err := s.AwaitService(want, struck, shortestFault+sc.fault.Delay)
+	t.Logf("%s: the wait for service has ended", time.Now().Format(time.TimeOnly))
 	sc.checkExits(t, s, part, want)
 	must(t, err)
 	result.operations, result.service = want.Operations, took
-	// A single machine cannot tell whether its clock is wrong or that of the client.
-	if sc.fault.Scope != OfClock || len(s.Hosts) > 1 {
-		if err := s.AwaitHonestHealth(struck); err != nil {
+	if canKnow {
+		if err := errors.Join(s.AwaitHonestHealth(struck), s.Await("doctor", s.Checker.CheckCoverage)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -112,11 +139,17 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 	ended := time.Now()
 	t.Logf("%s: the fault has ended", ended.Format(time.TimeOnly))
 	must(t, finish())
-	_, err = s.AwaitProtection()
+	after, err := s.AwaitProtection()
 	must(t, err)
 	result.protection = time.Since(ended)
+	if part.Host.program == gateway && !sc.fault.RestartsPeer && after.Term != before.Term {
+		t.Errorf("the fault of one gateway has caused an election: term %d has become %d", before.Term, after.Term)
+	}
 	_, err = s.AwaitService(s.FullService(), ended, 0)
 	must(t, err)
+	if sc.fault.Scope == OfLink {
+		must(t, s.Await("doctor to find nothing wrong", func() error { return s.Checker.CheckWell(ended) }))
+	}
 	reader := part.Host
 	if reader.S3 == nil {
 		reader = s.Gateways()[0]
@@ -127,7 +160,7 @@ func (sc scenario) run(t *testing.T, s *Site, result *result) {
 }
 
 // prepare begins the change, if there is one, and chooses the part.
-func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() error) {
+func (sc scenario) prepare(t *testing.T, s *Site) (st Status, part Part, finish func() error) {
 	must(t, s.WriteObjects(mostExpendable/2-len(s.expendable)))
 	if sc.isLong {
 		must(t, s.ShortenAbsence())
@@ -137,11 +170,11 @@ func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() erro
 		must(t, err)
 		part, err = s.FindPart(st, sc.role)
 		must(t, err)
-		return part, func() error { return nil }
+		return st, part, func() error { return nil }
 	}
 	finish, err := sc.change.Begin(s)
 	must(t, err)
-	_, err = s.AwaitStatus("the moment of the fault", func(st Status) (err error) {
+	st, err = s.AwaitStatus("the moment of the fault", func(st Status) (err error) {
 		if !sc.change.IsUnderWay(st) {
 			return fmt.Errorf("the %s is not under way", sc.change.Name)
 		}
@@ -149,7 +182,7 @@ func (sc scenario) prepare(t *testing.T, s *Site) (part Part, finish func() erro
 		return err
 	})
 	must(t, err)
-	return part, finish
+	return st, part, finish
 }
 
 // checkExits allows a server to end only if its only disk has failed, and it need not serve.
@@ -182,6 +215,7 @@ func awaitSpareVote(t *testing.T, s *Site, struck Part) {
 type result struct {
 	operations          []Operation
 	service, protection time.Duration
+	problems            []string
 }
 
 func (r result) format(t *testing.T, name string) string {
@@ -192,5 +226,5 @@ func (r result) format(t *testing.T, name string) string {
 		return fmt.Sprintf("%.0f s", d.Seconds())
 	}
 	note := judge(t, r.service > aim)
-	return fmt.Sprintf("%-48s %-16s %6s %6s  %s", name, fmt.Sprint(r.operations), seconds(r.service), seconds(r.protection), note)
+	return fmt.Sprintf("%-60s %-16s %6s %6s  %v %s", name, fmt.Sprint(r.operations), seconds(r.service), seconds(r.protection), r.problems, note)
 }

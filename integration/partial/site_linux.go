@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,8 +31,8 @@ type Config struct {
 	Limit time.Duration
 	// WithoutClients leaves the requests to the caller.
 	WithoutClients bool
-	// WithoutHangs saves CPU, with drives that cannot hang.
-	WithoutHangs bool
+	// NewDrive mounts an empty drive; nil means machines.NewDrive.
+	NewDrive func(dir string, size int64) (*machines.Drive, error)
 }
 
 // Site is a cluster with its clients. Its methods return errors, so that the subtests of one test can use it in turn.
@@ -40,6 +41,7 @@ type Site struct {
 	Network *machines.Network
 	Hosts   []*Host
 	Ledger  *Ledger
+	Checker *Checker
 
 	t          *testing.T
 	cfg        Config
@@ -51,12 +53,15 @@ type Site struct {
 	// informant chooses the host that runs the next command.
 	informant int
 	isClosed  bool
+	// hasNoDoctors suspends the checker during a fault that no machine can know of.
+	hasNoDoctors bool
 
 	// These are shared with the clients. expendable has the names of objects to delete.
-	clients     sync.WaitGroup
-	writersRest atomic.Bool
-	objects     atomic.Int64
-	expendable  chan string
+	clients         sync.WaitGroup
+	writersRest     atomic.Bool
+	hasLargeEntries atomic.Bool
+	objects         atomic.Int64
+	expendable      chan string
 }
 
 // NewSite returns a site without machines. The caller must call Close before t ends.
@@ -64,7 +69,7 @@ func NewSite(t *testing.T, cfg Config) *Site {
 	seed := rand.Uint64()
 	t.Logf("the seed of the objects is %d", seed)
 	s := &Site{t: t, cfg: cfg, deployment: cfg.Layout.newDeployment(), Ledger: NewLedger(seed), expendable: make(chan string, mostExpendable)}
-	s.keyless = newKeylessClient()
+	s.keyless, s.Checker = newKeylessClient(), NewChecker()
 	s.ctx, s.cancel = context.WithCancel(t.Context())
 	return s
 }
@@ -94,18 +99,34 @@ func (s *Site) Start() (err error) {
 			}
 		}
 	}
-	if err := s.WriteObjects(mostExpendable / 2); err != nil || s.cfg.WithoutClients {
+	if err := s.WriteObjects(mostExpendable / 2); err != nil {
 		return err
 	}
-	for _, h := range s.Gateways() {
-		s.startClients(h)
+	s.Ledger.Checker = s.Checker
+	if !s.cfg.WithoutClients {
+		for _, h := range s.Gateways() {
+			s.startClients(h)
+		}
 	}
 	return nil
 }
 
+// addDoctor lets the checker compare doctor on h with the client of a gateway.
+func (s *Site) addDoctor(h, gateway *Host) {
+	command := func(args ...string) *exec.Cmd {
+		hasOldFaults := h.Binary == s.cfg.Previous
+		hasNoContainer := h.isContainer() && !h.IsRunning()
+		if s.hasNoDoctors || hasOldFaults || hasNoContainer {
+			return nil
+		}
+		return h.Command(args...)
+	}
+	s.Checker.Add(Doctor{Machine: h.Name, Gateway: gateway.S3.Endpoint, IsRemote: h != gateway, Command: command})
+}
+
 func (s *Site) firstBinary() string { return cmp.Or(s.cfg.Previous, s.cfg.Binary) }
 
-// Await waits until check succeeds. Meanwhile it restarts the servers that end.
+// Await waits until check succeeds. Meanwhile it restarts the servers that end, and runs the doctors of the checker.
 func (s *Site) Await(what string, check func() error) error {
 	limit := cmp.Or(s.cfg.Limit, wait.Limit)
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
@@ -114,6 +135,7 @@ func (s *Site) Await(what string, check func() error) error {
 		for _, h := range s.Hosts {
 			h.restartIfEnded()
 		}
+		s.Checker.Poll()
 		err := check()
 		if err == nil {
 			return nil
@@ -151,6 +173,7 @@ func (s *Site) Close() (err error) {
 	for _, h := range s.Hosts {
 		err = errors.Join(err, h.close())
 	}
+	s.Checker.Close() // A doctor may have waited for a drive.
 	return errors.Join(err, s.Network.Close())
 }
 

@@ -114,6 +114,9 @@ func (s *Site) AwaitProtection() (Status, error) {
 			// A write is acknowledged before its last copy, so on a busy machine some new block is always at risk.
 			s.writersRest.Store(true)
 		}
+		if err == nil {
+			s.Checker.TrustCopies()
+		}
 		return err
 	})
 }
@@ -154,7 +157,8 @@ func (s *Site) checkProtection(st Status) error {
 // Role is what a part does for the cluster.
 type Role string
 
-// The roles. A Voter does not lead, and a Spare has no vote. Only separate roles have a Blockserver and a Gateway.
+// The roles. A Voter does not lead, and a Spare has no vote. With `ashlar server`, a Blockserver or a Gateway is
+// that of the last machine that does not lead.
 const (
 	Leader      Role = "leader"
 	Voter       Role = "voter"
@@ -166,7 +170,7 @@ const (
 // Part is what a fault strikes: a drive, or its machine.
 type Part struct {
 	Host *Host
-	// Drive is nil for a Gateway.
+	// Drive is nil for a Gateway, and for a Blockserver of `ashlar server`.
 	Drive *machines.Drive
 	Role  Role
 	// Member is the id of the drive's metaserver, if it has one.
@@ -185,6 +189,14 @@ func (p Part) String() string {
 func (s *Site) FindPart(st Status, role Role) (Part, error) {
 	if gateways := s.listHosts(gateway); role == Gateway && len(gateways) > 0 {
 		return Part{Host: gateways[0], Role: role}, nil
+	}
+	if !s.cfg.Layout.HasSeparateRoles && (role == Gateway || role == Blockserver) {
+		leader, err := s.FindPart(st, Leader)
+		if err != nil {
+			return Part{}, err
+		}
+		others := without(s.Hosts, leader.Host)
+		return Part{Host: others[len(others)-1], Role: role}, nil
 	}
 	var found []Part
 	votes := map[*Host]bool{}

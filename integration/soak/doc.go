@@ -10,6 +10,8 @@
 // each, `ashlar doctor` must name it, and all users must make progress. Afterwards protection must return without a
 // command. In the second half, machines only restart, so that its two quarters can be compared.
 //
+// All the time, the checker of package partial compares `ashlar doctor` on each machine with the requests to its gateway.
+//
 // A real Prometheus monitors the cluster with the shipped alerts. Its time series are shown on one page, and each must
 // level off. At the end all unlocked data is deleted, and the store is compared with an idle one that has only the
 // locked data.

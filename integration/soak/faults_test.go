@@ -16,6 +16,9 @@ import (
 // faultPercent of an hour is longer than the minute that the quickest alerts wait.
 const faultPercent = 3
 
+// callsIn matches the packets with which other servers call a machine.
+const callsIn = "tcp dport 7400-7479"
+
 // partialFault strikes the leader's machine, or the drive with its metadata. Nobody gives Ashlar a command about it.
 type partialFault struct {
 	name string
@@ -23,13 +26,14 @@ type partialFault struct {
 	witness        *host
 	finding, alert string
 	strike, end    func(*machines.Drive) error
+	keepsCopies    bool
 }
 
 func (s *site) listPartialFaults() []partialFault {
 	return []partialFault{
 		{
-			name: "the leader cannot be called", witness: s.hosts[0], finding: "link-blocked", alert: "AshlarMetaserverDown",
-			strike: func(*machines.Drive) error { return s.network.Drop(s.faulty.port, partial.CallsIn) },
+			name: "the leader cannot be called", witness: s.hosts[0], finding: "link-blocked", alert: "AshlarMetaserverDown", keepsCopies: true,
+			strike: func(*machines.Drive) error { return s.network.Drop(s.faulty.port, callsIn) },
 			end:    func(*machines.Drive) error { return s.network.Heal() },
 		},
 		{
@@ -72,6 +76,9 @@ func (s *soak) runPartialFault(f partialFault, u *users, w *watcher) {
 		return nil
 	})
 	drive := s.leadFromDrive()
+	if !f.keepsCopies {
+		s.checker.SuspectCopies()
+	}
 	must(s.T, f.strike(drive))
 	struck := time.Now()
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/partial"
 	"github.com/ashlar/ashlar/internal/sleep"
 )
 
@@ -41,6 +42,7 @@ type ledger struct {
 	random   *rand.Rand
 	gateways []*s3test.Client
 	totals   *totals
+	checker  *partial.Checker
 	// bucket and prefix say which names are the ledger's.
 	bucket, prefix string
 
@@ -57,11 +59,13 @@ func (l *ledger) waitForResponse(q s3test.Request, statuses ...int) (a *s3test.A
 	defer cancel()
 	l.totals.requests.Add(1)
 	for {
-		a, err := l.gateways[l.random.IntN(len(l.gateways))].Do(ctx, q)
+		gateway, began := l.gateways[l.random.IntN(len(l.gateways))], time.Now()
+		a, err := gateway.Do(ctx, q)
 		// As in S3, a slow completion has sent the status 200 before it fails.
 		if err == nil && (a.Status >= http.StatusInternalServerError || q.Method == http.MethodPost && a.Status == http.StatusOK && a.Code() != "") {
 			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
+		l.checker.Record(gateway.Endpoint, partial.Classify(q.Method, len(q.Body)), began, err)
 		if err == nil {
 			if !slices.Contains(statuses, a.Status) {
 				l.t.Errorf("%s %s?%s: %d %.500s", q.Method, q.Path, q.Query.Encode(), a.Status, a.Body)

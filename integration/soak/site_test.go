@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -94,8 +95,9 @@ type site struct {
 	second  *host
 	key     s3.OneKey
 	// faulty is the one of hosts whose encrypted disks are drives that can fail.
-	faulty *host
-	drives []*machines.Drive
+	faulty  *host
+	drives  []*machines.Drive
+	checker *partial.Checker
 }
 
 func startSite(t *testing.T) *site {
@@ -105,7 +107,7 @@ func startSite(t *testing.T) *site {
 	network, err := machines.New()
 	must(t, err)
 	t.Cleanup(func() { _ = network.Close() })
-	s := &site{t: t, network: network}
+	s := &site{t: t, network: network, checker: partial.NewChecker()}
 	for i := range 3 {
 		h := s.newHost(fmt.Sprint("host", i+1), "old1", "old2")
 		h.SetBinary(*released)
@@ -210,6 +212,36 @@ func (s *site) awaitRepair() {
 		}
 		return st.CheckServers()
 	})
+	s.checker.TrustCopies()
+}
+
+// startDoctors compares doctor on each machine with the requests to its gateway, until stop is called.
+func (s *site) startDoctors() (stop func()) {
+	for _, h := range s.hosts {
+		s.checker.Add(partial.Doctor{Machine: h.name, Gateway: h.started.Endpoint, Command: func(args ...string) *exec.Cmd {
+			// The upgrade changes the binary.
+			if !h.inUse.TryLock() {
+				return nil
+			}
+			defer h.inUse.Unlock()
+			return h.Command(args...)
+		}})
+	}
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		for sleep.For(ctx, checkPause) {
+			s.checker.Poll()
+		}
+	})
+	return func() {
+		cancel()
+		polling.Wait()
+		s.checker.Close()
+		if err := s.checker.Violations(); err != nil {
+			s.t.Error(err)
+		}
+	}
 }
 
 func (s *site) makeLeader(h *host) {

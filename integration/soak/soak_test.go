@@ -80,7 +80,11 @@ func TestSoak(t *testing.T) {
 	watcher := startWatcher(t, s.site)
 	s.begin = time.Now()
 	s.Logf("the set-up took %v", s.begin.Sub(setUp).Round(time.Second))
-	stop := users.start()
+	stopUsers, stopDoctors := users.start(), s.startDoctors()
+	stop := func() {
+		stopUsers()
+		stopDoctors()
+	}
 	defer func() {
 		stop()
 		watcher.writePage(s, users.summarize())
@@ -93,12 +97,14 @@ func TestSoak(t *testing.T) {
 		s.startReplicator()
 	})
 	s.runAt(8, period{Name: "a disk is lost", isOutage: true, alerts: []string{"AshlarBlockserverDown"}}, func() {
+		s.checker.SuspectCopies()
 		s.loseDisk(s.hosts[1])
 		s.runLoadFor(share(outagePercent))
 		s.replaceDisk(s.hosts[1])
 	})
 	s.runAt(21, period{Name: "the leader's machine is down", isOutage: true, alerts: []string{"AshlarBlockserverDown", "AshlarMetaserverDown"}}, func() {
 		s.makeLeader(s.hosts[2])
+		s.checker.SuspectCopies()
 		s.hosts[2].Kill()
 		s.runLoadFor(share(outagePercent))
 		s.hosts[2].start()

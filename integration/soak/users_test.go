@@ -80,7 +80,7 @@ func newUsers(t *testing.T, s *site) *users {
 
 func (u *users) newLedger(bucket, prefix string) *ledger {
 	return &ledger{
-		t: u.t, random: rand.New(rand.NewPCG(u.random.Uint64(), 0)), gateways: u.gateways, totals: &u.totals,
+		t: u.t, random: rand.New(rand.NewPCG(u.random.Uint64(), 0)), gateways: u.gateways, totals: &u.totals, checker: u.site.checker,
 		bucket: bucket, prefix: prefix, current: map[string]digest{}, late: map[string][]digest{},
 	}
 }
