@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -113,6 +114,13 @@ func (c *Checker) Poll() {
 		if cmd := d.Command("doctor", "-o", "json"); cmd != nil {
 			c.startDoctor(d, cmd)
 		}
+	}
+}
+
+// KeepPolling calls Poll until ctx ends.
+func (c *Checker) KeepPolling(ctx context.Context) {
+	for sleep.For(ctx, time.Second) {
+		c.Poll()
 	}
 }
 

@@ -229,11 +229,7 @@ func (s *site) startDoctors() (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var polling sync.WaitGroup
-	polling.Go(func() {
-		for sleep.For(ctx, checkPause) {
-			s.checker.Poll()
-		}
-	})
+	polling.Go(func() { s.checker.KeepPolling(ctx) })
 	return func() {
 		cancel()
 		polling.Wait()
