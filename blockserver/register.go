@@ -256,8 +256,16 @@ func (s *Server) tryToRegister(ctx context.Context, q *pb.RegisterRequest) (*mem
 // the cluster raises. If generation is nil, any metaserver is accepted.
 func (s *Server) newMetaClient(generation func() uint32) *rpc.Client {
 	return rpc.NewClient(rpc.ClientConfig{
-		Cluster: s.store.Cluster(), Generation: generation, Timeout: registerTimeout, Trust: s.cfg.trust, Servers: trust.Meta,
+		Cluster: s.store.Cluster(), Generation: generation, Timeout: registerTimeout, Trust: s.cfg.trust, Servers: trust.Meta, Relays: s.relays,
 	})
+}
+
+// findRelays returns the servers that may relay to addr. Blocks from other nodes are never relayed.
+func (s *Server) findRelays(addr string) []string {
+	if all := s.metaservers(); slices.Contains(all, addr) {
+		return all
+	}
+	return nil
 }
 
 // wasReady reports whether the node was registered since the process started.

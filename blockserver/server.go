@@ -96,6 +96,7 @@ type Server struct {
 	// disks' key slots.
 	recoveryKeys chan []byte
 
+	relays *rpc.Relays
 	// life is canceled when Close stops waiting for running operations.
 	life context.Context
 	end  context.CancelFunc
@@ -165,8 +166,11 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		ReadTimeout: cfg.ReadTimeout, WriteTimeout: cfg.WriteTimeout, IdleTimeout: cfg.IdleTimeout,
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})
+	s.relays = rpc.NewRelays(s.findRelays, cfg.Logger)
+	context.AfterFunc(s.life, s.relays.Close)
 	s.peers = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.store.Cluster(), Generation: s.ownGeneration, MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta,
+		Relays: s.relays,
 	})
 	// Use one worker per disk for the leader's orders, but few enough that a quarter of the memory is left for clients
 	// even if each worker holds a block of the largest size.

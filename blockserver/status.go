@@ -2,6 +2,7 @@ package blockserver
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -15,13 +16,19 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// serveStatus handles GET /v1/status.
+// serveStatus handles GET /v1/status. With ?peer=ADDRESS it fails unless this node can fetch from that one.
 func (s *Server) serveStatus(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET", fasthttp.MethodGet); err != nil {
 		return err
 	}
+	_, query := rpc.Target(ctx)
+	if peer, asked := strings.CutPrefix(string(query), "peer="); asked {
+		if err := s.peers.Probe(rpc.Context(ctx), peer); err != nil {
+			return protocol.Errorf(protocol.Unavailable, "it cannot fetch from %s: %v", peer, err)
+		}
+	}
 	status := s.Status()
-	if _, query := rpc.Target(ctx); string(query) == "leader=1" {
+	if string(query) == "leader=1" {
 		status.LeaderAddress = s.findLeader(rpc.Context(ctx))
 		status.HearsLeader = status.LeaderAddress != ""
 	}

@@ -191,8 +191,11 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		Cluster: cfg.Cluster, Timeout: longestCall, MaxConnsPerHost: rpc.DefaultMaxConnsPerHost,
 		MaxAnswer: protocol.MaxStoredSize + protocol.MaxMetaAnswer, Trust: source, Servers: trust.Meta, Key: cfg.Key, WrapConn: cfg.WrapConn,
 	}
+	var group *meta.Group
+	relays := rpc.NewRelays(func(string) []string { return group.Endpoints() }, cfg.Logger)
+	wire.Relays = relays
 	transport := rpc.NewClient(wire)
-	group, err := meta.NewGroup(meta.Config{
+	group, err = meta.NewGroup(meta.Config{
 		Caller: transport, Batch: true, Endpoints: cfg.Endpoints, MaxSessions: cfg.MaxSessions, AttemptTimeout: cfg.AttemptTimeout,
 		Logger: cfg.Logger, Waiting: cfg.Waiting, Cluster: transport.Cluster, Pinned: !cfg.Cluster.IsZero(), VersionAge: versionAge,
 	})
@@ -206,6 +209,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		stripeMemory: newStripeMemory(cfg.MemoryBudget),
 	}
 	c.life, c.end = context.WithCancel(context.Background())
+	context.AfterFunc(c.life, relays.Close)
 	status, err := meta.ReadFromAny[pb.ClusterStatus](ctx, group, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Level: Stale.toWire()})
 	if err != nil {
 		c.end()
@@ -221,6 +225,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		c.maxInline = protocol.MaxInlineSize
 	}
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
+	wire.Relays = nil // blocks must not load the metaservers, and have other copies
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
 		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,

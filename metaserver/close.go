@@ -158,6 +158,7 @@ func (s *Server) closeParts(ctx context.Context) error {
 	s.ports.close()
 	s.background.Wait()
 	s.admin.Close()
+	s.relays.Close()
 	s.pinger.Close()
 	s.nodes.client.Close()
 	if errors.Is(requests, context.DeadlineExceeded) {

@@ -56,6 +56,18 @@ func (n *nodes) SendOrders(ctx context.Context, addr string, batch *pb.OrdersReq
 	return ans, nil
 }
 
+// probe implements dispatch.Config.Probe. Releases up to 0.6 ignore the peer.
+func (n *nodes) probe(ctx context.Context, addr, peer string) error {
+	var req fasthttp.Request
+	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
+	rpc.Pad(&req)
+	path := protocol.PathStatus
+	if peer != "" {
+		path += "?peer=" + peer
+	}
+	return n.client.Do(ctx, addr, path, &req, new(fasthttp.Response))
+}
+
 // ReadInventoryPage implements dispatch.Nodes.
 func (n *nodes) ReadInventoryPage(ctx context.Context, addr string, after protocol.Hash) (*pb.InventoryPage, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()

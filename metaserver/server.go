@@ -46,6 +46,7 @@ type Server struct {
 	client     *rpc.Server
 	adminHTTP  *http.Server
 	pinger     *rpc.Client
+	relays     *rpc.Relays
 	nodes      nodes
 	admin      *admin.Client
 	api        *api.API

@@ -25,16 +25,18 @@ import (
 func (s *Server) wire() {
 	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.admin = admin.NewTLSClient(s.identity.Cluster, s.cfg.trust)
+	s.relays = rpc.NewRelays(func(string) []string { return s.otherMembers() }, s.cfg.Logger)
 	s.pinger = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
-		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta,
+		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,
 	})
 	s.peerFlags = s.newPeerFlags()
 	s.nodes.client = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.Cluster(), Timeout: dispatch.DefaultOrderTimeout, MaxConnsPerHost: 4, MaxAnswer: maxNodeResponse, Trust: s.cfg.trust, Servers: trust.Block,
+		Relays: s.relays,
 	})
 	s.dispatcher = dispatch.New(dispatch.Config{
-		Log: s.replica, Ping: s.ping, Agreed: s.replica.MajorityDigest, Diverged: s.replica.FailWith,
+		Log: s.replica, Ping: s.ping, Probe: s.nodes.probe, Agreed: s.replica.MajorityDigest, Diverged: s.replica.FailWith,
 		Members: func() []string { return s.group().Members }, SupportedLevel: s.askSupportedLevel, Nodes: &s.nodes,
 		Registry: s.registry, Logger: s.cfg.Logger, Timing: s.cfg.Timing, Now: s.cfg.now,
 		TellFirstLock: s.tellFirstLock, OpenToken: s.openToken, MakesBackups: s.cfg.BackupEvery > 0 && s.cfg.Beside != nil,
@@ -46,7 +48,7 @@ func (s *Server) wire() {
 	s.client = rpc.NewServer(rpc.ServerConfig{
 		Name: "metaserver", Cluster: s.Cluster, Generation: s.generation, Logger: s.cfg.Logger,
 		MaxBody: protocol.MaxMetaRequest, Concurrency: s.cfg.Concurrency, MaxConnsPerAddress: s.cfg.ConnsPerAddress,
-		Trust: s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client,
+		Trust: s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client, MayRelay: s.mayRelay,
 		FindKey: func(ctx context.Context, shown rpc.KeyShown) (any, trust.Roles, error) {
 			return s.api.FindKey(ctx, shown)
 		},

@@ -154,6 +154,9 @@ type Config struct {
 	// Ping asks the blockserver at addr for its status. An error means that it cannot
 	// serve.
 	Ping func(ctx context.Context, addr string) (*pb.BlockserverStatus, error)
+	// Probe exchanges large packets with the blockserver at addr. If peer is not empty, that server must also exchange
+	// some with the blockserver at peer, or respond with Unavailable. Probe may be nil.
+	Probe func(ctx context.Context, addr, peer string) error
 	// TellFirstLock sends the blockserver at addr the metadata version at which the cluster first used S3 object lock.
 	// It may be nil.
 	TellFirstLock func(ctx context.Context, addr string, first *pb.Version) error
@@ -212,8 +215,8 @@ type leading struct {
 	term  uint64
 	sight sight
 	risk  risk
-	// refusals has the error of each node that follows another leader, by its id.
-	refusals sync.Map
+	// suspects has a suspicion for each node whose orders have failed, by its id.
+	suspects sync.Map
 	// memoryMu guards memory. Use withMemory.
 	memoryMu sync.Mutex
 	memory   *nodememory.Memory

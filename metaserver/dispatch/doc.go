@@ -31,7 +31,7 @@
 // The loops that manage blockservers:
 //
 //   - pings.go checks whether each blockserver responds. The results stay in memory; package
-//     health derives changes of a node's state from them.
+//     health derives changes of a node's state from them. A node that takes no copies counts as unreachable too (work.go).
 //   - rounds.go asks package schedule for a plan, sends each node its block operations (send.go), and proposes their
 //     results and the plan's own Raft commands. A round begins after an event, when a retry is due, or periodically.
 //     Only some rounds plan erasure coding (codingpace.go) or scan block records (recordsteps.go).

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -26,6 +27,8 @@ type ping struct {
 	generation  uint32
 	// firstLock is the metadata version at which the cluster first used S3 object lock, or nil if it never has.
 	firstLock *pb.Version
+	// probes is set if a large probe follows this ping.
+	probes bool
 }
 
 // planPings returns the nodes to ping in this round: those that can serve and have no ping
@@ -178,6 +181,11 @@ type seen struct {
 	Sighting
 	failed int // the number of failures in a row
 	open   bool
+	// pings counts the pings so far, and address is where the last one went.
+	pings   int
+	address string
+	// stalls is set while large packets are known to be lost.
+	stalls bool
 }
 
 func (s *sight) sightingOf(n protocol.NodeID) Sighting {
@@ -196,7 +204,8 @@ func (s *sight) isPingOpen(n protocol.NodeID) bool {
 	return at != nil && at.open
 }
 
-func (s *sight) beginPing(n protocol.NodeID, now time.Time) {
+// beginPing reports whether a large probe is due.
+func (s *sight) beginPing(n protocol.NodeID, address string, now time.Time) (probes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.seen == nil {
@@ -205,7 +214,11 @@ func (s *sight) beginPing(n protocol.NodeID, now time.Time) {
 	if s.seen[n] == nil {
 		s.seen[n] = &seen{Sighting: Sighting{Reachable: true, Since: now}}
 	}
-	s.seen[n].open = true
+	at := s.seen[n]
+	at.open = true
+	at.address = address
+	at.pings++
+	return at.pings%probeEvery == 0 || at.failed > 0
 }
 
 // endPing records a response, or that none came. It returns whether the node is reachable
@@ -226,6 +239,11 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	}
 	if at.Reachable = at.failed < pingFailures; at.Reachable != before {
 		at.Since = now
+	}
+	// After a stalled probe, the ping needs a new connection, and its handshake stalls too.
+	at.stalls = errors.Is(err, advice.ErrStalled) || at.stalls && advice.IsStall(err)
+	if at.stalls {
+		err = advice.ErrStalled
 	}
 	if at.Why = ""; !at.Reachable {
 		at.Why = WhySilent(err)
@@ -288,7 +306,7 @@ func (l *leading) pingRound(ctx context.Context, asking *sync.WaitGroup) error {
 	l.sight.judgeSlowDisks()
 	for _, p := range plan {
 		p.firstLock, p.generation = firstLock, generation
-		l.sight.beginPing(p.node, l.cfg.Now())
+		p.probes = l.sight.beginPing(p.node, p.address, l.cfg.Now())
 		asking.Go(func() { l.pingNode(ctx, p) })
 	}
 	return nil
@@ -309,7 +327,7 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 		err = checkDisks(st)
 	}
 	if err == nil {
-		err = l.checkFollows(ctx, p)
+		err = l.checkWork(ctx, p)
 	}
 	if err == nil && st.GetRegistered() && st.GetIncarnation() < p.incarnation {
 		l.withMemory(func(m *nodememory.Memory) { m.TellIncarnation(p.node) })

@@ -45,7 +45,7 @@ func TestSight(t *testing.T) {
 	}
 	down := errors.New("no answer")
 	early, late := time.UnixMilli(1000), time.UnixMilli(2000)
-	s.beginPing(1, early)
+	s.beginPing(1, "", early)
 	if !s.isPingOpen(1) || !reflect.DeepEqual(s.sightingOf(1), Sighting{Reachable: true, Since: early}) {
 		t.Fatalf("a question was opened: %+v", s.sightingOf(1))
 	}
@@ -102,7 +102,7 @@ func TestDeadDisksAreSilence(t *testing.T) {
 	d.leading.Store(l)
 	ask := func() *pb.BlockNode {
 		for range pingFailures {
-			l.sight.beginPing(1, d.cfg.Now())
+			l.sight.beginPing(1, "", d.cfg.Now())
 			l.pingNode(t.Context(), ping{node: 1, address: "a:1"})
 		}
 		n, seen := &pb.BlockNode{}, d.Observed(1)
@@ -129,7 +129,7 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 		d.leading.Store(l)
 		for range pingFailures {
 			for _, n := range []protocol.NodeID{1, 2} {
-				l.sight.beginPing(n, d.cfg.Now())
+				l.sight.beginPing(n, "", d.cfg.Now())
 				l.pingNode(t.Context(), ping{node: n, address: "a:1"})
 			}
 		}

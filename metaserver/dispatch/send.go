@@ -27,9 +27,6 @@ func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, 
 	timed, cancel := context.WithTimeout(ctx, l.cfg.Timing.OrderTimeout)
 	ans, err := l.cfg.Nodes.SendOrders(timed, b.Node.Address, q)
 	cancel()
-	if protocol.KindOf(err) == protocol.PreconditionFailed {
-		l.refusals.Store(b.Node.ID, err)
-	}
 	if err == nil && protocol.NodeID(ans.GetNode()) != b.Node.ID {
 		err = protocol.Errorf(protocol.Unavailable, "node %d responds at the address of node %s", ans.GetNode(), b.Node.ID)
 	}
@@ -44,25 +41,9 @@ func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, 
 		if failures == failuresBeforeWarning {
 			l.cfg.Logger.Warn("orders failed; will try again", "node", b.Node.ID, "address", b.Node.Address, "error", err)
 		}
+		l.noteFailedOrders(b.Node.ID, ans, err, failures)
 	}
 	l.StartRound()
-}
-
-// checkFollows returns an error for a node that obeys another leader, until the node accepts a handshake (an empty
-// batch) from this one. Meanwhile the node must be treated as unreachable, because the other leader would delete any
-// blocks that this leader's clients stored on it.
-func (l *leading) checkFollows(ctx context.Context, p ping) error {
-	refusal, ok := l.refusals.Load(p.node)
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timing.OrderTimeout)
-	defer cancel()
-	if _, err := l.cfg.Nodes.SendOrders(ctx, p.address, &pb.OrdersRequest{Generation: p.generation, Term: l.term, Node: uint32(p.node)}); err != nil {
-		return refusal.(error)
-	}
-	l.refusals.Delete(p.node)
-	return nil
 }
 
 // proposeResults turns responses into log commands, proposes them, and queues suspect copies

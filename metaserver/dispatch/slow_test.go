@@ -24,7 +24,7 @@ func TestWhichSlowNodesAreAvoided(t *testing.T) {
 			if c.slow[i] == 'x' {
 				disk.SlowMs = 800
 			}
-			s.beginPing(protocol.NodeID(i+1), time.Time{})
+			s.beginPing(protocol.NodeID(i+1), "", time.Time{})
 			s.endPing(protocol.NodeID(i+1), &pb.BlockserverStatus{Disks: []*pb.DiskStatus{disk}}, nil, time.Time{})
 		}
 		s.judgeSlowDisks()

@@ -15,7 +15,7 @@ import (
 // A leader hands leadership to a healthier member when
 //
 //   - its disk is full, or short of space while the others are a quorum with enough (room.go);
-//   - new connections between it and others fail (reach.go);
+//   - new connections or large packets between it and others fail (reach.go);
 //   - its disk is slow: every write waits for the leader's own sync, and raft's heartbeats
 //     go on meanwhile, so nobody else would act;
 //   - clients cannot reach it (ReportRefusal).
@@ -32,6 +32,8 @@ const (
 	// transfer, it waits for handOverRetry times Pace.
 	handOverCooldown = 60
 	handOverRetry    = 3
+	// A leader that steps down is silent for stepDownFor times ElectionTimeout, which outlasts its lease.
+	stepDownFor = 2
 )
 
 // handovers records this replica's leadership transfers.
@@ -55,10 +57,10 @@ func (h *handovers) state() (refusal string, resting bool) {
 // readiness reports to a leader whether this member can take over leadership.
 func (r *Replica) readiness() link.Readiness {
 	refusal, resting := r.watcher.handovers.state()
-	switch {
+	switch failed := r.watcher.reach.failed.Load(); {
 	case refusal != "":
 		return link.Refusing
-	case r.watcher.reach.failed.Load() != nil:
+	case failed.isCurrent(), failed.isLasting():
 		return link.CutOff
 	case resting:
 		return link.Resting
@@ -105,11 +107,17 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 	}
 	refusal, resting := r.watcher.handovers.state()
 	failed := r.watcher.reach.failed.Load()
-	if failed.isLasting() && failed.lead == lead {
+	if failed.isLasting() && failed.isCurrent() && failed.lead == lead {
 		// A transfer that cannot succeed would only interrupt the clients that still have a connection. If nobody
 		// reports, all may be cut off, and only the cooldown keeps leadership from going round.
-		if best := r.findFittest(now.others, link.Ready, link.Resting); best.known && best.hasQuorum || best.silent && !resting {
-			r.transferTo(best.server, failed.why)
+		best := r.findFittest(now.others, link.Ready, link.Resting)
+		othersCanLead := best.known && best.hasQuorum
+		if othersCanLead || best.silent && !resting {
+			hasFailed := r.transferTo(best.server, failed.why)
+			isOverdue := othersCanLead && failed.count >= 2*cutOffChecks
+			if hasFailed && (failed.isStuck || isOverdue) {
+				r.stepDown(failed.why)
+			}
 			return
 		}
 	}
@@ -121,7 +129,7 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 	if own.Level == link.None {
 		suitable = append(suitable, link.Resting)
 	}
-	if failed != nil {
+	if failed.isCurrent() {
 		suitable = append(suitable, link.CutOff) // it is no worse than this one
 	}
 	best := r.findFittest(now.others, suitable...)
@@ -204,7 +212,7 @@ func (r *Replica) beginTransfer(to raft.Server) raft.Future {
 }
 
 // transferTo gives leadership to another voter. With the zero Server, raft chooses one.
-func (r *Replica) transferTo(to raft.Server, why string) {
+func (r *Replica) transferTo(to raft.Server, why string) (hasFailed bool) {
 	h := &r.watcher.handovers
 	h.mu.Lock()
 	early := time.Now().Before(h.retry)
@@ -213,13 +221,30 @@ func (r *Replica) transferTo(to raft.Server, why string) {
 	}
 	h.mu.Unlock()
 	if early {
-		return
+		return false
 	}
 	r.cfg.Logger.Warn("this member hands leadership over: "+why, "to", to.ID)
 	if err := r.await(context.Background(), r.beginTransfer(to)); err != nil {
 		r.cfg.Logger.Warn("leadership was not handed over", "error", err)
+		return true
+	}
+	r.noteHandover(why)
+	return false
+}
+
+// stepDown ends a leadership that cannot be transferred: raft first sends the successor all entries, and these may be
+// what the link loses. Without heartbeats, the others hold an election as if this member were dead.
+func (r *Replica) stepDown(why string) {
+	if r.raftNode().State() != raft.Leader {
 		return
 	}
+	r.cfg.Logger.Warn("this member closes its connections, so that the others elect a leader")
+	time.AfterFunc(stepDownFor*r.cfg.ElectionTimeout, r.layer.Mute())
+	r.noteHandover(why)
+}
+
+func (r *Replica) noteHandover(why string) {
+	h := &r.watcher.handovers
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rest = time.Now().Add(handOverCooldown * r.cfg.ElectionTimeout)

@@ -15,7 +15,9 @@ type network struct {
 	names map[string]string // the member at each address
 	cuts  map[[2]string]bool
 	conns map[*wire]bool
-	gates map[[2]string]chan struct{} // by from and to: answers to from wait until the channel is closed
+	// narrow has the ports and members to and from which large writes are lost.
+	narrow sync.Map
+	gates  map[[2]string]chan struct{} // by from and to: answers to from wait until the channel is closed
 }
 
 // wire is a connection, with the names of the member that has dialed it and of the other
@@ -26,6 +28,8 @@ type wire struct {
 	from, to string
 	mu       sync.Mutex
 	role     link.Role
+	// isStuck is set after a lost write. As in TCP, nothing after it arrives.
+	isStuck bool
 }
 
 func newNetwork() *network {
@@ -81,7 +85,15 @@ func (w *wire) Write(p []byte) (int, error) {
 			w.role = h.Role
 		}
 	}
+	_, fromNarrow := w.net.narrow.Load(w.from)
+	_, toNarrow := w.net.narrow.Load(w.to)
+	isLost := len(p) > 1400 && (fromNarrow || toNarrow)
+	w.isStuck = w.isStuck || isLost
+	isStuck := w.isStuck
 	w.mu.Unlock()
+	if isStuck {
+		return len(p), nil
+	}
 	return w.Conn.Write(p)
 }
 

@@ -57,7 +57,7 @@ func (r *Replica) LearnAddress(id, address string) {
 	r.places.last[id] = p
 }
 
-// CheckAnswers returns nil if a member responds before ctx ends. It keeps the connection for the
+// CheckAnswers returns nil if a member responds before ctx ends, and large packets reach it. It keeps the connection for the
 // next check, because a TLS handshake each time would be most of the work of an idle group.
 func (r *Replica) CheckAnswers(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.DialTimeout)
@@ -72,13 +72,16 @@ func (r *Replica) CheckAnswers(ctx context.Context, id string) error {
 		return err
 	}
 	if kept, had := r.checking.LoadAndDelete(id); had && ask(kept.(*link.TermConn)) == nil {
-		return nil
+		return r.checkStalls(id)
 	}
 	c, err := r.layer.DialTerm(ctx, id, "")
 	if err != nil {
 		return err
 	}
-	return ask(c)
+	if err := ask(c); err != nil {
+		return err
+	}
+	return r.checkStalls(id)
 }
 
 // LearnAddressFromOther records a member's address that another member reports. What the

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,27 +11,31 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
 // Raft needs only the connections that a leader has already made. So a leader behind a wrong firewall rule would stay,
-// although no client reaches it. Therefore every voter checks regularly whether new connections work in both directions
-// between it and each other voter (link.Layer.CheckBothWays). It is cut off if those with which they work are no quorum,
-// together with itself. So one broken follower of three cuts off only itself.
+// although no client reaches it. And its heartbeats are small, so it would stay although no entry arrives. Therefore every
+// voter checks regularly whether new connections and large packets work in both directions between it and each other
+// voter (link.Layer.CheckBothWays). It is cut off if those with which they work are no quorum, together with itself. So
+// one broken follower of three cuts off only itself. Clients have no say in this: they use a relay (rpc.Relays).
 //
 //   - After one failed check, the member is not given leadership.
-//   - After cutOffChecks in a row, it hands leadership over, and lets the others go first in elections.
+//   - After cutOffChecks, it gives leadership up, and lets the others go first in elections. A link that loses a share of
+//     its packets passes some checks, so the count ends only after as many good checks in a row.
 //
 // If only the link between the leader and one follower is broken, that follower's machine cannot serve. So the leader also
-// hands over to a voter that has reached all others during cutOffChecks checks in which the leader has not. There is no
-// such voter if the follower is down, or broken towards everybody.
+// hands over to a voter that has reached all others for steadyChecks checks, if it has itself failed cutOffChecks in a row.
+// There is no such voter if the follower is down, or broken or lossy towards everybody.
 //
 // If a fault affects all members, they report that before their leader acts, and it stays. None of this bears on safety.
 const (
 	// A check begins every reachEvery times Pace.
 	reachEvery   = 3
 	cutOffChecks = 4
+	steadyChecks = 2 * cutOffChecks
 	// A member that is cut off asks for votes only when it has heard no leader for yieldFor times ElectionTimeout. It must
 	// ask in the end, because it may have the only log that can win.
 	yieldFor = 5
@@ -38,35 +43,57 @@ const (
 
 // reach tracks whether this member is cut off.
 type reach struct {
-	// checking is held during a check, and permanently after Close. It guards began.
+	// checking is held during a check, and permanently after Close. It guards began and unsteady.
 	checking sync.Mutex
 	began    time.Time
-	// failed is nil if the last check has found a quorum.
+	// unsteady is how many more checks must miss no voter before reachesAll is set.
+	unsteady int
+	// stalled has, for each voter, how many checks in a row have stalled.
+	stalled atomic.Pointer[map[raft.ServerID]int]
+	// failed is nil if the last checks have found a quorum.
 	failed atomic.Pointer[failedChecks]
 	// partial is set on a leader whose last check has missed a voter, while another member reaches all.
 	partial atomic.Pointer[failedChecks]
-	// reachesAll is set if the last check has missed no voter.
+	// reachesAll is set if the last checks have missed no voter.
 	reachesAll atomic.Bool
 }
 
-// failedChecks counts the checks that have failed in a row, and describes the last one.
+// failedChecks counts the checks that have failed, and describes the last one.
 type failedChecks struct {
-	count int
-	why   string
+	// passed counts the checks since the last failed one.
+	count, passed int
+	why           string
 	// lead is this member's leadership when the check began.
 	lead Leadership
 	// better is a voter that reaches all others, if one is known.
 	better raft.Server
+	// lastIndex is the end of the log. isStuck is set if what the log had at the check before is still not committed.
+	lastIndex uint64
+	isStuck   bool
 }
 
 func (f *failedChecks) isLasting() bool { return f != nil && f.count >= cutOffChecks }
 
+// isCurrent reports whether the last check has failed.
+func (f *failedChecks) isCurrent() bool { return f != nil && f.passed == 0 }
+
 // followedBy returns the series with one more failed check.
-func (f *failedChecks) followedBy(next failedChecks) *failedChecks {
+func (f *failedChecks) followedBy(next failedChecks, committed uint64) *failedChecks {
 	next.count = 1
 	if f != nil {
 		next.count += f.count
+		next.isStuck = f.lastIndex > committed
 	}
+	return &next
+}
+
+// afterPass returns the series after a good check, or nil if that ends it.
+func (f *failedChecks) afterPass() *failedChecks {
+	if f == nil || f.passed+1 >= cutOffChecks {
+		return nil
+	}
+	next := *f
+	next.passed++
 	return &next
 }
 
@@ -97,18 +124,26 @@ func (r *Replica) updateReach() {
 		remote = nil
 	}
 	reached, err := r.checkLinks(remote)
-	w.reachesAll.Store(err == nil && len(remote) > 0)
-	var failed, partial *failedChecks
+	w.unsteady = max(w.unsteady-1, 0)
+	failed := w.failed.Load().afterPass()
+	var partial *failedChecks
 	if err != nil {
-		check.why = err.Error() + "; check the firewalls and routes between these machines"
+		w.unsteady = steadyChecks
+		committed := r.raftNode().CommitIndex()
+		check.lastIndex = r.raftNode().LastIndex()
+		check.why = err.Error()
+		if !errors.Is(err, advice.ErrStalled) {
+			check.why += "; check the firewalls, the routes and the MTU between these machines"
+		}
 		check.better = r.findBetterConnected(reached)
 		if missed := len(remote) - len(reached); len(voters)-missed <= len(voters)/2 {
-			failed = w.failed.Load().followedBy(check)
+			failed = w.failed.Load().followedBy(check, committed)
 		}
 		if check.better.ID != "" {
-			partial = w.partial.Load().followedBy(check)
+			partial = w.partial.Load().followedBy(check, committed)
 		}
 	}
+	w.reachesAll.Store(w.unsteady == 0 && len(remote) > 0)
 	w.partial.Store(partial)
 	switch before := w.failed.Swap(failed); {
 	case failed.isLasting() && !before.isLasting():
@@ -126,12 +161,31 @@ func (r *Replica) checkLinks(members []raft.Server) (reached []raft.Server, err 
 		checks.Go(func() { results[i] = r.layer.CheckBothWays(context.Background(), string(s.ID)) })
 	}
 	checks.Wait()
+	stalled := map[raft.ServerID]int{}
 	for i, s := range members {
 		if results[i] == nil {
 			reached = append(reached, s)
+		} else if errors.Is(results[i], advice.ErrStalled) {
+			stalled[s.ID] = r.countStalls(s.ID) + 1
 		}
 	}
+	r.watcher.reach.stalled.Store(&stalled)
 	return reached, cmp.Or(results...)
+}
+
+// checkStalls returns advice.ErrStalled if the checks of the link to a voter keep stalling.
+func (r *Replica) checkStalls(id string) error {
+	if r.countStalls(raft.ServerID(id)) >= cutOffChecks {
+		return advice.ErrStalled
+	}
+	return nil
+}
+
+func (r *Replica) countStalls(id raft.ServerID) int {
+	if stalled := r.watcher.reach.stalled.Load(); stalled != nil {
+		return (*stalled)[id]
+	}
+	return 0
 }
 
 // findBetterConnected returns, on a leader, one of the voters that reaches all others and is fit to lead. Otherwise it

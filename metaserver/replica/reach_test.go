@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -16,15 +20,20 @@ import (
 )
 
 // newGroupWithPorts returns three members, each with a client and an admin port. The network knows those by names such as
-// "m0 client". Nothing reads from them, as in a process that is overloaded.
-func newGroupWithPorts(t *testing.T) *group {
-	g := newGroup(t, 3, nil)
+// "m0 client". Only the client port is served.
+func newGroupWithPorts(t *testing.T, tweak func(*Config)) *group {
+	g := newGroup(t, 3, tweak)
 	listen := func(name string) string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = ln.Close() })
+		if strings.HasSuffix(name, "client") {
+			s := &http.Server{Handler: http.NotFoundHandler()}
+			go func() { _ = s.Serve(ln) }()
+			t.Cleanup(func() { _ = s.Close() })
+		}
 		g.net.nameAddress(ln.Addr().String(), name)
 		return ln.Addr().String()
 	}
@@ -75,7 +84,7 @@ func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGroupWithPorts(t)
+			g := newGroupWithPorts(t, nil)
 			first := g.leader()
 			// A cooldown is no reason to leave the store without a usable leader.
 			for _, m := range g.members {
@@ -97,6 +106,57 @@ func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
 	}
 }
 
+// The entry that is lost also keeps raft from transferring leadership.
+func TestALeaderThatLosesLargePacketsGivesWay(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	for _, narrow := range []string{"m0", "m0 client"} {
+		t.Run(narrow, func(t *testing.T) {
+			t.Parallel()
+			g := newGroupWithPorts(t, func(cfg *Config) { cfg.HeartbeatTimeout = InOneProcess().HeartbeatTimeout })
+			first := g.leader()
+			g.net.narrow.Store(narrow, true)
+			go func() { _, _ = first.Propose(t.Context(), putCommand("lost", strings.Repeat("x", 2000))) }()
+			wait.Until(t, "it gives way", func() bool {
+				_, count := first.LastHandover()
+				return count > 0 && g.leader() != first
+			})
+			g.put("key", strings.Repeat("x", 2000))
+		})
+	}
+}
+
+func TestAFollowerThatLosesLargePacketsIsNamed(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	g := newGroupWithPorts(t, nil)
+	first := g.leader()
+	term := first.logs.Term()
+	g.net.narrow.Store("m1", true)
+	wait.Until(t, "it counts as silent", func() bool { return errors.Is(first.CheckAnswers(t.Context(), "m1"), advice.ErrStalled) })
+	if err := first.CheckAnswers(t.Context(), "m2"); err != nil || first.logs.Term() != term {
+		t.Errorf("term %d is now %d; the healthy follower: %v", term, first.logs.Term(), err)
+	}
+	g.net.narrow.Clear()
+	wait.Until(t, "it responds again", func() bool { return first.CheckAnswers(t.Context(), "m1") == nil })
+}
+
+func TestFailedChecksAddUpOnALossyLink(t *testing.T) {
+	for checks, want := range map[string]bool{"xxx": false, "xxxx": true, "x.x...x.x": true, "xxx....x": false, "xxxx...": true, "xxxx....": false} {
+		var f *failedChecks
+		for _, check := range checks {
+			if check == 'x' {
+				f = f.followedBy(failedChecks{}, 0)
+			} else {
+				f = f.afterPass()
+			}
+		}
+		if f.isLasting() != want {
+			t.Errorf("after %s, it is cut off: %v", checks, !want)
+		}
+	}
+}
+
 func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 	t.Parallel()
 	for name, blocked := range map[string][][2]string{
@@ -106,7 +166,7 @@ func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGroupWithPorts(t)
+			g := newGroupWithPorts(t, nil)
 			term := g.leader().logs.Term()
 			for _, way := range blocked {
 				g.net.block(way[0], way[1])
@@ -143,7 +203,7 @@ func TestALeaderWithoutReportsKeepsItsCooldown(t *testing.T) {
 
 func TestOneBrokenLinkMovesTheLeadToTheThirdMember(t *testing.T) {
 	t.Parallel()
-	g := newGroupWithPorts(t)
+	g := newGroupWithPorts(t, nil)
 	g.net.cut("m0", "m1")
 	wait.Until(t, "the member that reaches both leads", func() bool { return g.leader().name == "m2" })
 	g.put("key", "value")
@@ -153,7 +213,7 @@ func TestOneBrokenLinkMovesTheLeadToTheThirdMember(t *testing.T) {
 // Its Raft port works, so its log is as good as any.
 func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
 	t.Parallel()
-	g := newGroupWithPorts(t)
+	g := newGroupWithPorts(t, nil)
 	cut := g.members[1]
 	askForVote := func() error {
 		q := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(cut.name)}}

@@ -43,6 +43,8 @@ type ClientConfig struct {
 	// Generation, if set and nonzero, returns the only recovery generation (an epoch that a restore or forced quorum
 	// raises) whose metaservers the client accepts. Otherwise the client follows the highest one that it has seen.
 	Generation func() uint32
+	// Relays, if it is set, lets calls go through a metaserver while the direct path to their server fails.
+	Relays *Relays
 }
 
 // Client sends requests to any number of servers of one cluster. It is safe for
@@ -176,7 +178,8 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 		var digits [10]byte
 		req.Header.SetBytesV(protocol.HeaderGeneration, strconv.AppendUint(digits[:0], uint64(met), 10))
 	}
-	if err := c.exchangeWithRetry(ctx, h, req, resp, id); err != nil {
+	err = h.destination.watch(c, func() error { return c.exchangeWithRetry(ctx, h, req, resp, id) })
+	if err != nil {
 		return err
 	}
 	return c.checkResponse(addr, resp, id)
@@ -198,9 +201,7 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 		if err != nil {
 			return err
 		}
-		if cn.authorization != "" {
-			req.Header.Set(fasthttp.HeaderAuthorization, cn.authorization)
-		}
+		cn.authorize(req)
 		reused := cn.used
 		err = cn.exchange(ctx, end.at, req, resp, c.cfg.MaxAnswer)
 		sent, received := cn.sent, cn.received

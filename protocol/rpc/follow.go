@@ -23,8 +23,10 @@ type incident struct {
 // logFailure logs that a request to r, which may be nil, was answered with e because of err.
 func logFailure[P string | []byte](s *Server, r *route, id string, path P, e *protocol.Error, err error) {
 	level := levelOf(e.Kind, trace.IsPart(id))
-	if r != nil && r.roles == trust.Open && e.Kind != protocol.Internal {
-		level = slog.LevelDebug // health checks ask all the time
+	// Health checks ask all the time, and so do clients that look for a path to a dead server.
+	isCheck := r != nil && r.roles == trust.Open || string(path) == pathRelay
+	if isCheck && e.Kind != protocol.Internal {
+		level = slog.LevelDebug
 	}
 	if s.cfg.Logger.Enabled(s.base, level) {
 		s.repeats.Log(s.cfg.Logger, incident{r, e.Kind.String()}, level, "request failed", "request", id, "path", string(path), "error", err)

@@ -22,9 +22,10 @@ type deadline struct {
 // host holds the connections to one address. slots has one slot for each connection that
 // may exist; idle has the unused ones, the latest used last.
 type host struct {
-	addr   string
-	client *Client
-	slots  chan struct{}
+	addr        string
+	client      *Client
+	destination *destination
+	slots       chan struct{}
 
 	mu   sync.Mutex
 	idle []*conn
@@ -52,7 +53,7 @@ func (c *Client) host(addr string) (*host, error) {
 	if c.closed {
 		return nil, protocol.Errorf(protocol.Unavailable, "this client is closed")
 	}
-	h = &host{addr: addr, client: c, slots: make(chan struct{}, c.cfg.MaxConnsPerHost)}
+	h = &host{addr: addr, client: c, destination: c.cfg.Relays.destinationOf(addr), slots: make(chan struct{}, c.cfg.MaxConnsPerHost)}
 	c.hosts[addr] = h
 	c.scheduleSweep()
 	return h, nil
@@ -121,22 +122,17 @@ func (h *host) takeIdle() *conn {
 }
 
 func (h *host) dial(ctx context.Context, end deadline) (*conn, error) {
-	at := end.at
-	if soon := time.Now().Add(DialTimeout); soon.Before(at) {
-		at = soon
-	}
-	nc, err := h.client.dial(ctx, at, h.addr)
-	authorization := ""
+	p := h.destination.currentPath()
+	dialing, cancel := context.WithTimeout(ctx, min(time.Until(end.at), DialTimeout))
+	defer cancel()
+	defer context.AfterFunc(p.life, cancel)()
+	cn, err := h.client.connect(dialing, h.addr, p.via, h.client.cfg.Servers)
 	if err == nil {
-		if authorization, err = h.client.authorize(nc); err != nil {
-			_ = nc.Close()
-		}
-	}
-	if err == nil {
-		cn := &conn{Conn: nc, authorization: authorization}
-		cn.br = bufio.NewReaderSize(cn, MaxHeader)
-		cn.bw = bufio.NewWriterSize(cn, writeBuffer)
+		cn.unlink = context.AfterFunc(p.life, func() { _ = cn.Conn.Close() })
 		return cn, nil
+	}
+	if p.life.Err() != nil {
+		return h.dial(ctx, end) // on the new path
 	}
 	if ctx.Err() != nil {
 		return nil, &protocol.Error{Kind: protocol.Canceled, Detail: "nothing was sent: connecting to " + h.addr, Err: ctx.Err()}
@@ -236,6 +232,8 @@ type conn struct {
 	// authorization is the Authorization header that proves the client's access key. It is valid only on this
 	// connection.
 	authorization string
+	// unlink, if set, detaches the connection from its path.
+	unlink func() bool
 
 	// used is set once the connection has carried a response. since is when it became idle.
 	used  bool
@@ -249,6 +247,27 @@ type conn struct {
 	respondedEarly bool
 	// moved, if set, is called after bytes were written or read (OnProgress).
 	moved func()
+}
+
+func newConn(nc net.Conn) *conn {
+	cn := &conn{Conn: nc}
+	cn.br = bufio.NewReaderSize(cn, MaxHeader)
+	cn.bw = bufio.NewWriterSize(cn, writeBuffer)
+	return cn
+}
+
+// Close closes the connection.
+func (c *conn) Close() error {
+	if c.unlink != nil {
+		c.unlink()
+	}
+	return c.Conn.Close()
+}
+
+func (c *conn) authorize(req *fasthttp.Request) {
+	if c.authorization != "" {
+		req.Header.Set(fasthttp.HeaderAuthorization, c.authorization)
+	}
 }
 
 // Write counts the written bytes.

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -111,20 +110,26 @@ func carrierOf(conn net.Conn) net.Conn {
 	return nil
 }
 
-// dial connects to addr, with TLS if the client has a certificate. end bounds the connection
-// and the handshake together.
-func (c *Client) dial(ctx context.Context, end time.Time, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithDeadline(ctx, end)
-	defer cancel()
-	connect := func(ctx context.Context) (net.Conn, error) {
+// connect connects to the server at addr, with TLS if the client has a certificate. via is the address of a relay, or "".
+func (c *Client) connect(ctx context.Context, addr, via string, roles trust.Roles) (*conn, error) {
+	nc, err := c.cfg.Trust.Dial(ctx, addr, roles, func(ctx context.Context) (net.Conn, error) {
+		if via != "" {
+			return c.openTunnel(ctx, via, trust.Meta, pathRelay, addr)
+		}
 		conn, err := resolve.Dial(ctx, addr)
 		if err == nil && c.cfg.WrapConn != nil {
 			conn = c.cfg.WrapConn(conn)
 		}
 		return conn, err
+	})
+	if err != nil {
+		return nil, err
 	}
-	if c.cfg.Trust == nil {
-		return connect(ctx)
+	cn := newConn(nc)
+	cn.authorization, err = c.authorize(nc)
+	if err != nil {
+		_ = nc.Close()
+		return nil, err
 	}
-	return c.cfg.Trust.Dial(ctx, addr, c.cfg.Servers, connect)
+	return cn, nil
 }

@@ -32,6 +32,8 @@ type routes struct {
 	exact    map[string]*route
 	prefixes []prefixRoute
 	roles    trust.Table
+	// builtIn has the routes of this package, which are in no table of roles.
+	builtIn map[string]*route
 }
 
 type prefixRoute struct {
@@ -60,6 +62,9 @@ func (r *routes) getRegistered(path string) *route {
 
 func (r *routes) find(path []byte) *route {
 	if to := r.exact[string(path)]; to != nil {
+		return to
+	}
+	if to := r.builtIn[string(path)]; to != nil {
 		return to
 	}
 	var best prefixRoute

@@ -212,6 +212,9 @@ func isHeader(line []byte, name string) bool {
 func (s *Server) setCommonHeaders(ctx *fasthttp.RequestCtx, requestID []byte) {
 	h := &ctx.Response.Header
 	h.SetBytesV(protocol.HeaderRequest, requestID)
+	if len(ctx.Request.Header.Peek(headerPadding)) >= ProbeSize {
+		h.Set(headerPadding, padding)
+	}
 	if cluster := s.cfg.Cluster(); !cluster.IsZero() {
 		var digits [2 * len(cluster)]byte
 		hex.Encode(digits[:], cluster[:])

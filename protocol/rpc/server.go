@@ -57,6 +57,8 @@ type ServerConfig struct {
 	FindKey func(ctx context.Context, shown KeyShown) (key any, roles trust.Roles, err error)
 	// Refused counts the clients that were refused as Unauthorized. It may be nil.
 	Refused *trust.Refusals
+	// MayRelay reports whether the caller of ctx's request may have a tunnel to addr. If it is nil, nobody may.
+	MayRelay func(ctx context.Context, addr string) bool
 }
 
 // Stats are a Server's counts since its start.
@@ -84,6 +86,8 @@ type Server struct {
 	// large bodies. decoding bounds the memory of the decoded messages.
 	open, arriving *Share
 	decoding       *decoding
+	// tunnels shares the connections that this server relays.
+	tunnels *Share
 
 	// base is the parent of every request's context. It ends when Shutdown closes the
 	// connections.
@@ -113,6 +117,8 @@ func NewServer(cfg ServerConfig) *Server {
 	s.open = NewShare("requests in progress", int64(s.cfg.Concurrency))
 	s.base, s.cut = context.WithCancel(context.Background())
 	s.routes.exact, s.routes.roles = map[string]*route{}, s.cfg.Roles
+	s.routes.builtIn = newBuiltInRoutes()
+	s.tunnels = NewShare("relayed connections", maxTunnels)
 	s.conns = connlimit.New(s.cfg.MaxConns, s.cfg.MaxConnsPerAddress)
 	s.http = fasthttp.Server{
 		Handler:                      s.serve,

@@ -3,63 +3,83 @@ package link
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// A member cannot see by itself whether others can connect to it, so it asks them to try. The request follows the
-// response on a RoleProcess connection, which earlier releases close at that point:
+// A member cannot see by itself whether others can connect to it, so it asks them to try. Heartbeats are small, so it also
+// has large packets echoed. Both follow the response on a RoleProcess connection:
 //
 //	request:  askCallBack uint8
-//	response: length uint16 │ an address of the caller that accepts no connection; empty if all do
+//	response: length uint16 │ an address of the caller that cannot be used; empty if all can
+//	request:  rpc.ProbeSize bytes
+//	response: the same bytes
 //
-// The responder dials only the addresses that it has on record for the caller.
+// Release 0.6 closes the connection after the first response, and earlier ones before it. The responder dials only the
+// addresses that it has on record for the caller.
 const askCallBack = 1
 
-// connectTimeout bounds one connection of CheckBothWays. It leaves time for TCP to repeat a lost packet.
-const connectTimeout = 2500 * time.Millisecond
+// stepTimeout bounds each step of CheckBothWays: a handshake, or an echo. Load does not use it up, because a leader keeps
+// its lease only while a round trip takes a sixth of that.
+const stepTimeout = 3 * time.Second
 
-// CheckBothWays returns an error if this member cannot make a new connection to member id, or if that member cannot make
-// one to each port of this one. A member that accepts a connection and is then slow or busy causes no error.
+// CheckBothWays returns an error unless new connections work between this member and member id: one from here that
+// carries large packets both ways, and one from there to each port of this member. The error wraps advice.ErrStalled if
+// the connection from here was made, and then timed out.
 func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
-	dialing, cancel := context.WithTimeout(ctx, connectTimeout)
+	dialing, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	c, err := l.dialMember(dialing, "", id, RoleProcess)
-	switch {
-	case isOverload(err):
-		return nil
-	case err != nil:
-		return protocol.Errorf(protocol.Unavailable, "it cannot connect to metaserver %.12s: %w", id, err)
+	if err != nil {
+		return explainFailedCheck(id, err)
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	switch closed, err := l.requestCallBack(ctx, c); {
-	case err == nil && closed != "":
-		return protocol.Errorf(protocol.Unavailable, "metaserver %.12s cannot connect to %s", id, closed)
-	case err != nil && !isOverload(err) && !l.takeCalled(id):
+	closed, err := requestCallBack(c)
+	if err == nil {
+		err = requestEcho(c)
+	} else if !advice.IsStall(err) && !l.takeCalled(id) {
 		// An earlier release does not call back, but it asks every member for its term each second.
 		return protocol.Errorf(protocol.Unavailable, "no call of metaserver %.12s arrives at %s", id, l.cfg.Advertise)
+	}
+	switch {
+	case advice.IsStall(err):
+		return explainFailedCheck(id, err)
+	case closed != "":
+		return protocol.Errorf(protocol.Unavailable, "metaserver %.12s cannot connect to %s", id, closed)
 	}
 	return nil
 }
 
-// isOverload reports whether an error may come from load alone. The kernel accepts connections for a busy process too.
-func isOverload(err error) bool {
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return false
+func explainFailedCheck(id string, err error) error {
+	if advice.IsStall(err) {
+		err = advice.ErrStalled
 	}
-	late, ok := errors.AsType[net.Error](err)
-	return ok && late.Timeout() || protocol.KindOf(err) == protocol.Busy
+	return protocol.Errorf(protocol.Unavailable, "it cannot connect to metaserver %.12s: %w", id, err)
 }
 
-func (l *Layer) requestCallBack(ctx context.Context, c *conn) (closed string, err error) {
-	if err := c.SetDeadline(l.exchangeDeadline(ctx)); err != nil {
+func requestEcho(c *conn) error {
+	if err := c.SetDeadline(time.Now().Add(stepTimeout)); err != nil {
+		return err
+	}
+	probe := make([]byte, rpc.ProbeSize)
+	if _, err := c.Write(probe); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(c, probe)
+	return err
+}
+
+func requestCallBack(c *conn) (closed string, err error) {
+	if err := c.SetDeadline(time.Now().Add(2 * stepTimeout)); err != nil {
 		return "", err
 	}
 	if _, err := io.ReadFull(c, new(Process)[:]); err != nil {
@@ -94,6 +114,7 @@ func (l *Layer) serveCallBack(c *conn) {
 	if _, err := io.ReadFull(c, request[:]); err != nil || request[0] != askCallBack {
 		return
 	}
+	const clientPort = 1
 	ports := [][]string{l.cfg.Places(c.caller)}
 	for _, address := range l.cfg.Ports(c.caller) {
 		ports = append(ports, []string{address})
@@ -101,12 +122,38 @@ func (l *Layer) serveCallBack(c *conn) {
 	closed := make([]string, len(ports))
 	var calling sync.WaitGroup
 	for i, addresses := range ports {
+		works := func(a string) bool { return l.IsOpen(a, stepTimeout) }
+		if i == clientPort {
+			works = l.servesClients
+		}
 		calling.Go(func() {
-			if len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a string) bool { return l.IsOpen(a, connectTimeout) }) {
+			if len(addresses) > 0 && !slices.ContainsFunc(addresses, works) {
 				closed[i] = addresses[0]
 			}
 		})
 	}
 	calling.Wait()
+	_ = c.SetDeadline(time.Now().Add(2 * stepTimeout))
 	_, _ = c.Write(appendText(nil, cmp.Or(closed...)))
+	probe := make([]byte, rpc.ProbeSize)
+	if _, err := io.ReadFull(c, probe); err == nil {
+		_, _ = c.Write(probe)
+	}
+}
+
+// servesClients reports whether large packets pass to and from a client port. A port that closes the connection passes,
+// because a client with too many connections can cause that.
+func (l *Layer) servesClients(addr string) bool {
+	ctx, cancel := context.WithTimeout(l.life, stepTimeout)
+	defer cancel()
+	connected := false
+	c, err := l.cfg.Trust.Dial(ctx, addr, trust.Meta, func(ctx context.Context) (net.Conn, error) {
+		c, err := l.connectPlain(ctx, addr)
+		connected = err == nil
+		return c, err
+	})
+	if err == nil {
+		_ = rpc.Probe(ctx, c)
+	}
+	return connected && ctx.Err() == nil
 }

@@ -1,10 +1,13 @@
 package link
 
 import (
+	"errors"
 	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
 )
 
 func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
@@ -27,17 +30,17 @@ func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
 	}
 }
 
-func TestASlowMemberIsNoFault(t *testing.T) {
+func TestAHandshakeThatStallsFailsTheCheck(t *testing.T) {
 	slow, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := startLayer(t, "a", func(c *Config) { c.Places = func(string) []string { return []string{slow.Addr().String()} } })
-	if err := a.CheckBothWays(t.Context(), "slow"); err != nil {
+	if err := a.CheckBothWays(t.Context(), "slow"); !errors.Is(err, advice.ErrStalled) {
 		t.Errorf("a port that accepts, and does not respond: %v", err)
 	}
 	_ = slow.Close()
-	if a.CheckBothWays(t.Context(), "slow") == nil {
-		t.Error("a closed port passes the check")
+	if err := a.CheckBothWays(t.Context(), "slow"); err == nil || errors.Is(err, advice.ErrStalled) {
+		t.Errorf("a closed port: %v", err)
 	}
 }

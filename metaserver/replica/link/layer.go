@@ -30,7 +30,8 @@ type Config struct {
 	Cluster func() protocol.ID
 	// Places returns the known addresses of a member, the most likely one first.
 	Places func(id string) []string
-	// Ports returns the addresses of a member's other ports. Without it, this member calls nobody back (CheckBothWays).
+	// Ports returns the addresses of a member's other ports, the client port first. Without it, this member calls nobody
+	// back (CheckBothWays).
 	Ports func(id string) []string
 	// Yields reports whether this member should ask for no pre-votes now. It may be nil.
 	Yields func() bool
