@@ -50,6 +50,8 @@ func TestPace(t *testing.T) {
 		{"a new leader", schedule.NoBackup, 0, 0, nil, 6 * time.Minute},
 		{"a new leader with garbage", schedule.BackupSoon, 0, 0, nil, 0},
 		{"no need", schedule.NoBackup, 1, time.Second, nil, 6 * time.Minute},
+		{"no need, after a long one", schedule.NoBackup, 1, 3 * time.Minute, nil, 30 * time.Minute},
+		{"no need, after a very long one", schedule.NoBackup, 1, 20 * time.Minute, nil, time.Hour},
 		{"soon, after a short one", schedule.BackupSoon, 1, time.Millisecond, nil, 10 * time.Second},
 		{"soon, after a long one", schedule.BackupSoon, 1, time.Minute, nil, 10 * time.Minute},
 		{"soon, after a very long one", schedule.BackupSoon, 1, 20 * time.Minute, nil, time.Hour},

@@ -19,7 +19,7 @@ const (
 	// tenth of the usual interval.
 	muchChange = 100_000
 	// leastPause is the minimum delay before a backup that garbage collection needs now. The delay is also at least the
-	// duration of the last backup. A backup that is only needed soon waits soonFactor times as long.
+	// duration of the last backup. Any other backup waits soonFactor times as long, up to the interval.
 	leastPause = time.Second
 	soonFactor = 10
 	// overduePause lets the blockservers register before a new leader makes a backup that is overdue.
@@ -166,7 +166,7 @@ func (p *pace) timeLeft(need schedule.BackupNeed, now time.Time) time.Duration {
 	case need == schedule.NoBackup && p.ended.IsZero():
 		return usual - now.Sub(p.led)
 	case need == schedule.NoBackup:
-		return usual - now.Sub(p.ended)
+		return max(usual, min(soonFactor*p.took, p.every)) - now.Sub(p.ended)
 	case p.ended.IsZero():
 		return 0
 	}
