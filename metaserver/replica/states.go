@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"os"
 	"sync"
@@ -17,6 +18,8 @@ type diskTable interface {
 	View() state.View
 	Err() error
 	Flush()
+	ShortenLog(context.Context) error
+	Size() uint64
 	Sync() error
 	Checkpoint(dir string) error
 	Close() error

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -19,13 +18,10 @@ var sstableName = regexp.MustCompile(`^\d+\.sst$`)
 
 // CheckFiles verifies the checksums of all SSTables of a checkpoint. It gives up when stop is closed, which may be nil.
 func CheckFiles(dir string, key *atrest.Key, stop <-chan struct{}) error {
-	fs := encryptFS(vfs.Default, key)
-	names, err := fs.List(dir)
+	names, err := vfs.Default.List(dir)
 	if err != nil {
 		return err
 	}
-	options := pebbleOptions(PebbleConfig{FS: fs}, nil, &health{})
-	options.EnsureDefaults()
 	for _, name := range names {
 		select {
 		case <-stop:
@@ -35,14 +31,21 @@ func CheckFiles(dir string, key *atrest.Key, stop <-chan struct{}) error {
 		if !sstableName.MatchString(name) {
 			continue
 		}
-		if err := checkSSTable(filepath.Join(dir, name), options); err != nil {
+		if err := CheckFile(filepath.Join(dir, name), key); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-func checkSSTable(path string, options *pebble.Options) error {
+// CheckFile verifies the checksums of one SSTable.
+func CheckFile(path string, key *atrest.Key) error {
+	return readSSTable(path, key, (*sstable.Reader).ValidateBlockChecksums)
+}
+
+func readSSTable(path string, key *atrest.Key, read func(*sstable.Reader) error) error {
+	options := pebbleOptions(PebbleConfig{FS: encryptFS(vfs.Default, key)}, nil, &health{})
+	options.EnsureDefaults()
 	f, err := options.FS.Open(path)
 	if err != nil {
 		return err
@@ -55,5 +58,5 @@ func checkSSTable(path string, options *pebble.Options) error {
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}
-	return errors.Join(r.ValidateBlockChecksums(), r.Close())
+	return errors.Join(read(r), r.Close())
 }

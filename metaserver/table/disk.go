@@ -136,9 +136,16 @@ func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return d.createFile(name, c, func() (vfs.File, error) { return d.FS.Create(name, c) })
 }
 
-// ReuseForWrite implements vfs.FS.
+// ReuseForWrite implements vfs.FS. It creates a new log instead of recycling the old one. An encrypted file needs a new
+// salt, and each checkpoint would copy the old content too.
 func (d *disk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.createFile(to, c, func() (vfs.File, error) { return d.FS.ReuseForWrite(from, to, c) })
+	return d.createFile(to, c, func() (vfs.File, error) {
+		// The old file is gone already if this call is repeated after a full disk.
+		if err := d.FS.Remove(from); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		return d.FS.Create(to, c)
+	})
 }
 
 // isInMemory reports whether a file exists only in memory.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -36,16 +35,6 @@ func (e encryptedFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, err
 		return nil, err
 	}
 	return &encryptedFile{File: f, key: e.key, writer: tablefile.NewWriter(f, e.key)}, nil
-}
-
-// ReuseForWrite implements vfs.FS. It creates a new file instead of recycling the old one, because encrypting different
-// data at the same offsets needs a new salt.
-func (e encryptedFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	// The old file is gone already if this call is repeated after a full disk.
-	if err := e.Remove(from); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return e.Create(to, c)
 }
 
 // Open implements vfs.FS.

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -157,13 +158,14 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 		ReadOnly:            cfg.ReadOnly,
 		ErrorIfExists:       cfg.Create,
 		MemTableSize:        cfg.MemTableBytes,
-		MaxManifestFileSize: 16 << 20,
+		MaxManifestFileSize: 1 << 20, // Each checkpoint copies it. Pebble lets it grow with the number of tables.
 		Logger:              h,
 		EventListener: &pebble.EventListener{
 			BackgroundError: h.noteBackgroundError,
 			DataCorruption:  h.noteCorruption,
 		},
 	}
+	o.BlockPropertyCollectors = append(o.BlockPropertyCollectors, newFileIDCollector)
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
@@ -255,6 +257,34 @@ func (p *Pebble) Flush() {
 	if p.health.failure() == nil && p.lookups.end() == nil {
 		_, _ = p.db.AsyncFlush()
 	}
+}
+
+// longLog is the size of the write-ahead log from which ShortenLog flushes. Each flush soon causes a compaction, which
+// costs more than reading a short log.
+const longLog = 2 << 20
+
+// ShortenLog flushes the memtables if their write-ahead log is long, and waits for that. A checkpoint then has little
+// besides SSTables.
+func (p *Pebble) ShortenLog(ctx context.Context) error {
+	if p.db.Metrics().WAL.Size < longLog {
+		return nil
+	}
+	flushed, err := p.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Size returns the bytes of the current SSTables and write-ahead logs.
+func (p *Pebble) Size() uint64 {
+	m := p.db.Metrics()
+	return uint64(m.Total().TablesSize) + m.WAL.Size
 }
 
 // Checkpoint copies everything that was written so far to a new database in dir, which must
