@@ -138,8 +138,10 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 	head := make([]byte, protocol.MaxInlineSizeLevel2+1)
 	n, err := cut.ReadFull(src, head)
 	head = head[:n]
+	// The parts of a metadata backup must be readable without the metadata.
+	needsBlocks := p.request.GetBucket() == protocol.BackupBucket && p.options.blockSize != 0
 	switch {
-	case err == io.EOF && n <= p.client.maxInline:
+	case err == io.EOF && n <= p.client.maxInline && !needsBlocks:
 		return p.putInline(ctx, head)
 	case err != nil && err != io.EOF:
 		return Object{}, fmt.Errorf("reading the source at byte %d: %w", n, err)
