@@ -937,6 +937,10 @@ type ClusterStatus struct {
 	// metaserver's clock, and its version then; absent if it never was.
 	LastBackupUnixMs  int64    `protobuf:"varint,46,opt,name=last_backup_unix_ms,json=lastBackupUnixMs,proto3" json:"last_backup_unix_ms,omitempty"`
 	LastBackupVersion *Version `protobuf:"bytes,47,opt,name=last_backup_version,json=lastBackupVersion,proto3" json:"last_backup_version,omitempty"`
+	// What the blocks of the backups add to live_plain_bytes and live_stored_bytes, as of the last backup. The counters of
+	// objects leave the backups out. Releases before 0.7 send 0, and count them.
+	BackupPlainBytes  uint64 `protobuf:"varint,1087,opt,name=backup_plain_bytes,json=backupPlainBytes,proto3" json:"backup_plain_bytes,omitempty"`
+	BackupStoredBytes uint64 `protobuf:"varint,1088,opt,name=backup_stored_bytes,json=backupStoredBytes,proto3" json:"backup_stored_bytes,omitempty"`
 	// How much time the log has counted, whatever clocks say; 0 below feature level 2.
 	ElapsedMs uint64 `protobuf:"varint,48,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
 	// Set while the CA of the certificates is being replaced.
@@ -1183,6 +1187,20 @@ func (x *ClusterStatus) GetLastBackupVersion() *Version {
 		return x.LastBackupVersion
 	}
 	return nil
+}
+
+func (x *ClusterStatus) GetBackupPlainBytes() uint64 {
+	if x != nil {
+		return x.BackupPlainBytes
+	}
+	return 0
+}
+
+func (x *ClusterStatus) GetBackupStoredBytes() uint64 {
+	if x != nil {
+		return x.BackupStoredBytes
+	}
+	return 0
 }
 
 func (x *ClusterStatus) GetElapsedMs() uint64 {
@@ -3200,7 +3218,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\xbd\x0e\n" +
+	"encryption\"\x9d\x0f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3233,7 +3251,9 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"lostBlocks\x88\x01\x01\x12-\n" +
 	"\x12repair_eta_seconds\x18\xec\x04 \x01(\x04R\x10repairEtaSeconds\x12-\n" +
 	"\x13last_backup_unix_ms\x18. \x01(\x03R\x10lastBackupUnixMs\x12B\n" +
-	"\x13last_backup_version\x18/ \x01(\v2\x12.ashlar.v1.VersionR\x11lastBackupVersion\x12\x1d\n" +
+	"\x13last_backup_version\x18/ \x01(\v2\x12.ashlar.v1.VersionR\x11lastBackupVersion\x12-\n" +
+	"\x12backup_plain_bytes\x18\xbf\b \x01(\x04R\x10backupPlainBytes\x12/\n" +
+	"\x13backup_stored_bytes\x18\xc0\b \x01(\x04R\x11backupStoredBytes\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x180 \x01(\x04R\telapsedMs\x12E\n" +
 	"\x10authority_change\x181 \x01(\v2\x1a.ashlar.v1.AuthorityChangeR\x0fauthorityChange\x12'\n" +

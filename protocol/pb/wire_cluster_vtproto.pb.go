@@ -647,6 +647,20 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BackupStoredBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackupStoredBytes))
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0x80
+	}
+	if m.BackupPlainBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackupPlainBytes))
+		i--
+		dAtA[i] = 0x43
+		i--
+		dAtA[i] = 0xf8
+	}
 	if len(m.Padding) > 0 {
 		i -= len(m.Padding)
 		copy(dAtA[i:], m.Padding)
@@ -3104,6 +3118,12 @@ func (m *ClusterStatus) SizeVT() (n int) {
 	l = len(m.Padding)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.BackupPlainBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackupPlainBytes))
+	}
+	if m.BackupStoredBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackupStoredBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6671,6 +6691,44 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 				m.Padding = []byte{}
 			}
 			iNdEx = postIndex
+		case 1087:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackupPlainBytes", wireType)
+			}
+			m.BackupPlainBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BackupPlainBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1088:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackupStoredBytes", wireType)
+			}
+			m.BackupStoredBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BackupStoredBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
