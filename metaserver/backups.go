@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -19,31 +20,46 @@ import (
 // Raft log.
 func (s *Server) Backups() *dispatch.Backups { return s.dispatcher.Backups() }
 
-// Lookup finds an object in any bucket, including the one of the backups. It works only on
-// the leader.
-func (s *Server) Lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
+// OpenBackup takes a snapshot of the metadata for a backup in parts. It works only on the leader.
+func (s *Server) OpenBackup(ctx context.Context) (*replica.BackupParts, error) {
+	return s.replica.OpenBackup(ctx)
+}
+
+// BackupSize returns about how many bytes a backup by this server would have now.
+func (s *Server) BackupSize() (uint64, error) { return s.replica.BackupSize() }
+
+// ReadState calls read with a linearizable view of the metadata. It works only on the leader.
+func (s *Server) ReadState(ctx context.Context, read func(state.Reader) error) error {
 	v, err := s.replica.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ans, err := state.LookupObject(v, q)
-	return ans, errors.Join(err, v.Close())
+	return errors.Join(read(v), v.Close())
+}
+
+// Lookup finds an object in any bucket, including the one of the backups. It works only on
+// the leader.
+func (s *Server) Lookup(ctx context.Context, q *pb.LookupRequest) (ans *pb.LookupAnswer, err error) {
+	err = s.ReadState(ctx, func(r state.Reader) error {
+		ans, err = state.LookupObject(r, q)
+		return err
+	})
+	return ans, err
 }
 
 // LastBackup returns the newest complete backup that the cluster stores of its metadata,
 // and the current version of the metadata. It works only on the leader.
 func (s *Server) LastBackup(ctx context.Context) (last api.Backup, now protocol.Version, err error) {
-	v, err := s.replica.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
-	if err != nil {
-		return last, now, err
-	}
-	defer func() { err = errors.Join(err, v.Close()) }()
-	row, err := state.ClusterRow(v)
-	if err != nil {
-		return last, now, err
-	}
-	last, err = api.LastBackup(v)
-	return last, state.PresentVersion(row), err
+	err = s.ReadState(ctx, func(r state.Reader) error {
+		row, err := state.ClusterRow(r)
+		if err != nil {
+			return err
+		}
+		now = state.PresentVersion(row)
+		last, err = api.LastBackup(r)
+		return err
+	})
+	return last, now, err
 }
 
 // BackupSetup returns the configuration (nodes, encryption, keys) that a metadata backup by this server would now

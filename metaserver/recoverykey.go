@@ -16,6 +16,11 @@ func (s *Server) Backup(ctx context.Context, w io.Writer) error {
 	if err := s.replica.Backup(ctx, w); err != nil {
 		return err
 	}
+	return s.WriteSecrets(ctx, w)
+}
+
+// WriteSecrets writes the end of a backup: the cluster's encrypted secrets, if it has a recovery key.
+func (s *Server) WriteSecrets(ctx context.Context, w io.Writer) error {
 	return s.secrets.Seal(ctx, s.replica, s.Cluster(), w)
 }
 

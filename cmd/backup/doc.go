@@ -3,10 +3,15 @@
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// [Run] runs beside every metaserver, but only the leader makes backups. A backup is the stream of `ashlar cluster
-// backup`, stored as an object in a reserved bucket (protocol.BackupBucket). The object is treated like any other: it
-// is split by content-defined chunking and compressed, only new blocks are stored, and its references keep the blocks
-// alive.
+// [Run] runs beside every metaserver, but only the leader makes backups. A backup is a stream like that of `ashlar
+// cluster backup`, stored in objects of a reserved bucket (protocol.BackupBucket). They are treated like any other: only
+// new blocks are stored, and their references keep the blocks alive.
+//
+// Most of the stream is Pebble's table files, which never change. Each is an object of its own, named by the file's
+// random id, and is shared by all backups that have the file. So a backup reads only new table files, and those whose
+// blocks have lost copies. What precedes and follows them, the head and the tail, are two objects of the backup's slot.
+// An object that a new backup does not use is retired, and deleted once no slot may need it. Below feature level 7, the
+// whole stream is one object.
 //
 // Files of blocks are named by their hashes, so they do not show which blocks belong to a
 // backup. Therefore the list of the backup's blocks, a protocol.Manifest, is then sent to
@@ -23,12 +28,14 @@
 // recovery key. So a new backup also begins when the disks, the CA or the recovery key change (api.BackupSetup).
 //
 // If nothing has changed since the last backup, only the time of its entry is renewed. So the disks
-// of an idle cluster can sleep.
+// of an idle cluster can sleep. But backups that are much larger than the metadata are replaced.
 //
 // Invariants, by name:
 //
-//   - The previous backup stays. Until a new backup is complete, the previous one is not changed: its object, its
+//   - The previous backup stays. Until a new backup is complete, the previous one is not changed: its objects, its
 //     blocks and its manifests.
+//   - A backup refers only to objects that existed after its beginning was logged. So the log keeps the blocks of the
+//     newest complete backup, whatever a deposed leader deletes.
 //   - A full cluster can free space. Garbage collection proceeds without a backup only if it waits for one and there is
 //     no space to store it.
 //   - Clocks only decide when a backup is attempted; safety never depends on them.

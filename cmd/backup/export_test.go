@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"math"
 
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,6 +22,8 @@ func Begin(ctx context.Context, s *metaserver.Server, slot int, v protocol.Versi
 type Options struct {
 	Write                 func(context.Context, io.Writer) error
 	BlockSize, MostListed int
+	// AsOneObject asks for the format of feature level 6.
+	AsOneObject bool
 }
 
 // Make makes a backup in a slot, and returns its manifest.
@@ -28,6 +31,9 @@ func Make(ctx context.Context, s *metaserver.Server, slot int, o Options) (proto
 	k := newKeeper(s, nil)
 	if o.Write != nil {
 		k.write = o.Write
+	}
+	if o.Write != nil || o.AsOneObject {
+		k.partsLevel = math.MaxUint32
 	}
 	k.blockSize, k.mostListed = cmp.Or(o.BlockSize, k.blockSize), cmp.Or(o.MostListed, k.mostListed)
 	err := k.attempt(ctx, slot, false)
@@ -40,5 +46,5 @@ func ClearNext(ctx context.Context, s *metaserver.Server) ([]protocol.Hash, erro
 	if err != nil {
 		return nil, err
 	}
-	return newKeeper(s, nil).clear(ctx, objectName((last.Slot+1)%protocol.BackupSlots))
+	return newKeeper(s, nil).clearSlot(ctx, (last.Slot+1)%protocol.BackupSlots)
 }

@@ -14,7 +14,8 @@ import (
 // blocks instead. The object protects those blocks from garbage collection while the backup exists.
 func (k *keeper) storeIndex(ctx context.Context, c *client.Client, p place, m protocol.Manifest) (protocol.Manifest, error) {
 	listed := m.Blocks
-	index, err := k.store(ctx, c, indexName(p.slot), func(w io.Writer) error { return writeIndex(w, listed) }, p.index, client.WithBlockSize(k.blockSize))
+	write := func(w io.Writer) error { return writeIndex(w, listed) }
+	index, err := k.store(ctx, c, indexName(p.slot), write, p.index, client.CutByContent(), client.WithBlockSize(k.blockSize))
 	if err != nil {
 		return m, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -27,11 +28,11 @@ import (
 )
 
 const (
-	// blockSize is the maximum size of a backup's blocks; the minimum is a quarter of it. Small blocks deduplicate
-	// better, because one changed metadata row forces its whole block to be stored again.
+	// blockSize is the maximum size of the blocks that every backup cuts anew; the minimum is a quarter of it. Small
+	// blocks deduplicate better, because one changed metadata row forces its whole block to be stored again.
 	blockSize = 256 << 10
 	// memory bounds the bytes of blocks that a running backup keeps in memory.
-	memory = 8 << 20
+	memory = 4 * tableBlockSize
 	// manifestTimeout bounds how long one blockserver may take to store a manifest.
 	// manifestsAtOnce is how many blockservers get the manifest at the same time.
 	manifestTimeout = 10 * time.Second
@@ -43,11 +44,13 @@ const (
 type keeper struct {
 	server *metaserver.Server
 	logger *slog.Logger
-	// write produces the backup stream, which is split into blocks of at most blockSize bytes. If there are more than
+	// Below the feature level partsLevel, write produces the whole stream of a backup. If there are more than
 	// mostListed blocks, they are listed in a separate index object instead of the manifest.
+	partsLevel            uint32
 	write                 func(context.Context, io.Writer) error
 	blockSize, mostListed int
 	pace
+	sizes storedSizes
 	// made describes the last backup. sent is how many bytes of new blocks were sent for
 	// it. told is how many blockservers have its manifest.
 	made protocol.Manifest
@@ -56,20 +59,20 @@ type keeper struct {
 }
 
 func newKeeper(s *metaserver.Server, logger *slog.Logger) *keeper {
-	return &keeper{server: s, logger: logger, write: s.Backup, blockSize: blockSize, mostListed: protocol.MaxManifestBlocks}
+	return &keeper{server: s, logger: logger, partsLevel: bundle.PartsLevel, write: s.Backup, blockSize: blockSize, mostListed: protocol.MaxManifestBlocks}
 }
 
 // attempt makes one metadata backup, replacing the one in the given rotation slot. logged means that backups are
 // recorded in the Raft log, which protects the blocks they refer to from garbage collection.
 func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 	log := k.server.Backups()
-	var replaced []protocol.Hash
-	for _, name := range objectNames(slot) {
-		blocks, err := k.clear(ctx, name)
-		if err != nil {
-			return err
-		}
-		replaced = append(replaced, blocks...)
+	replaced, err := k.clearSlot(ctx, slot)
+	if err != nil {
+		return err
+	}
+	unused, err := k.deleteUnusedTables(ctx, true)
+	if err != nil {
+		return err
 	}
 	p, err := k.placeOf(ctx, slot)
 	if err != nil {
@@ -91,7 +94,7 @@ func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 	// End the garbage collection grace period of the replaced backup's blocks now, before the new manifest overwrites
 	// the only remaining list of them. They are still not deleted until a backup completes. On error, they just wait
 	// out the normal grace period.
-	_ = log.EndGrace(ctx, replaced)
+	_ = log.EndGrace(ctx, append(replaced, unused...))
 	if err = k.backUp(ctx, p, begun); err == nil {
 		return log.Complete(ctx, begun)
 	}
@@ -104,6 +107,18 @@ func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 		k.logger.Warn("there is no space for a backup of the metadata, so garbage is deleted without one; until the next backup, a rebuild may lack objects that were deleted or replaced")
 	}
 	return err
+}
+
+// clearSlot calls clear for each object of a slot.
+func (k *keeper) clearSlot(ctx context.Context, slot int) (all []protocol.Hash, err error) {
+	for _, name := range []string{headName(slot), objectName(slot), indexName(slot)} {
+		blocks, err := k.clear(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, blocks...)
+	}
+	return all, nil
 }
 
 // clear deletes an object of the oldest backup. If its block list fits into one lookup response, clear returns the
@@ -132,16 +147,18 @@ func lacksSpace(err error) bool { return errors.Is(err, client.ErrFull) }
 // place says where a backup is stored, and under which preconditions.
 type place struct {
 	slot int
-	// object, index and latest are the preconditions for storing the backup, its index and
-	// LatestBackup: the stored object must not have changed since the backup began.
-	// Otherwise a deposed leader that ends its backup late could replace a later one, whose
-	// manifests the blockservers have.
-	object, index, latest client.Option
-	baseline              state.Baseline
+	// These are the preconditions for storing the objects of the slot and LatestBackup: the stored object must not have
+	// changed since the backup began. Otherwise a deposed leader that ends its backup late could replace a later one,
+	// whose manifests the blockservers have.
+	head, object, index, latest client.Option
+	baseline                    state.Baseline
 }
 
 func (k *keeper) placeOf(ctx context.Context, slot int) (p place, err error) {
 	p.slot = slot
+	if p.head, err = k.unchanged(ctx, headName(slot)); err != nil {
+		return p, err
+	}
 	if p.object, err = k.unchanged(ctx, objectName(slot)); err != nil {
 		return p, err
 	}
@@ -163,13 +180,14 @@ func (k *keeper) unchanged(ctx context.Context, name string) (client.Option, err
 	return client.IfVersion(pbversion.From(v)), err
 }
 
-// objectName returns the name of the object that has the backup of a slot.
+// headName returns the name of the object that has the head of a backup in parts.
+func headName(slot int) string { return "head-" + strconv.Itoa(slot) }
+
+// objectName returns the name of the object that has the tail of that backup, or a whole backup of the old format.
 func objectName(slot int) string { return "backup-" + strconv.Itoa(slot) }
 
 // indexName returns the name of the object that has the index of that backup, if it needs one.
 func indexName(slot int) string { return "index-" + strconv.Itoa(slot) }
-
-func objectNames(slot int) []string { return []string{objectName(slot), indexName(slot)} }
 
 func (k *keeper) openClient(ctx context.Context) (*client.Client, error) {
 	return client.Open(ctx, client.Config{
@@ -195,28 +213,47 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 	if err != nil {
 		return err
 	}
-	var stats client.Stats
-	blocks, err := k.store(ctx, c, objectName(p.slot), func(w io.Writer) error { return k.write(ctx, k.server.Backups().Yielding(ctx, w)) },
-		p.object, client.CutByContent(), client.WithBlockSize(k.blockSize), client.WithStats(&stats))
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	var blocks []protocol.ManifestBlock
+	mostListed := k.mostListed
+	if status.GetFeatureLevel() >= k.partsLevel {
+		mostListed = min(mostListed, mostListedInParts)
+		blocks, err = k.storeParts(ctx, c, p, version)
+		if lacksSpace(err) {
+			k.abandonParts(ctx, p.slot)
+		}
+	} else {
+		write := func(w io.Writer) error { return k.write(ctx, k.server.Backups().Yielding(ctx, w)) }
+		blocks, err = k.store(ctx, c, objectName(p.slot), write, p.object, client.CutByContent(), client.WithBlockSize(k.blockSize))
+	}
 	if err != nil {
 		return err
 	}
 	m := protocol.Manifest{Cluster: k.server.Cluster(), Version: version, Time: time.Now(), Blocks: blocks}
-	if len(blocks) > k.mostListed {
+	if len(blocks) > mostListed {
 		if m, err = k.storeIndex(ctx, c, p, m); err != nil {
 			return err
 		}
 	}
-	status, err := c.Status(ctx)
+	made := api.Backup{Slot: p.slot, Version: version, RecoveryKey: key}
+	err = k.server.ReadState(ctx, func(r state.Reader) (err error) {
+		made.PlainBytes, made.StoredBytes, err = k.measureBackups(r)
+		return err
+	})
 	if err != nil {
+		return err
+	}
+	if status, err = c.Status(ctx); err != nil { // Nodes may have come and gone meanwhile.
 		return err
 	}
 	stored, missed, err := sendManifests(ctx, k.server, status, p.slot, m)
 	if err != nil {
 		return err
 	}
-	k.made, k.sent, k.told = m, stats.BytesSent, len(stored)
-	made := api.Backup{Slot: p.slot, Version: version, RecoveryKey: key}
+	k.made, k.sent, k.told = m, c.Stats().BytesSent, len(stored)
 	setup.Describe(&made, stored, missed)
 	if k.told == len(status.GetNodes()) { // otherwise only the next backup brings the others a manifest
 		made.Baseline = p.baseline
@@ -227,24 +264,37 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 // store stores the output of write as an object in the reserved bucket, and returns its blocks.
 func (k *keeper) store(ctx context.Context, c *client.Client, name string, write func(io.Writer) error, opts ...client.Option) ([]protocol.ManifestBlock, error) {
 	from, to := io.Pipe()
-	go func() { _ = to.CloseWithError(write(to)) }()
+	var writing sync.WaitGroup
+	writing.Go(func() { _ = to.CloseWithError(write(to)) })
 	object, err := c.Put(ctx, protocol.BackupBucket, name, from, append(opts, client.WithContentType(protocol.TypeBackup))...)
 	_ = from.Close()
+	writing.Wait()
 	if err != nil {
 		return nil, err
 	}
 	q := &pb.LookupRequest{Bucket: object.Bucket, Name: object.Name, IfVersion: pbversion.To(object.Version)}
 	var blocks []protocol.ManifestBlock
-	err = visitBlocks(q, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return k.server.Lookup(ctx, q) }, func(page []protocol.ManifestBlock) error {
-		blocks = append(blocks, page...)
-		return nil
-	})
-	return blocks, err
+	for {
+		ans, err := k.server.Lookup(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range listBlocks(ans.GetBlocks()) {
+			blocks = append(blocks, b)
+			q.Offset += uint64(b.Size)
+		}
+		if !ans.GetMore() {
+			return blocks, nil
+		}
+	}
 }
 
 // renew refreshes the last backup's timestamp if the metadata is unchanged, and reports whether it did. It writes to no
 // blockserver, because the object LatestBackup is stored in the metadata.
 func (k *keeper) renew(ctx context.Context, last api.Backup) bool {
+	if last.PlainBytes == 0 {
+		return false // An earlier release has not recorded the size, which the status needs.
+	}
 	if changed, err := k.server.Backups().HasChanged(ctx, last.Baseline); err != nil || changed {
 		return false
 	}
@@ -260,24 +310,6 @@ func putLatest(ctx context.Context, c *client.Client, b api.Backup, unchanged cl
 	_, err := c.Put(ctx, protocol.BackupBucket, protocol.LatestBackup, strings.NewReader(protocol.FormatLatestBackup(b.Slot, b.Version)),
 		unchanged, client.WithContentType(protocol.TypeBackup), client.WithUserMetadata(b.UserMetadata()))
 	return err
-}
-
-// visitBlocks calls visit with each batch of the block list of the object that q names, in order.
-func visitBlocks(q *pb.LookupRequest, lookup func(*pb.LookupRequest) (*pb.LookupAnswer, error), visit func([]protocol.ManifestBlock) error) error {
-	for {
-		ans, err := lookup(q)
-		if err != nil {
-			return err
-		}
-		var page []protocol.ManifestBlock
-		for i, size := range ans.GetBlocks().GetPlainSizes() {
-			page = append(page, protocol.ManifestBlock{Hash: protocol.Hash(ans.GetBlocks().GetHashes()[i*protocol.HashSize:]), Size: size})
-			q.Offset += uint64(size)
-		}
-		if err := visit(page); err != nil || !ans.GetMore() {
-			return err
-		}
-	}
 }
 
 // sendManifests sends the manifest to every blockserver that responds, and returns those that

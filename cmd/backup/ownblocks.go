@@ -5,8 +5,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // ownBlocks is the set of the blocks of backups, which no user's object needs. It grows with the metadata, so it is
@@ -29,16 +29,7 @@ func (o ownBlocks) collect(ctx context.Context, view state.Reader, sources []inv
 			return err
 		}
 	}
-	lookup := func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return state.LookupObject(view, q) }
-	for slot := range protocol.BackupSlots {
-		for _, name := range objectNames(slot) {
-			err := visitBlocks(&pb.LookupRequest{Bucket: protocol.BackupBucket, Name: name}, lookup, o.add)
-			if err != nil && protocol.KindOf(err) != protocol.NotFound {
-				return err
-			}
-		}
-	}
-	return nil
+	return state.ScanBackupObjects(view, func(_ string, object *record.Object) error { return o.add(listBlocks(object.GetBlocks())) })
 }
 
 func (o ownBlocks) add(blocks []protocol.ManifestBlock) error {

@@ -9,6 +9,8 @@ import (
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -18,6 +20,10 @@ const (
 	// muchChange is the number of metadata changes since the last backup at which the next one becomes due after a
 	// tenth of the usual interval.
 	muchChange = 100_000
+	// The backups are replaced early if they are shrunkFactor times as large as the metadata, plus shrunkSlack bytes.
+	// That is more than backups of unchanged metadata take, so the replacing ends.
+	shrunkFactor = 2
+	shrunkSlack  = 16 << 20
 	// leastPause is the minimum delay before a backup that garbage collection needs now. The delay is also at least the
 	// duration of the last backup. Any other backup waits soonFactor times as long, up to the interval.
 	leastPause = time.Second
@@ -33,7 +39,7 @@ const (
 // Run backs up the metadata while s is the leader, until ctx ends. every is the backup interval, and must equal the
 // BackupEvery of s. The first backup may begin a tenth of that interval after s becomes the leader, or within seconds
 // if it is overdue. A backup begins early if garbage collection or an operator waits for it, and when disks, nodes, the
-// CA or the recovery key change. It is skipped if nothing has changed.
+// CA or the recovery key change. It is skipped if nothing has changed, unless the metadata has shrunk.
 func Run(ctx context.Context, s *metaserver.Server, every time.Duration, logger *slog.Logger) {
 	k := newKeeper(s, logger)
 	tick := max(min(every/10, longestTick), time.Millisecond)
@@ -92,7 +98,7 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 	if wait = k.timeLeft(need, time.Now()); wait > 0 && !asked {
 		return wait
 	}
-	if err == nil && need == schedule.NoBackup && !asked {
+	if err == nil && need == schedule.NoBackup && !asked && !k.hasShrunk(ctx, last) {
 		var key string
 		if key, err = k.server.BackupKey(ctx); err == nil && !isDue(last, now, key, time.Now(), k.every) {
 			return longestTick
@@ -119,6 +125,22 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 		k.logger.Warn("the metadata could not be backed up; will try again", "error", err)
 	}
 	return leastPause
+}
+
+// hasShrunk reports whether the backups keep much that the metadata no longer has, as after a large delete. New backups
+// then replace them, even if nothing changes any more.
+func (k *keeper) hasShrunk(ctx context.Context, last api.Backup) bool {
+	size, err := k.server.BackupSize()
+	if err != nil || last.PlainBytes <= shrunkFactor*size+shrunkSlack {
+		return false
+	}
+	// While deletes are paused, no space would return, and a slot may be spared (chooseSlot).
+	var cluster *record.Cluster
+	err = k.server.ReadState(ctx, func(r state.Reader) error {
+		cluster, err = state.ClusterRow(r)
+		return err
+	})
+	return err == nil && state.MayDelete(cluster)
 }
 
 // pace throttles the backups of one leadership term, so that they do not run back to back.

@@ -3,7 +3,10 @@ package api
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -57,6 +60,9 @@ type Backup struct {
 	RecoveryKey string
 	// Unusable says why the backup cannot bring back the cluster as it is now; empty if it can.
 	Unusable string
+	// PlainBytes and StoredBytes are the size of the blocks of all backups when this one was made, one copy each. They
+	// are 0 if an earlier release made it.
+	PlainBytes, StoredBytes uint64
 
 	// These fields are empty in backups made by earlier releases. setup and authority come from BackupSetup. disks
 	// lists some of the disks that store the backup's manifest, and missed lists some of the nodes that were
@@ -73,6 +79,8 @@ const (
 	authorityMetadata       = "authority"
 	disksMetadata           = "disks"
 	missedMetadata          = "missed-nodes"
+	plainBytesMetadata      = "plain-bytes"
+	storedBytesMetadata     = "stored-bytes"
 )
 
 // UserMetadata returns the user metadata of the object protocol.LatestBackup that describes b.
@@ -80,6 +88,7 @@ func (b Backup) UserMetadata() map[string]string {
 	return map[string]string{
 		recoveryKeyMetadata: b.RecoveryKey, baselineVersionMetadata: b.Baseline.Version.String(), baselineDigestMetadata: b.Baseline.Digest.String(),
 		setupMetadata: b.setup, authorityMetadata: b.authority, disksMetadata: b.disks, missedMetadata: b.missed,
+		plainBytesMetadata: strconv.FormatUint(b.PlainBytes, 10), storedBytesMetadata: strconv.FormatUint(b.StoredBytes, 10),
 	}
 }
 
@@ -107,6 +116,10 @@ func LastBackup(r state.Reader) (Backup, error) {
 			b.disks = m.GetValue()
 		case missedMetadata:
 			b.missed = m.GetValue()
+		case plainBytesMetadata:
+			b.PlainBytes, _ = strconv.ParseUint(m.GetValue(), 10, 64)
+		case storedBytesMetadata:
+			b.StoredBytes, _ = strconv.ParseUint(m.GetValue(), 10, 64)
 		case baselineVersionMetadata:
 			b.Baseline.Version, _ = protocol.ParseVersion(m.GetValue())
 		case baselineDigestMetadata:
@@ -166,12 +179,39 @@ func readBackupKeys(r state.Reader, _ struct{}) (k backupKeys, err error) {
 	return backupKeys{row.GetName(), last.RecoveryKey, last.Unusable}, err
 }
 
-// addLastBackup adds the time and version of the last backup to s, if there is one that can be restored.
+// addLastBackup adds the time and version of the last backup to s, if there is one that can be restored. It reports the
+// size of the backups apart from that of the objects.
 func addLastBackup(r state.Reader, s *pb.ClusterStatus) error {
 	b, err := LastBackup(r)
-	if err == nil && !b.Version.IsZero() && b.Unusable == "" {
+	if err != nil {
+		return err
+	}
+	if !b.Version.IsZero() && b.Unusable == "" {
 		s.LastBackupUnixMs = b.Made.UnixMilli()
 		s.LastBackupVersion = pbversion.To(b.Version)
 	}
+	s.BackupPlainBytes, s.BackupStoredBytes = b.PlainBytes, b.StoredBytes
+	s.Counters, err = CountersWithoutBackups(r, b)
 	return err
+}
+
+// CountersWithoutBackups returns the cluster's counters without the objects in protocol.BackupBucket. Their blocks still
+// count. last is the newest backup.
+func CountersWithoutBackups(r state.Reader, last Backup) (*pb.Counters, error) {
+	row, err := state.ClusterRow(r)
+	if err != nil || !row.GetUsageCounted() || row.GetCounters() == nil {
+		return row.GetCounters(), err
+	}
+	usage, err := state.BucketUsage(r, &pb.UsageRequest{Bucket: protocol.BackupBucket})
+	if err != nil {
+		return nil, err
+	}
+	own := usage.GetBuckets()[0].GetCurrent()
+	n := proto.CloneOf(row.GetCounters()) // Other readers share the cluster's row.
+	n.Objects -= own.GetObjects()
+	n.LogicalBytes -= own.GetBytes()
+	if !last.Version.IsZero() {
+		n.InlineBytes -= uint64(len(protocol.FormatLatestBackup(last.Slot, last.Version)))
+	}
+	return n, nil
 }

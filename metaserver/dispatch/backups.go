@@ -121,15 +121,27 @@ func (d *Dispatcher) AskForBackup(v protocol.Version, again bool) (failure strin
 // references to be released. Otherwise the next backup would still reference the old backup's blocks, so every backup
 // would leave garbage that cannot be collected until yet another backup.
 func (b *Backups) Clear(ctx context.Context, name string, version *pb.Version) error {
-	res, err := b.d.propose(ctx, &record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{
-		Bucket: protocol.BackupBucket,
-		Items:  []*pb.DeleteItem{{Name: name, Precondition: &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: version}}},
-	}}})
-	if err != nil {
-		return err
+	return b.Delete(ctx, []*pb.DeleteItem{{Name: name, Precondition: &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: version}}})
+}
+
+// Delete is Clear for any number of objects.
+func (b *Backups) Delete(ctx context.Context, items []*pb.DeleteItem) error {
+	var first, last protocol.Version
+	for batch := range slices.Chunk(items, protocol.MaxDeleteBatch) {
+		res, err := b.d.propose(ctx, &record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{Bucket: protocol.BackupBucket, Items: batch}}})
+		if err != nil {
+			return err
+		}
+		last = state.VersionFromPB(res.GetVersion())
+		if first.IsZero() {
+			first = last
+			first.Counter -= min(first.Counter, uint64(len(batch)-1)) // Each deleted object takes a version.
+		}
 	}
-	ended := state.VersionFromPB(res.GetVersion())
-	return b.d.awaitJobs(ctx, ended, ended, clearWait)
+	if len(items) == 0 {
+		return nil
+	}
+	return b.d.awaitJobs(ctx, first, last, clearWait)
 }
 
 // EndGrace skips the garbage collection grace period for the unreferenced blocks of a replaced backup. No client will

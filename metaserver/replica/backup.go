@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
@@ -23,30 +24,65 @@ import (
 // Backup streams a snapshot that contains every write acknowledged before the call. Only the leader can guarantee that;
 // other replicas return NotLeader.
 func (r *Replica) Backup(ctx context.Context, w io.Writer) error {
-	v, err := r.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
-	if err != nil {
-		return err
-	}
-	// Raft's own applied index is no use here. It also counts entries that leave the state
-	// unchanged, and the state in a snapshot never reaches it.
-	row, err := state.ClusterRow(v)
-	if err = errors.Join(err, v.Close()); err != nil {
-		return err
-	}
-	applied := row.GetAppliedIndex()
-	if err := r.Snapshot(); err != nil {
-		return err
-	}
-	one, ok := r.snapshots.Newest()
-	if !ok || one.StateIndex < applied {
-		return protocol.Errorf(protocol.Unavailable, "backup: no snapshot holds entry %d yet; try again", applied)
-	}
-	_, stream, err := r.snapshots.Open(one.ID)
+	_, stream, err := r.openFreshSnapshot(ctx)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(w, stream)
 	return errors.Join(err, stream.Close())
+}
+
+func (r *Replica) openFreshSnapshot(ctx context.Context) (one snapshots.Snapshot, stream io.ReadCloser, err error) {
+	v, err := r.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
+	if err != nil {
+		return one, nil, err
+	}
+	// Raft's own applied index is no use here. It also counts entries that leave the state
+	// unchanged, and the state in a snapshot never reaches it.
+	row, err := state.ClusterRow(v)
+	if err = errors.Join(err, v.Close()); err != nil {
+		return one, nil, err
+	}
+	applied := row.GetAppliedIndex()
+	r.shortenTableLog(ctx)
+	if err := r.Snapshot(); err != nil {
+		return one, nil, err
+	}
+	one, ok := r.snapshots.Newest()
+	if !ok || one.StateIndex < applied {
+		return one, nil, protocol.Errorf(protocol.Unavailable, "backup: no snapshot holds entry %d yet; try again", applied)
+	}
+	_, stream, err = r.snapshots.Open(one.ID)
+	return one, stream, err
+}
+
+// flushWait bounds how long a backup waits for the table to flush.
+const flushWait = 10 * time.Second
+
+// shortenTableLog spares this backup and the next ones a long write-ahead log. They are complete without that.
+func (r *Replica) shortenTableLog(ctx context.Context) {
+	if _, short, _ := r.DiskRoom(); short {
+		return // A flush that does not fit would soon stall all writes.
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushWait)
+	defer cancel()
+	_ = r.useState(func(g *generation) { _ = g.table.ShortenLog(ctx) })
+}
+
+// BackupSize returns about how many bytes a backup would have now.
+func (r *Replica) BackupSize() (size uint64, err error) {
+	err = r.useState(func(g *generation) { size = g.table.Size() })
+	return size, err
+}
+
+// useState keeps the current state database open while use runs.
+func (r *Replica) useState(use func(*generation)) error {
+	v, err := r.states.view()
+	if err != nil {
+		return err
+	}
+	use(v.(*reading).of)
+	return v.Close()
 }
 
 // CheckedBackup describes a backup that was read to its end.

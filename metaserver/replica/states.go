@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -36,6 +37,8 @@ type generation struct {
 	refs int
 	// remove means that the folder is deleted when refs becomes 0.
 	remove bool
+	// fileIDs has the ids of the table files that the last backup has seen, by name.
+	fileIDs atomic.Pointer[map[string]protocol.ID]
 }
 
 // close closes a state database that has no readers. It does nothing for nil.

@@ -211,11 +211,18 @@ func counterGauges(v state.Reader) []gauge {
 	if !backup.Version.IsZero() && backup.Unusable == "" {
 		made = float64(backup.Made.Unix())
 	}
-	n := row.GetCounters()
+	n, err := api.CountersWithoutBackups(v, backup)
+	if err != nil {
+		return nil
+	}
 	return append(stripeGauges(n), []gauge{
 		{
 			"ashlar_meta_last_backup_timestamp_seconds",
 			"Time of the last backup of the metadata into the cluster's own blocks, in Unix seconds; 0 if there was none.", made,
+		},
+		{
+			"ashlar_meta_backup_stored_bytes", "Compressed size of the blocks of the backups of the metadata, counting one copy of each.",
+			float64(backup.StoredBytes),
 		},
 		{"ashlar_meta_version_counter", "Counter of the metadata's latest version.", float64(row.GetCounter())},
 		{"ashlar_meta_objects", "Objects.", float64(n.GetObjects())},

@@ -20,12 +20,14 @@ const (
 	// refuses it.
 	streamFormat = 1
 	levelFormat  = 2
+	// partsFormat is levelFormat for a stream that was written in parts.
+	partsFormat = 3
 
 	// HeaderSize is the length of the header in bytes.
 	HeaderSize = 4 + 2 + 2 + 16 + 4*8 + 4 + 4
 	fieldsSize = 2 + 8
 	hashSize   = protocol.HashSize
-	// MaxFiles bounds the files of one stream, MaxName the bytes of a name.
+	// MaxFiles bounds the files of one stream below feature level PartsLevel, MaxName the bytes of a name.
 	MaxFiles = 1 << 20
 	MaxName  = 255
 )
@@ -43,18 +45,21 @@ type Header struct {
 	// Level is the feature level of the state; 0 means 1.
 	Level uint32
 	files uint32
+	// inParts means partsFormat.
+	inParts bool
 }
 
 func (h Header) append(b []byte) []byte {
 	start := len(b)
 	b = append(b, headerMagic...)
-	if h.Level <= 1 {
-		b = binary.BigEndian.AppendUint16(b, streamFormat)
-		b = binary.BigEndian.AppendUint16(b, 0)
-	} else {
-		b = binary.BigEndian.AppendUint16(b, levelFormat)
-		b = binary.BigEndian.AppendUint16(b, uint16(h.Level))
+	format, level := uint16(levelFormat), uint16(h.Level)
+	if h.inParts {
+		format = partsFormat
+	} else if h.Level <= 1 {
+		format, level = streamFormat, 0
 	}
+	b = binary.BigEndian.AppendUint16(b, format)
+	b = binary.BigEndian.AppendUint16(b, level)
 	b = append(b, h.Cluster[:]...)
 	for _, v := range []uint64{h.Index, h.Term, h.StateIndex, h.StateTerm} {
 		b = binary.BigEndian.AppendUint64(b, v)
@@ -81,12 +86,13 @@ func ReadHeader(r io.Reader) (Header, error) {
 	switch {
 	case f == streamFormat && level == 0:
 	case f == levelFormat && level >= 2 && level <= state.FeatureLevel:
-	case f == levelFormat && level > state.FeatureLevel:
+	case f == partsFormat && level >= PartsLevel && level <= state.FeatureLevel:
+	case (f == levelFormat || f == partsFormat) && level > state.FeatureLevel:
 		return Header{}, protocol.Errorf(protocol.Unsupported,
 			"snapshot stream: it holds metadata of feature level %d and this build knows only level %d: use the release that made it, or a newer one",
 			level, state.FeatureLevel)
 	default:
-		return Header{}, protocol.Errorf(protocol.Unsupported, "snapshot stream: format %d, this build knows %d and %d", f, streamFormat, levelFormat)
+		return Header{}, protocol.Errorf(protocol.Unsupported, "snapshot stream: format %d, this build knows %d to %d", f, streamFormat, partsFormat)
 	}
 	h := Header{
 		Cluster:    protocol.ID(b[8:24]),
@@ -95,9 +101,11 @@ func ReadHeader(r io.Reader) (Header, error) {
 		StateIndex: binary.BigEndian.Uint64(b[40:]),
 		StateTerm:  binary.BigEndian.Uint64(b[48:]),
 		Level:      level,
+		inParts:    f == partsFormat,
 		files:      binary.BigEndian.Uint32(b[56:]),
 	}
-	if h.files > MaxFiles || h.StateIndex > h.Index {
+	hasTooManyFiles := h.files > MaxFiles && level < PartsLevel
+	if hasTooManyFiles || h.StateIndex > h.Index {
 		return Header{}, corruptStream("impossible header")
 	}
 	return h, nil
@@ -171,6 +179,22 @@ func (d Folder) Size() (int64, error) {
 		total += fieldsSize + int64(len(f.name)) + f.size + hashSize
 	}
 	return total, nil
+}
+
+// hashes computes the hashes of a stream: all for the trailer, and one for the current file, if there is one.
+type hashes struct {
+	all, one *protocol.Hasher
+	// inParts means that the trailer covers a file only by its hash.
+	inParts bool
+}
+
+func (h *hashes) add(p []byte) {
+	if h.one != nil {
+		_, _ = h.one.Write(p)
+	}
+	if h.one == nil || !h.inParts {
+		_, _ = h.all.Write(p)
+	}
 }
 
 func sumOf(h *protocol.Hasher) []byte {

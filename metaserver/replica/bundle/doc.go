@@ -17,6 +17,9 @@
 //
 // Files come in ascending order of their names, each once.
 //
+// Automatic backups have format 3 from feature level 7 on ([Parts]). There the table files come before all others, and
+// the trailer's hash covers only the header, the hash of each file, and "ASHE".
+//
 // Invariants:
 //   - *all or error*: Read returns nil only if every byte was there, every hash is right,
 //     every file and the folder are durable, and the stream ends after the trailer.

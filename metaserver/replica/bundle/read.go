@@ -20,8 +20,8 @@ type Check func(Header) error
 // complete, verified and durable, and the stream ends after the trailer. After an error, the folder's content must be
 // discarded.
 func (d Folder) Unpack(r io.Reader, check Check) (Header, error) {
-	in := &verified{r: bufio.NewReaderSize(r, bufferSize), all: protocol.NewHasher(), key: d.Key}
-	h, err := ReadHeader(in)
+	in := &verified{r: bufio.NewReaderSize(r, bufferSize), hashes: hashes{all: protocol.NewHasher()}, key: d.Key}
+	h, err := in.readHeader()
 	if err != nil {
 		return Header{}, err
 	}
@@ -54,8 +54,8 @@ func (d Folder) Unpack(r io.Reader, check Check) (Header, error) {
 
 // Verify reads a stream without storing it. It returns the length of the stream, and a reader of what follows.
 func Verify(r io.Reader) (h Header, size int64, rest io.Reader, err error) {
-	in := &verified{r: bufio.NewReaderSize(r, bufferSize), all: protocol.NewHasher()}
-	if h, err = ReadHeader(in); err != nil {
+	in := &verified{r: bufio.NewReaderSize(r, bufferSize), hashes: hashes{all: protocol.NewHasher()}}
+	if h, err = in.readHeader(); err != nil {
 		return h, 0, nil, err
 	}
 	previous := ""
@@ -70,9 +70,8 @@ func Verify(r io.Reader) (h Header, size int64, rest io.Reader, err error) {
 
 // verified hashes the bytes that are read through it.
 type verified struct {
-	r   *bufio.Reader
-	all *protocol.Hasher
-	one *protocol.Hasher
+	r *bufio.Reader
+	hashes
 	// size is how many bytes were read.
 	size int64
 	// key encrypts the files that are unpacked.
@@ -82,11 +81,22 @@ type verified struct {
 func (v *verified) Read(p []byte) (int, error) {
 	n, err := v.r.Read(p)
 	v.size += int64(n)
-	_, _ = v.all.Write(p[:n])
-	if v.one != nil {
-		_, _ = v.one.Write(p[:n])
-	}
+	v.add(p[:n])
 	return n, err
+}
+
+func (v *verified) readHeader() (Header, error) {
+	h, err := ReadHeader(v)
+	v.inParts = h.inParts
+	return h, err
+}
+
+// follows reports whether a file may come after the one called previous, which is empty at first.
+func (v *verified) follows(name, previous string) bool {
+	if v.inParts && previous != "" && isTable(name) != isTable(previous) {
+		return isTable(previous)
+	}
+	return name > previous
 }
 
 func (v *verified) readBytes(n int) ([]byte, error) {
@@ -117,7 +127,7 @@ func (v *verified) readFile(root *os.Root, previous string) (string, error) {
 	if err := checkName(name); err != nil {
 		return "", err
 	}
-	if name <= previous {
+	if !v.follows(name, previous) {
 		return "", corruptStream("%q after %q", name, previous)
 	}
 	if err := v.unpackFile(root, name, int64(size)); err != nil {

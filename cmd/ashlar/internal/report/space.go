@@ -9,7 +9,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Savings break down the difference between the logical size of the objects and one stored copy.
+// Savings break down the difference between the logical size of the objects and one stored copy. They leave out the
+// backups of the metadata.
 type Savings struct {
 	// LogicalBytes counts all objects: current and noncurrent ones, the trash, and what only snapshots keep.
 	LogicalBytes uint64 `json:"logical_bytes"`
@@ -20,10 +21,12 @@ type Savings struct {
 	StoredBytes uint64 `json:"stored_bytes"`
 }
 
-func savingsOf(n *pb.Counters) Savings {
+func savingsOf(s *pb.ClusterStatus) Savings {
+	n := s.GetCounters()
 	inline := n.GetInlineBytes() + n.GetTrashInlineBytes() + n.GetNoncurrentInlineBytes() + n.GetSnapshotInlineBytes()
 	logical := n.GetLogicalBytes() + n.GetNoncurrentLogicalBytes() + n.GetTrashLogicalBytes() + n.GetSnapshotLogicalBytes()
-	unique, stored := n.GetLivePlainBytes()+inline, n.GetLiveStoredBytes()+inline
+	unique := n.GetLivePlainBytes() - min(s.GetBackupPlainBytes(), n.GetLivePlainBytes()) + inline
+	stored := n.GetLiveStoredBytes() - min(s.GetBackupStoredBytes(), n.GetLiveStoredBytes()) + inline
 	// The totals of live blocks include parity shards and "spent" blocks (unreferenced, but still needed by a stripe),
 	// so subtract them. Only their compressed size is known.
 	others := n.GetParityStoredBytes() + n.GetSpentStoredBytes()

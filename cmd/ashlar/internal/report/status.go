@@ -53,6 +53,8 @@ type Status struct {
 	// LastBackupUnixMs its time. They are empty and 0 if there is no backup.
 	LastBackupVersion string `json:"last_backup_version"`
 	LastBackupUnixMs  int64  `json:"last_backup_unix_ms"`
+	// BackupStoredBytes is the part of Counters.StoredBytes that all backups take.
+	BackupStoredBytes uint64 `json:"backup_stored_bytes"`
 	// Exports has one entry for each target of `ashlar export`.
 	Exports []LastExport `json:"exports,omitempty"`
 	// Scrub is the combined progress of the blockservers' checksum verification. It is absent if the leader does not
@@ -241,7 +243,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		Term: s.GetTerm(), Watermark: versionText(s.GetWatermark()), Redundancy: s.GetRedundancy(), Quorum: s.GetQuorum(),
 		FeatureLevel: s.GetFeatureLevel(), Digest: hex.EncodeToString(s.GetDigest()), AnsweredBy: s.GetAnsweredBy(), NotServing: s.GetNotServing(),
 		Paused:   pausedClasses(s.GetPausedClasses()),
-		Counters: countersOf(s.GetCounters()), Savings: savingsOf(s.GetCounters()),
+		Counters: countersOf(s.GetCounters()), Savings: savingsOf(s), BackupStoredBytes: s.GetBackupStoredBytes(),
 
 		AutoRedundancy: s.GetAutoRedundancy(), AutoQuorum: s.GetAutoQuorum(), QuorumZones: s.GetQuorumZones(),
 		AtRiskBlocks: s.GetAtRiskBlocks(), UnreadableBlocks: s.GetUnreadableBlocks(),

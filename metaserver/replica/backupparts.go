@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/metaserver/replica/bundle"
+	"github.com/ashlar/ashlar/metaserver/table"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// BackupParts is a snapshot whose table files can be backed up one by one. It stays on disk until Close.
+type BackupParts struct {
+	*bundle.Parts
+	io.Closer
+	// IDs has an id for each table file. Files with the same name and id have the same content.
+	IDs []protocol.ID
+
+	paths []string
+	key   *atrest.Key
+}
+
+// OpenBackup is Backup for a caller that has some of the table files already. It needs feature level bundle.PartsLevel.
+func (r *Replica) OpenBackup(ctx context.Context) (*BackupParts, error) {
+	one, stream, err := r.openFreshSnapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b := &BackupParts{Closer: stream, key: r.cfg.Key}
+	b.Parts, err = r.snapshots.Split(one)
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	for _, name := range b.Tables() {
+		b.paths = append(b.paths, filepath.Join(one.CheckpointDir(), name))
+	}
+	var current *generation
+	err = r.useState(func(g *generation) { current = g })
+	if err == nil {
+		b.IDs, err = current.identifyFiles(ctx, b.paths, b.key)
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// WriteTable is [bundle.Parts.WriteTable], and then verifies the file. Later backups rely on this copy, also after the
+// member was repaired.
+func (b *BackupParts) WriteTable(w io.Writer, index int) (protocol.Hash, error) {
+	sum, err := b.Parts.WriteTable(w, index)
+	if err != nil {
+		return sum, err
+	}
+	if err := table.CheckFile(b.paths[index], b.key); err != nil {
+		return sum, protocol.Errorf(protocol.Corrupt, "%s is damaged, so it was not backed up: %w", b.paths[index], err)
+	}
+	return sum, nil
+}
+
+// identifyFiles returns the ids of a checkpoint's table files. It remembers those that are links to files of g, because
+// an open database never uses a name twice. A file of an earlier release has no id, and gets one for as long as g lasts.
+func (g *generation) identifyFiles(ctx context.Context, paths []string, key *atrest.Key) (ids []protocol.ID, err error) {
+	var known map[string]protocol.ID
+	if last := g.fileIDs.Load(); last != nil {
+		known = *last
+	}
+	next := map[string]protocol.ID{}
+	for _, path := range paths {
+		name := filepath.Base(path)
+		isOwn := isSameFile(path, filepath.Join(g.dir, name))
+		id, isKnown := known[name]
+		if !isOwn || !isKnown {
+			id, err = table.ReadFileID(path, key)
+		}
+		if err != nil {
+			return nil, protocol.Errorf(protocol.Corrupt, "%s cannot be read, so it was not backed up: %w", path, err)
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if id.IsZero() {
+			id = draw.ID()
+		}
+		if isOwn {
+			next[name] = id
+		}
+		ids = append(ids, id)
+	}
+	g.fileIDs.Store(&next)
+	return ids, nil
+}
+
+func isSameFile(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// writeOldTable makes a database whose one table file has no id, as those of 0.6, and returns the file's path.
+func writeOldTable(t *testing.T, value string) string {
+	t.Helper()
+	dir := t.TempDir()
+	db, err := pebble.Open(dir, &pebble.Options{FormatMajorVersion: pebble.FormatValueSeparation})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, err := range []error{db.Set([]byte("k"), []byte(value), nil), db.Flush(), db.Close()} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
+	return files[0]
+}
+
+func TestOldTableFileKeepsItsIDOnlyInItsDatabase(t *testing.T) {
+	own, foreign := writeOldTable(t, "a"), writeOldTable(t, "b")
+	linked := filepath.Join(t.TempDir(), filepath.Base(own))
+	if err := os.Link(own, linked); err != nil || filepath.Base(own) != filepath.Base(foreign) {
+		t.Fatalf("%s and %s: %v", own, foreign, err)
+	}
+	identify := func(g *generation, path string) protocol.ID {
+		ids, err := g.identifyFiles(t.Context(), []string{path}, nil)
+		if err != nil || ids[0].IsZero() {
+			t.Fatalf("%v, %v", ids, err)
+		}
+		return ids[0]
+	}
+	g := &generation{dir: filepath.Dir(own)}
+	first := identify(g, linked)
+	if identify(g, linked) != first {
+		t.Error("the file would be read for every backup")
+	}
+	if identify(g, foreign) == first || identify(&generation{dir: g.dir}, linked) == first {
+		t.Error("the name alone was taken for proof")
+	}
+}
