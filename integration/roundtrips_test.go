@@ -2,13 +2,12 @@ package integration_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -85,8 +84,13 @@ func TestSyncsInARow(t *testing.T) {
 	tier.Need(t, tier.Release)
 	const eachSync = 150 * time.Millisecond // From 250 ms on, a leader may hand over.
 	b := newFarBed(t)
-	if _, err := os.Stat(filepath.Join(b.c.Block[0].Data, "data", "ashlar-journal-0")); err != nil {
-		t.Skipf("without a journal, a disk needs more syncs: %v", err)
+	disk, err := durable.OpenReal(b.c.Block[0].Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer disk.Close()
+	if !disk.SyncAllTells() {
+		t.Skip("on this file system, the journal has no content, so a disk needs more syncs")
 	}
 	operations := b.listOperations()
 	b.delaySyncs(eachSync)

@@ -32,6 +32,13 @@ func TestConformanceCrashFS(t *testing.T) {
 	})
 }
 
+func TestConformanceWithoutSyncAll(t *testing.T) {
+	t.Parallel()
+	storetest.Run(t, func(testing.TB) (durable.FS, string) {
+		return withoutSyncAll{crashfs.New(crashfs.Config{})}, "memory"
+	})
+}
+
 func TestConformanceWithoutJournal(t *testing.T) {
 	t.Parallel()
 	storetest.Run(t, func(testing.TB) (durable.FS, string) {

@@ -40,6 +40,8 @@ func newPlaysWith(t *testing.T, keys atrest.Keys) []play {
 		{"formatting", func() *crashfs.FS { return crashfs.New(crashfs.Config{}) }, (*world).runFirstStart, true, nil, keys},
 		{"verbs", formatted(nil), (*world).runScript, true, nil, keys},
 		{"turns of the journal", formatted(nil), (*world).turns, true, nil, keys},
+		{"verbs with a journal without content", formatted(likeZFS), (*world).runScript, true, likeZFS, keys},
+		{"turns of a journal without content", formatted(likeZFS), (*world).turns, true, likeZFS, keys},
 		{"verbs without a journal", formatted(bare), (*world).runScript, true, bare, keys},
 	}
 }

@@ -94,17 +94,24 @@ func (s *Store) removeCopy(c copyOf, h protocol.Hash, below protocol.Version) er
 			return d.wrapWriteError("remove", err)
 		}
 		d.refusedAt.Store(nil)
-		return nil
+		if d.journal.makesDurable() {
+			return nil
+		}
+		return d.syncDir(d.leafName(h))
 	}
 	if d.journal != nil {
-		_, err := d.makeChange(change, false, remove)
-		return err
+		if !d.journal.mayLackSpace() {
+			_, err := d.makeChange(change, false, remove)
+			return err
+		}
+		// Only deletes free a full disk, so they bypass the journal, which then no longer completes the counts.
+		d.miscounted.Add(1)
 	}
 	if err := remove(); err != nil {
 		return err
 	}
 	d.countChange(&change)
-	return d.syncDir(d.leafName(h))
+	return nil
 }
 
 // RaiseHighestSeen records on every working disk that the node has seen metadata version v, unless the disk has a

@@ -90,7 +90,7 @@ type disk struct {
 	// number of files.
 	used, reserved, blocks atomic.Int64
 	// miscounted is the number of changes that were journaled and added to the usage counters, but could not be applied
-	// to their block files.
+	// to their block files, and of the deletes that bypassed the journal.
 	miscounted atomic.Int64
 	tmpNumber  atomic.Uint64
 	// foundBad counts the copies that were moved to quarantine since Open.

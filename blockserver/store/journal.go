@@ -18,6 +18,10 @@ import (
 // other. Meanwhile, one sync of the file system makes all changed block files durable, and ashlar-acks records the
 // first batch that is still needed. Then the full half can be used again. After a crash, replay reapplies the changes
 // of the needed batches.
+//
+// Some file systems, such as ZFS and btrfs, are not known to report every failed write when they are synced as a whole.
+// There, each change is synced in the block's own file, and the journal has no content. It only spares a start after a
+// crash from opening every file, which takes a full hard disk a day.
 
 const (
 	// DefaultJournal bounds each of a disk's two journal files, in bytes. Crash recovery reads both into memory.
@@ -27,6 +31,11 @@ const (
 	// journalBegin is the initial size of each of the two journal files. A full batch of version updates and deletes
 	// fits into it, so these work on a full disk, where the file cannot grow.
 	journalBegin = 32 << 10
+	// journalWithoutContent bounds each of the two files of such a journal. Its checkpoints sync no block files, so they
+	// can be frequent, which keeps a replay short.
+	journalWithoutContent = 256 << 10
+	// leastFreeForJournal is the free space that a file system which copies on write needs to overwrite a journal.
+	leastFreeForJournal = 4 * journalWithoutContent
 	// journalStep bounds how much a journal file grows at a time.
 	journalStep = 1 << 20
 	// maxJournaled is the size of the largest block file that is written to the journal. For
@@ -42,6 +51,8 @@ const (
 type journal struct {
 	disk  *disk
 	limit int64
+	// syncsFiles means that each change is synced in the block's file, and no entry has content.
+	syncsFiles bool
 	// Only the group commit goroutine uses the fields below. halves are the two journal files, and at is the index of
 	// the active one.
 	halves [2]half
@@ -70,11 +81,11 @@ type half struct {
 func journalName(half int) string { return dirData + "/ashlar-journal-" + strconv.Itoa(half) }
 
 // openJournal opens or creates the two journal files. Any batches in them must have been replayed already. It returns
-// nil if the disk has to work without a journal: the disk is too small or full, or a sync of its file system does not
-// report every failed write.
+// nil if the disk has to work without a journal: the disk is too small or full.
 func openJournal(d *disk, limit int64, next uint64) (*journal, error) {
-	if !d.fs.SyncAllTells() {
-		return nil, nil
+	syncsFiles := !d.fs.SyncAllTells()
+	if syncsFiles {
+		limit = min(limit, journalWithoutContent)
 	}
 	space, err := d.space()
 	if err != nil {
@@ -84,7 +95,7 @@ func openJournal(d *disk, limit int64, next uint64) (*journal, error) {
 	if limit < journalBegin {
 		return nil, nil
 	}
-	j := &journal{disk: d, limit: limit, next: next, cleared: make(chan struct{})}
+	j := &journal{disk: d, limit: limit, syncsFiles: syncsFiles, next: next, cleared: make(chan struct{})}
 	close(j.cleared)
 	for i := range j.halves {
 		if err := j.halves[i].openFile(d, journalName(i)); err != nil {
@@ -138,9 +149,22 @@ func (h *half) addZeros(more int64) error {
 	return nil
 }
 
-// acceptsEntry reports whether a change is small enough for the journal.
+// makesDurable reports whether a change in the journal needs no sync of the block's file. j may be nil.
+func (j *journal) makesDurable() bool { return j != nil && !j.syncsFiles }
+
+// acceptsEntry reports whether the journal takes a change with its content.
 func (j *journal) acceptsEntry(e *entry) bool {
-	return j != nil && e.size() <= min(maxJournaled, j.limit/2)
+	return j.makesDurable() && e.size() <= min(maxJournaled, j.limit/2)
+}
+
+// mayLackSpace reports whether a write to the journal could fail the disk, because its file system is completely full
+// and may copy on write.
+func (j *journal) mayLackSpace() bool {
+	if !j.syncsFiles {
+		return false
+	}
+	space, err := j.disk.space()
+	return err == nil && space.Free < leastFreeForJournal
 }
 
 // maxEntriesSize returns the limit for the entries of one batch, in bytes.
@@ -259,7 +283,9 @@ func (j *journal) appendBatch(jobs []*job, count uint64) error {
 			e := job.change
 			e.hash = j.disk.names.Encrypt(e.hash)
 			t.entries = append(t.entries, e)
-			h.behind = h.behind || !job.change.event.isSynced()
+			if j.makesDurable() && !job.change.event.isSynced() {
+				h.behind = true
+			}
 		}
 	}
 	j.buf = t.encode(j.buf[:0])

@@ -286,7 +286,7 @@ func TestFailedSyncInAReplay(t *testing.T) {
 		failed = true
 		return &crashfs.Fault{Err: syscall.EIO}
 	})
-	if _, err := tryOpenSmall(withoutJournal{disk}); protocol.KindOf(err) != protocol.Disk {
+	if _, err := tryOpenSmall(withoutSyncAll{disk}); protocol.KindOf(err) != protocol.Disk {
 		t.Errorf("after a failed sync, the disk opens with %v", err)
 	}
 	disk = disk.Crash(0)

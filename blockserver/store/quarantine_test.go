@@ -127,7 +127,7 @@ func TestVersionOutlivesAFailedQuarantine(t *testing.T) {
 // TestDeleteAfterAFailedQuarantine: the moved file does not go with an older copy in quarantine,
 // because only its name has the version.
 func TestDeleteAfterAFailedQuarantine(t *testing.T) {
-	for name, wrap := range map[string]func(durable.FS) durable.FS{"journal": nil, "no journal": bare} {
+	for name, wrap := range map[string]func(durable.FS) durable.FS{"journal": nil, "journal without content": likeZFS, "no journal": bare} {
 		t.Run(name, func(t *testing.T) {
 			w, h := &world{t: t, disk: crashfs.New(crashfs.Config{}), wrap: wrap}, protocol.HashOf(crashBlocks[0])
 			defer w.close()

@@ -5,11 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/protocol"
@@ -74,5 +77,79 @@ func TestRecountOfManyFiles(t *testing.T) {
 	}
 	if _, err := open(); err == nil || !strings.Contains(err.Error(), "data/"+filepath.Base(folder)) {
 		t.Errorf("without a folder: %v", err)
+	}
+}
+
+// TestStartAfterACrashOpensOnlyRecentFiles: that is also true where the journal cannot have content.
+func TestStartAfterACrashOpensOnlyRecentFiles(t *testing.T) {
+	const blocks, mostOpened = 300, 30
+	disk := crashfs.New(crashfs.Config{})
+	s, err := tryOpenSmall(withoutSyncAll{disk})
+	if err != nil {
+		t.Fatal(err)
+	}
+	storeAll(t, s, blocks)
+	used := s.Disk(0).Used
+	disk = disk.Crash(0)
+	_ = s.Close()
+	opened := 0
+	disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+		if op.Verb == crashfs.VerbOpen {
+			opened++
+		}
+		return nil
+	})
+	if s, err = tryOpenSmall(withoutSyncAll{disk}); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if d := s.Disk(0); opened > mostOpened || d.Blocks != blocks || d.Used != used {
+		t.Errorf("after opening %d files, the disk counts %d blocks of %d bytes, want %d of %d", opened, d.Blocks, d.Used, blocks, used)
+	}
+	expectAll(t, s, blocks)
+}
+
+// fillingDisk is like ZFS. Once it is full, it reports no free space.
+type fillingDisk struct {
+	withoutSyncAll
+	isFull *atomic.Bool
+}
+
+func (f fillingDisk) Space() (durable.Space, error) {
+	space, err := f.FS.Space()
+	if f.isFull.Load() {
+		space.Free = 0
+	}
+	return space, err
+}
+
+// TestDeletesFreeADiskThatCopiesOnWrite: such a disk refuses to overwrite its journal when it is completely full.
+func TestDeletesFreeADiskThatCopiesOnWrite(t *testing.T) {
+	disk, isFull := crashfs.New(crashfs.Config{}), &atomic.Bool{}
+	s, err := tryOpenSmall(fillingDisk{withoutSyncAll{disk}, isFull})
+	if err != nil {
+		t.Fatal(err)
+	}
+	storeAll(t, s, 3)
+	isFull.Store(true)
+	disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+		if op.Verb == crashfs.VerbWrite && isFull.Load() {
+			return &crashfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	})
+	last := protocol.HashOf(storetest.Random(2, 500))
+	if _, err := s.Delete(t.Context(), last, version(2)); err != nil || s.Disk(0).Failure != nil {
+		t.Fatalf("the delete: %v; the disk: %v", err, s.Disk(0).Failure)
+	}
+	disk = disk.Crash(0)
+	_ = s.Close()
+	if s, err = tryOpenSmall(withoutSyncAll{disk}); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	expectAll(t, s, 2)
+	if _, err := s.Verify(t.Context(), last); protocol.KindOf(err) != protocol.NotFound || s.Disk(0).Blocks != 2 {
+		t.Errorf("after a crash, the disk counts %d blocks; the deleted one: %v", s.Disk(0).Blocks, err)
 	}
 }

@@ -8,7 +8,7 @@
 // file if and only if its version is below the order's. The journal makes touches and deletes durable, and counts all
 // acknowledgements. A bad file is moved to quarantine/, durably, before it is reported. If the disk is too small for a
 // journal, or its file system does not report every failed write when it is synced (durable.FS), every file and folder
-// is synced instead.
+// is synced instead. In the second case, a journal without content still lists the changes (journal.go).
 //
 // Under each disk's folder:
 //

@@ -144,6 +144,12 @@ func (d *disk) raiseVersion(h protocol.Hash, v protocol.Version) (*job, error) {
 		if _, err := file.WriteAt(slot[:], off); err != nil {
 			return d.wrapWriteError("write a version", err)
 		}
+		if d.journal.makesDurable() {
+			return nil
+		}
+		if err := file.Datasync(); err != nil {
+			return d.markFailed("sync a version", err)
+		}
 		return nil
 	}
 	if d.journal != nil {
@@ -151,9 +157,6 @@ func (d *disk) raiseVersion(h protocol.Hash, v protocol.Version) (*job, error) {
 	}
 	if err := write(); err != nil {
 		return nil, err
-	}
-	if err := file.Datasync(); err != nil {
-		return nil, d.markFailed("sync a version", err)
 	}
 	return d.committer.submit(entry{}, true), nil
 }

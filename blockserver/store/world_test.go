@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
@@ -63,10 +65,22 @@ var crashBlocks = [4][]byte{storetest.Text(1, blockindex.MinBlockSize), storetes
 // smallJournal has space for eight batches in each half, and takes blocks of up to half of it.
 const smallJournal = 32 << 10
 
-// withoutJournal is a file system that does not report every failed write when it is synced.
+// withoutSyncAll is a file system that does not report every failed write when it is synced, such as ZFS.
+type withoutSyncAll struct{ durable.FS }
+
+func (withoutSyncAll) SyncAllTells() bool { return false }
+
+func likeZFS(disk durable.FS) durable.FS { return withoutSyncAll{disk} }
+
+// withoutJournal is a file system that has no space for a journal.
 type withoutJournal struct{ durable.FS }
 
-func (withoutJournal) SyncAllTells() bool { return false }
+func (f withoutJournal) Create(name string) (durable.File, error) {
+	if strings.Contains(name, "ashlar-journal") {
+		return nil, syscall.ENOSPC
+	}
+	return f.FS.Create(name)
+}
 
 func bare(disk durable.FS) durable.FS { return withoutJournal{disk} }
 

@@ -193,7 +193,7 @@ func (lazyFile) Sync() error { return nil }
 
 func (lazyFile) Datasync() error { return nil }
 
-// SyncAllTells is false, so that the store has no journal and syncs the blocks themselves.
+// SyncAllTells is false, so that the store syncs the blocks themselves, and keeps none in its journal.
 func (lazy) SyncAllTells() bool { return false }
 
 func (l lazy) Create(name string) (durable.File, error) { return l.wrapFile(l.FS.Create(name))(name) }

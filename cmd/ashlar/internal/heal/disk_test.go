@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/blockzstd"
@@ -63,10 +64,10 @@ func TestADiskHasBlocksOutsideItsFiles(t *testing.T) {
 	}
 
 	journal, err := os.ReadFile(filepath.Join(b.BlockDir(0), "data", "ashlar-journal-0"))
-	if os.IsNotExist(err) {
-		t.Skip("this file system has no journal")
-	}
 	must(t, err)
+	if len(store.ListJournaled(journal)) == 0 {
+		t.Skip("on this file system, the journal has no content")
+	}
 	writeFile(t, filepath.Join(disk, "data", "ashlar-journal-0"), journal)
 	b.healAll(Config{Disks: []string{disk}}, map[string]uint64{"disk": 1})
 	b.expectContent("docs", "x", content)

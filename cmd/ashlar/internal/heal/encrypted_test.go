@@ -64,7 +64,9 @@ func TestAnEncryptedDiskMendsObjects(t *testing.T) {
 	// The journal has all three blocks. Without it, the files and the quarantine do.
 	d, err := (&healer{Config: Config{Keys: keys}}).openDisk(folder)
 	must(t, err)
-	if _, err := os.Stat(filepath.Join(data, "ashlar-journal-0")); err == nil && len(d.elsewhere[hashes[1]]) != 1 {
+	journal, err := os.ReadFile(filepath.Join(data, "ashlar-journal-0"))
+	must(t, err)
+	if len(store.ListJournaled(journal)) > 0 && len(d.elsewhere[hashes[1]]) != 1 {
 		t.Errorf("outside of the files: %v", d.elsewhere)
 	}
 	must(t, errors.Join(os.RemoveAll(filepath.Join(data, "ashlar-journal-0")), os.RemoveAll(filepath.Join(data, "ashlar-journal-1"))))
