@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // An inventory reads every disk of a node, so an idle node is asked once a day.
@@ -40,4 +41,27 @@ func TestIdleNodeIsWalkedRarely(t *testing.T) {
 	expect("while files differ from the records", time.Hour, 60)
 	seen.Acks, eventful = 0, false
 	expect("without a count", time.Hour, 60)
+}
+
+// The leader compares about as many files a day with a large node as with a small one, even if strays keep appearing.
+func TestLargeNodeIsWalkedRarely(t *testing.T) {
+	const mostFilesADay = 20_000_000
+	for _, files := range []uint64{5000, 50_000, 500_000, 5_000_000, 20_000_000} {
+		seen := Sight{Reachable: true}
+		m := New(Timing{WalkRest: time.Minute}, func(protocol.NodeID) Sight { return seen })
+		m.link(1).met = true
+		row, cluster := &record.Node{Incarnation: 1, Copies: files}, &record.Cluster{Watermark: &pb.Version{Generation: 1, Counter: 9}}
+		var compared uint64
+		for now := start; now.Before(start.Add(24 * time.Hour)); now = now.Add(time.Minute) {
+			seen.Acks++
+			if w := m.BeginWalk(now, 1, row, cluster); w != nil {
+				w.around, w.eventful, w.stray = true, true, protocol.Version{Generation: 1, Counter: 1}
+				m.EndWalk(now, w, nil)
+				compared += files
+			}
+		}
+		if compared == 0 || compared > mostFilesADay {
+			t.Errorf("of a node with %d files, %d are compared in a day", files, compared)
+		}
+	}
 }

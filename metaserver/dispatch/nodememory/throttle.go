@@ -12,6 +12,10 @@ const (
 	// which no throttling is needed. A node is that fast when its directories are cached.
 	cheapPage = 20 * time.Millisecond
 	cheapWalk = 5 * time.Second
+	// restPerFile is the pause between two scans for each file beyond cheapFiles. The leader's cost of a scan follows
+	// the number of files however fast the node lists them, so this keeps its cost per hour constant as nodes fill.
+	restPerFile = 10 * time.Millisecond
+	cheapFiles  = 5000
 	// maxPagePause caps the pause between pages of a file listing, so that a busy disk with 19 million files is scanned
 	// within five days.
 	maxPagePause = 20 * time.Second
@@ -42,5 +46,6 @@ func (w *Walk) restAfter() time.Duration {
 	if !w.IsDone() {
 		return 0
 	}
-	return min(restShare*max(w.spent-cheapWalk, 0), idleWalkRest)
+	forDisks, forLeader := restShare*(w.spent-cheapWalk), restPerFile*time.Duration(w.files-cheapFiles)
+	return min(max(forDisks, forLeader, 0), idleWalkRest)
 }

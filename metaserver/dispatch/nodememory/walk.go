@@ -62,6 +62,8 @@ type Walk struct {
 	eventful bool
 	// spent is the total time that the node has spent listing its files for this scan.
 	spent time.Duration
+	// files is the number of block copies that the metadata counted on the node when the scan began.
+	files int64
 	// touchesAll makes the node verify each unconfirmed copy and raise its version ("touch" it), because earlier scans
 	// failed to confirm the whole node. A touched copy counts towards redundancy at once. A copy confirmed only by its
 	// header counts once the whole node is confirmed, which a single lost block prevents.
@@ -106,6 +108,7 @@ func (m *Memory) BeginWalk(now time.Time, id protocol.NodeID, n *record.Node, cl
 	at.walking, at.pausedDeletes = true, false
 	return &Walk{
 		Node: id, begun: now, due: n.InventoryDue, incarnation: n.Incarnation, paused: state.StoppedClasses(cluster), touchesAll: at.unclean >= headerWalks,
+		files: int64(n.Copies),
 	}
 }
 
