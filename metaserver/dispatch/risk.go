@@ -17,8 +17,12 @@ import (
 const (
 	// riskPage is how many block records are read from one database snapshot when counting under-replicated blocks.
 	riskPage = 2_000
-	// riskShare limits the scan that counts under-replicated blocks to about 1/riskShare of the time.
+	// riskShare limits the scan that counts under-replicated blocks to about 1/riskShare of the time, while the same
+	// nodes are unreliable.
 	riskShare = 20
+	// riskPace is the pause after each page of that scan, in percent of the page's duration. Without it, the scan would
+	// occupy a whole CPU for as long as it takes.
+	riskPace = 100
 )
 
 // risk caches the last full count of the blocks at risk (under-replicated). The count is valid while the same nodes are
@@ -128,54 +132,78 @@ func (k *risk) countedWhile(doubts []doubt) (schedule.Risk, bool) {
 }
 
 // watchRisk periodically recounts the under-replicated blocks while the stored counters are insufficient (see
-// reasonsToCount).
+// reasonsToCount). The rest after a count takes hours in a large cluster, so it ends when other nodes are unreliable.
 func (l *leading) watchRisk(ctx context.Context) {
-	for {
-		begun := time.Now()
-		l.logFailure(ctx, "count blocks at risk", l.countRisk(ctx))
-		if !sleep.For(ctx, max(sleep.UntilTick(l.cfg.Timing.PingEvery), riskShare*time.Since(begun))) {
-			return
+	var scan riskScan
+	for ctx.Err() == nil {
+		begun, more := time.Now(), false
+		losses := l.risk.countLosses()
+		err := l.readState(ctx, func(r state.Reader) (err error) {
+			more, err = l.advanceRiskScan(r, &scan, losses)
+			if more || err != nil {
+				return err
+			}
+			return l.publishRisk(r)
+		})
+		l.logFailure(ctx, "count blocks at risk", err)
+		if more {
+			_ = l.throttle(ctx, time.Since(begun), riskPace)
+		} else {
+			sleep.ToTick(ctx, l.cfg.Timing.PingEvery)
 		}
 	}
 }
 
-func (l *leading) countRisk(ctx context.Context) error {
-	var counted schedule.Risk
-	var first []doubt
-	var after protocol.Hash
-	losses := l.risk.countLosses()
-	for more, begun := true, false; more; begun = true {
-		err := l.readState(ctx, func(r state.Reader) error {
-			obs, err := l.observe(r)
-			if err != nil {
-				return err
-			}
-			doubts, err := reasonsToCount(r, &obs)
-			if err != nil {
-				return err
-			}
-			if !begun {
-				first = doubts
-			}
-			if len(doubts) == 0 || !slices.Equal(first, doubts) {
-				more = false
-				first = nil // begin with the first record next time
-				return nil
-			}
-			after, more, err = counted.AddBlocks(r, &obs, after, riskPage)
-			return err
-		})
-		if err != nil || ctx.Err() != nil {
-			return err
-		}
+// riskScan is a count of the blocks at risk that is in progress, or begins at restUntil.
+type riskScan struct {
+	doubts    []doubt
+	restUntil time.Time
+	counted   schedule.Risk
+	// after is the last hash that was counted, and losses what risk.countLosses returned before the first.
+	after  protocol.Hash
+	losses int
+	worked time.Duration
+}
+
+// advanceRiskScan counts the next block records if that is due, and caches the count after the last one. losses is what
+// risk.countLosses returned before r was opened.
+func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more bool, err error) {
+	begun := time.Now()
+	obs, err := l.observe(r)
+	if err != nil {
+		return false, err
 	}
-	l.risk.set(counted, first, losses)
-	return l.readState(ctx, func(r state.Reader) error {
-		now, _, err := l.currentRisk(r)
-		l.metrics.atRisk.Set(float64(now.Blocks))
-		l.metrics.unreadable.Set(float64(now.Unreadable))
-		return err
-	})
+	doubts, err := reasonsToCount(r, &obs)
+	if err != nil {
+		return false, err
+	}
+	if !slices.Equal(doubts, s.doubts) {
+		l.risk.set(schedule.Risk{}, nil, losses)
+		*s = riskScan{doubts: doubts}
+	}
+	if len(doubts) == 0 || begun.Before(s.restUntil) {
+		return false, nil
+	}
+	if s.after.IsZero() {
+		s.losses = losses
+	}
+	s.after, more, err = s.counted.AddBlocks(r, &obs, s.after, riskPage)
+	s.worked += time.Since(begun)
+	if err == nil && more {
+		return true, nil
+	}
+	if err == nil {
+		l.risk.set(s.counted, doubts, s.losses)
+	}
+	*s = riskScan{doubts: doubts, restUntil: time.Now().Add(riskShare * s.worked)}
+	return false, err
+}
+
+func (l *leading) publishRisk(r state.Reader) error {
+	now, _, err := l.currentRisk(r)
+	l.metrics.atRisk.Set(float64(now.Blocks))
+	l.metrics.unreadable.Set(float64(now.Unreadable))
+	return err
 }
 
 // currentRisk returns the number of under-replicated blocks. It recounts them if there are at most riskPage block

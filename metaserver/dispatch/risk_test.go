@@ -1,10 +1,18 @@
 package dispatch_test
 
 import (
+	"context"
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/dispatch"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -86,5 +94,66 @@ func TestNewLeaderTellsWhoHasAnswered(t *testing.T) {
 			}
 			return s.Nodes[0].Answered && s.UnreadableBlocks == 1
 		})
+	})
+}
+
+// slowBlocks is a log in which each scan of block records takes slowScan, as if there were very many.
+type slowBlocks struct {
+	*bed
+	scans *atomic.Int64
+}
+
+const slowScan = 10 * time.Second
+
+func (s slowBlocks) View(context.Context, pb.Level, protocol.Version) (state.View, error) {
+	return slowView{s.rows.View(), s.scans}, nil
+}
+
+type slowView struct {
+	state.View
+	scans *atomic.Int64
+}
+
+func (v slowView) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
+	if lower[0] == 'b' {
+		v.scans.Add(1)
+		time.Sleep(slowScan)
+	}
+	return v.View.Scan(lower, upper, fn)
+}
+
+// TestLongCountOfRiskIsPaced: the count pauses between its pages and rests afterwards, but another failure is counted at once.
+func TestLongCountOfRiskIsPaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const blocks, pages = 2100, 2
+		b := newBed(t, 3)
+		for i := range blocks {
+			b.commitObject(fmt.Sprint(i), 1, 2, 3)
+		}
+		log, silent := slowBlocks{b, &atomic.Int64{}}, &silence{at: map[string]bool{}}
+		d := dispatch.New(dispatch.Config{Log: log, Registry: prometheus.NewRegistry(), Ping: silent.ping})
+		b.runDispatcher(d, 1)
+		awaitCount := func(unreadable uint64) {
+			wait.Until(t, "the count is exact", func() bool {
+				time.Sleep(time.Second)
+				s := &pb.ClusterStatus{}
+				err := d.DescribeCluster(t.Context(), pb.Level_LEVEL_STALE, s)
+				return err == nil && s.AtRiskBlocks == blocks && s.UnreadableBlocks == unreadable && !s.AtRiskAtMost
+			})
+		}
+		silent.setSilent(1, true)
+		wait.Until(t, "the count begins", func() bool { return log.scans.Load() > 0 })
+		begun := time.Now()
+		awaitCount(0)
+		if took := time.Since(begun); took < (2*pages-1)*slowScan-time.Second {
+			t.Errorf("%d pages of %v took only %v", pages, slowScan, took)
+		}
+		time.Sleep(2 * time.Minute)
+		if scans := log.scans.Load(); scans != pages {
+			t.Errorf("%d pages were read, want %d", scans, pages)
+		}
+		silent.setSilent(2, true)
+		silent.setSilent(3, true)
+		awaitCount(blocks)
 	})
 }
