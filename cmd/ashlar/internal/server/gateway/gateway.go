@@ -22,6 +22,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
@@ -29,8 +30,11 @@ import (
 const (
 	// defaultDrain is how long running requests may take after the context is done.
 	defaultDrain = 10 * time.Second
-	// cleanEvery is the interval between scans for abandoned multipart uploads.
-	cleanEvery = time.Hour
+	// cleanEvery is the shortest pause between scans for abandoned multipart uploads. A scan also checks the part table
+	// of every object that has one, so the pause is at least cleanShare times as long as the scan took.
+	cleanEvery        = time.Hour
+	cleanShare        = 100
+	longestCleanPause = 24 * time.Hour
 	// maxHeader bounds the headers of a request, in bytes.
 	maxHeader = 64 << 10
 )
@@ -180,26 +184,24 @@ func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 		err = cfg.Ready()
 	}
 	if err == nil {
-		endAbandonedUploads(ctx, handler.gateway, cfg.S3.Logger)
+		endAbandonedUploads(ctx, handler.gateway.EndAbandonedUploads, cfg.S3.Logger)
 	}
 	return err
 }
 
-// endAbandonedUploads deletes old multipart uploads at once, and then every hour.
-func endAbandonedUploads(ctx context.Context, handler *s3.Gateway, logger *slog.Logger) {
-	tick := time.NewTicker(cleanEvery)
-	defer tick.Stop()
+// endAbandonedUploads deletes old multipart uploads at once, and then periodically.
+func endAbandonedUploads(ctx context.Context, scan func(context.Context) (int, error), logger *slog.Logger) {
 	for {
-		ended, err := handler.EndAbandonedUploads(ctx)
+		begun := time.Now()
+		ended, err := scan(ctx)
+		pause := min(max(cleanEvery, cleanShare*time.Since(begun)), longestCleanPause)
 		if ended > 0 {
 			logger.Info("deleted abandoned multipart uploads", "uploads", ended)
 		}
 		if err != nil && ctx.Err() == nil {
-			logger.Warn("could not look for abandoned multipart uploads; the next attempt comes in an hour", "err", err)
+			logger.Warn("could not look for abandoned multipart uploads; will try again", "in", pause.Round(time.Minute), "err", err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}
