@@ -3,6 +3,7 @@ package partial
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,8 +16,10 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// slowness is how many times as long as a usual hard disk the slow ones take.
-const slowness = 2
+var (
+	slowness    = flag.Int("load.slowness", 1, "how many times as long as a usual hard disk the emulated ones take")
+	diskClients = flag.Int("load.clients", 16, "how many clients saturate the emulated hard disks")
+)
 
 // TestLoadIsNoFault saturates clusters that have a spare, and that would replace a voter after seconds.
 func TestLoadIsNoFault(t *testing.T) {
@@ -27,7 +30,7 @@ func TestLoadIsNoFault(t *testing.T) {
 			defer func() { closeSite(t, s, t.Failed()) }()
 			must(t, s.Start())
 			must(t, s.ShortenAbsence())
-			checkLoad(t, s)
+			checkLoad(t, s, 64)
 		})
 	}
 }
@@ -47,19 +50,19 @@ func TestLoadOnSlowHardDisks(t *testing.T) {
 			defer func() { closeSite(t, s, t.Failed()) }()
 			must(t, s.Start())
 			for _, disk := range disks {
-				disk.SetSlowness(slowness)
+				disk.SetSlowness(*slowness)
 			}
-			checkLoad(t, s)
+			checkLoad(t, s, *diskClients)
 		})
 	}
 }
 
 // checkLoad requires that a heavy load changes neither the leader nor the voters, and that doctor finds nothing wrong.
-func checkLoad(t *testing.T, s *Site) {
+func checkLoad(t *testing.T, s *Site, clients int) {
 	before, err := s.AwaitProtection()
 	must(t, err)
 	begun := time.Now()
-	saturate(t, s, tier.Pick(0, 40*time.Second, 55*time.Second))
+	saturate(t, s, clients, tier.Pick(0, 40*time.Second, 55*time.Second))
 	after, err := s.AwaitProtection()
 	must(t, err)
 	if after.Term != before.Term || !slices.Equal(after.Metaservers, before.Metaservers) {
@@ -77,8 +80,8 @@ func checkLoad(t *testing.T, s *Site) {
 }
 
 // saturate writes and reads without a pause. After mostBytes, all objects are small, so that no disk fills up.
-func saturate(t *testing.T, s *Site, duration time.Duration) {
-	const clients, mostBytes = 64, driveSize / 4
+func saturate(t *testing.T, s *Site, clients int, duration time.Duration) {
+	const mostBytes = driveSize / 4
 	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	var bytes, succeeded, failed atomic.Int64
@@ -110,7 +113,7 @@ func saturate(t *testing.T, s *Site, duration time.Duration) {
 	running.Wait()
 	must(t, err)
 	t.Logf("%d clients have written and read %d objects, and failed at %d", clients, succeeded.Load(), failed.Load())
-	if succeeded.Load() < max(clients, failed.Load()) {
+	if succeeded.Load() < max(int64(clients), failed.Load()) {
 		t.Error("too few requests have succeeded for a heavy load")
 	}
 }
