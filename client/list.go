@@ -26,12 +26,8 @@ func (c *Client) List(ctx context.Context, bucket string, opts ...Option) iter.S
 			if ans, err = c.listPage(ctx, q); err != nil {
 				break
 			}
-			var entries []Entry
-			if entries, err = mergeEntries(ans); err != nil {
-				break
-			}
-			for _, e := range entries {
-				if !yield(e, nil) {
+			for e, err := range mergeEntries(ans.GetObjects(), ans.GetPrefixes()) {
+				if !yield(e, err) || err != nil {
 					return
 				}
 			}
@@ -96,23 +92,21 @@ func (c *Client) listPage(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswe
 	return &ans, checkRespondedAt(q.GetAt(), ans.GetAt())
 }
 
-// mergeEntries sorts a page's objects and prefixes together.
-func mergeEntries(ans *pb.ListAnswer) ([]Entry, error) {
-	out := make([]Entry, 0, len(ans.GetObjects())+len(ans.GetPrefixes()))
-	prefixes := ans.GetPrefixes()
-	for _, i := range ans.GetObjects() {
-		for len(prefixes) > 0 && strings.Compare(prefixes[0], i.GetName()) < 0 {
-			out = append(out, Entry{Prefix: prefixes[0]})
-			prefixes = prefixes[1:]
+// mergeEntries yields a page's objects and prefixes in one order. The caller must stop at an error.
+func mergeEntries(objects []*pb.ObjectInfo, prefixes []string) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		for len(objects)+len(prefixes) > 0 {
+			var e Entry
+			var err error
+			if isPrefixNext := len(prefixes) > 0 && (len(objects) == 0 || prefixes[0] < objects[0].GetName()); isPrefixNext {
+				e.Prefix, prefixes = prefixes[0], prefixes[1:]
+			} else {
+				e.Object, err = objectFromWire(objects[0])
+				objects = objects[1:]
+			}
+			if !yield(e, err) {
+				return
+			}
 		}
-		o, err := objectFromWire(i)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, Entry{Object: o})
 	}
-	for _, p := range prefixes {
-		out = append(out, Entry{Prefix: p})
-	}
-	return out, nil
 }

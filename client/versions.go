@@ -138,12 +138,8 @@ func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option
 			if err = c.Ask(ctx, protocol.PathVersionList, q, &ans); err != nil {
 				break
 			}
-			var entries []VersionEntry
-			if entries, err = mergeVersions(&ans); err != nil {
-				break
-			}
-			for _, e := range entries {
-				if !yield(e, nil) {
+			for e, err := range mergeVersions(&ans) {
+				if !yield(e, err) || err != nil {
 					return
 				}
 			}
@@ -162,17 +158,20 @@ func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option
 	}
 }
 
-// mergeVersions sorts a page's versions and prefixes together.
-func mergeVersions(ans *pb.VersionListAnswer) ([]VersionEntry, error) {
-	versions := ans.GetVersions()
-	entries, err := mergeEntries(&pb.ListAnswer{Objects: versions, Prefixes: ans.GetPrefixes()})
-	out := make([]VersionEntry, len(entries))
-	for i, e := range entries {
-		if out[i].Entry = e; !e.IsPrefix() {
-			v := versions[0]
-			out[i].DeleteMarker, out[i].Latest, out[i].Replaced = v.GetDeleteMarker(), !v.GetNoncurrent(), timeFromWire(v.GetNoncurrentUnixMs())
-			versions = versions[1:]
+// mergeVersions is mergeEntries for a page of versions.
+func mergeVersions(ans *pb.VersionListAnswer) iter.Seq2[VersionEntry, error] {
+	return func(yield func(VersionEntry, error) bool) {
+		versions := ans.GetVersions()
+		for e, err := range mergeEntries(versions, ans.GetPrefixes()) {
+			out := VersionEntry{Entry: e}
+			if err == nil && !e.IsPrefix() {
+				v := versions[0]
+				out.DeleteMarker, out.Latest, out.Replaced = v.GetDeleteMarker(), !v.GetNoncurrent(), timeFromWire(v.GetNoncurrentUnixMs())
+				versions = versions[1:]
+			}
+			if !yield(out, err) {
+				return
+			}
 		}
 	}
-	return out, err
 }

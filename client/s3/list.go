@@ -9,25 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-type listedObject struct {
-	Key               string
-	LastModified      string
-	ETag              string
-	ChecksumAlgorithm string `xml:",omitempty"`
-	ChecksumType      string `xml:",omitempty"`
-	Size              int64
-	StorageClass      string
-	Owner             *owner `xml:",omitempty"`
-	// These fields are MinIO extensions (list_metadata.go).
-	UserMetadata *listedMetadata
-	UserTags     string `xml:",omitempty"`
-}
 
 type listedPrefix struct{ Prefix string }
 
@@ -47,7 +34,7 @@ type objectList struct {
 	MaxKeys               int
 	EncodingType          string `xml:",omitempty"`
 	IsTruncated           bool
-	Contents              []listedObject
+	Contents              []byte `xml:",innerxml"`
 	CommonPrefixes        []listedPrefix
 }
 
@@ -121,14 +108,22 @@ func (q *request) listObjects() error {
 	if err != nil {
 		return err
 	}
+	lines := takeXMLBuffer()
+	defer lines.release()
+	withOwner := !version2 || strings.EqualFold(q.query.Get("fetch-owner"), "true")
 	for i, e := range page {
 		if e.IsPrefix() {
 			out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{show(e.Prefix)})
-		} else {
-			out.Contents = append(out.Contents,
-				q.describe(e.Object, found[i], show(e.Name), !version2 || strings.EqualFold(q.query.Get("fetch-owner"), "true")))
+			continue
 		}
+		o := latestOf(e.Object, found[i])
+		lines.begin("Contents")
+		lines.add("Key", show(e.Name))
+		lines.addTime("LastModified", o.Modified.Truncate(time.Second))
+		q.describe(lines, o, found[i], withOwner)
+		lines.end("Contents")
 	}
+	out.Contents = lines.Bytes()
 	if out.IsTruncated = more; more {
 		last := page[len(page)-1].Key()
 		if version2 {
@@ -171,6 +166,9 @@ func (q *request) listPage(l listQuery, after string) (page []client.Entry, more
 	return takePage(q, l, q.gateway.client.List, client.StartAfter(after))
 }
 
+// shortPage is the number of entries after which a page gets its full capacity at once, because entries are large.
+const shortPage = 64
+
 // takePage returns at most l.limit entries of a listing of the SDK, and whether more follow.
 func takePage[E any](
 	q *request, l listQuery, list func(context.Context, string, ...client.Option) iter.Seq2[E, error], start client.Option,
@@ -189,6 +187,9 @@ func takePage[E any](
 		client.WithDelimiter(l.delimiter), start, client.WithPageSize(l.limit), endIfFull) {
 		if err != nil || len(page) == l.limit {
 			return page, err == nil, err
+		}
+		if len(page) == shortPage {
+			page = slices.Grow(page, l.limit-len(page))
 		}
 		page = append(page, e)
 	}
@@ -227,19 +228,27 @@ func endAtMarker[E any](page []E, markerOf func(E) string) ([]E, error) {
 	return nil, refuse("InvalidArgument", "the names of this page have characters that XML cannot hold; list with encoding-type=url")
 }
 
-// describe returns the listing entry for o. found, if not nil, is the result of a later lookup of the same name, and is
-// used instead if the object was overwritten in between.
-func (q *request) describe(o client.Object, found *client.Object, name string, withOwner bool) listedObject {
+// latestOf returns found, the result of a later lookup of o's name, if o was overwritten in between. found may be nil.
+func latestOf(o client.Object, found *client.Object) client.Object {
 	if found != nil && found.Version != o.Version {
-		o = *found
+		return *found
 	}
-	out := listedObject{Key: name, LastModified: formatTime(o.Modified), ETag: etagOf(o), Size: sizeOf(o), StorageClass: storageClassOf(o)}
+	return o
+}
+
+// describe adds the elements that follow an object's name and date in a listing. found is from lookUpListed.
+func (q *request) describe(lines *xmlBuffer, o client.Object, found *client.Object, withOwner bool) {
+	lines.add("ETag", etagOf(o))
 	if sum := storedChecksum(o); sum != nil {
-		out.ChecksumAlgorithm, out.ChecksumType = sum.algorithm.name, sum.kind()
+		lines.add("ChecksumAlgorithm", sum.algorithm.name)
+		lines.add("ChecksumType", sum.kind())
 	}
+	lines.add("Size", strconv.FormatInt(sizeOf(o), 10))
+	lines.add("StorageClass", storageClassOf(o))
 	if withOwner {
-		out.Owner = new(q.ownerOf(o))
+		lines.addOwner(q.ownerOf(o))
 	}
-	out.addMetadata(found)
-	return out
+	if found != nil {
+		lines.addMetadata(found)
+	}
 }

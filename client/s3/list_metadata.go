@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"encoding/xml"
 	"errors"
 	"net/http"
 	"net/url"
@@ -21,16 +20,6 @@ import (
 
 // maxLookups is how many objects of one request are looked up at once.
 const maxLookups = 16
-
-// listedMetadata has one element for each header that describes an object.
-type listedMetadata struct {
-	Headers []listedHeader
-}
-
-type listedHeader struct {
-	XMLName xml.Name
-	Value   string `xml:",chardata"`
-}
 
 // lookUpListed returns the objects of a page with their metadata and tags, if the request asks for these. An object is nil if
 // there is nothing to add: entry returns no name for it, it is gone, or the caller may only write it.
@@ -93,15 +82,12 @@ func (q *request) lookUp(name, versionID string) (*client.Object, error) {
 	return nil, err
 }
 
-// addMetadata adds o's metadata and tags to a listing entry. o may be nil.
-func (l *listedObject) addMetadata(o *client.Object) {
-	if o == nil {
-		return
-	}
-	l.UserMetadata = &listedMetadata{}
+// addMetadata adds o's metadata and tags to a listing entry, with one element for each header that describes it.
+func (b *xmlBuffer) addMetadata(o *client.Object) {
+	b.begin("UserMetadata")
 	add := func(name, value string) {
 		if value != "" && isElementName(name) {
-			l.UserMetadata.Headers = append(l.UserMetadata.Headers, listedHeader{xml.Name{Local: name}, value})
+			b.add(name, value)
 		}
 	}
 	add("content-type", cmp.Or(o.ContentType, defaultContentType))
@@ -111,11 +97,12 @@ func (l *listedObject) addMetadata(o *client.Object) {
 	for _, key := range userKeysOf(*o) {
 		add(http.CanonicalHeaderKey(metaHeader+strings.TrimPrefix(key, escaped)), o.UserMetadata[key])
 	}
+	b.end("UserMetadata")
 	tags := url.Values{}
 	for _, tag := range o.Tags.ToWire().GetTags() {
 		tags.Set(tag.GetKey(), tag.GetValue())
 	}
-	l.UserTags = tags.Encode()
+	add("UserTags", tags.Encode())
 }
 
 // isElementName reports whether a header name is a valid XML element name. An invalid one would make the whole listing

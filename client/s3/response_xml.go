@@ -13,11 +13,14 @@ import (
 const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
 
 func (q *request) writeXML(status int, v any) {
-	text, err := xml.Marshal(v)
-	if err != nil {
+	out := takeXMLBuffer()
+	defer out.release()
+	if err := xml.NewEncoder(out).Encode(v); err != nil {
 		q.gateway.cfg.Logger.Error("cannot encode a response as XML; please report this bug", "err", err)
 		status = http.StatusInternalServerError
+		out.Reset()
 	}
+	text := out.Bytes()
 	if q.keptAlive {
 		_, _ = q.response.Write(text)
 		return
@@ -25,7 +28,8 @@ func (q *request) writeXML(status int, v any) {
 	q.response.Header().Set("Content-Type", "application/xml")
 	q.response.Header().Set("Content-Length", strconv.Itoa(len(xml.Header)+len(text)))
 	q.response.WriteHeader(status)
-	_, _ = io.WriteString(q.response, xml.Header+string(text))
+	_, _ = io.WriteString(q.response, xml.Header)
+	_, _ = q.response.Write(text)
 }
 
 // inNamespace marshals a value with S3's XML namespace. The value's type declares none, because it also parses
@@ -40,9 +44,11 @@ func (n inNamespace) MarshalXML(e *xml.Encoder, _ xml.StartElement) error {
 	return e.EncodeElement(n.value, xml.StartElement{Name: xml.Name{Space: namespace, Local: n.element}})
 }
 
+const xmlTime = "2006-01-02T15:04:05.000Z"
+
 // formatTime writes whole seconds, as Last-Modified has them. Programs that sync compare the two.
 func formatTime(t time.Time) string {
-	return t.UTC().Truncate(time.Second).Format("2006-01-02T15:04:05.000Z")
+	return t.UTC().Truncate(time.Second).Format(xmlTime)
 }
 
 // fitsXML reports whether XML 1.0 can hold text. The encoder writes U+FFFD for other characters, so the response can

@@ -3,6 +3,8 @@ package s3
 import (
 	"encoding/xml"
 	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -20,25 +22,9 @@ type versionList struct {
 	MaxKeys             int
 	EncodingType        string `xml:",omitempty"`
 	IsTruncated         bool
-	// Lines has each listedVersion and listedMarker. Clients such as mc take their order from the document.
-	Lines          []any
+	// Lines has each Version and DeleteMarker. Clients such as mc take their order from the document.
+	Lines          []byte `xml:",innerxml"`
 	CommonPrefixes []listedPrefix
-}
-
-type listedVersion struct {
-	XMLName xml.Name `xml:"Version"`
-	listedObject
-	VersionID string `xml:"VersionId"`
-	IsLatest  bool
-}
-
-type listedMarker struct {
-	XMLName      xml.Name `xml:"DeleteMarker"`
-	Key          string
-	VersionID    string `xml:"VersionId"`
-	IsLatest     bool
-	LastModified string
-	Owner        *owner
 }
 
 // listVersions returns one page. Its marker names a position, so it does not matter whether that version still exists.
@@ -68,13 +54,16 @@ func (q *request) listVersions() error {
 		Name: q.bucket, Prefix: l.show(l.prefix), KeyMarker: l.show(after), VersionIDMarker: afterID, Delimiter: l.show(l.delimiter),
 		MaxKeys: l.limit, EncodingType: q.query.Get("encoding-type"), IsTruncated: more,
 	}
+	lines := takeXMLBuffer()
+	defer lines.release()
 	for i, e := range page {
 		if e.IsPrefix() {
 			out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{l.show(e.Prefix)})
 		} else {
-			out.Lines = append(out.Lines, q.describeListedVersion(e, found[i], l.show(e.Name)))
+			q.describeListedVersion(lines, e, found[i], l.show(e.Name))
 		}
 	}
+	out.Lines = lines.Bytes()
 	if more {
 		last := page[len(page)-1]
 		if out.NextKeyMarker, out.NextVersionIDMarker = l.show(last.Key()), last.Position(); !hasVersioning(q.row) {
@@ -85,16 +74,30 @@ func (q *request) listVersions() error {
 	return nil
 }
 
-func (q *request) describeListedVersion(e client.VersionEntry, found *client.Object, name string) any {
-	o := q.describe(e.Object, found, name, true)
+func (q *request) describeListedVersion(lines *xmlBuffer, e client.VersionEntry, found *client.Object, name string) {
+	o := latestOf(e.Object, found)
+	modified := o.Modified.Truncate(time.Second)
 	if hasVersioning(q.row) {
 		// rclone and mc order the versions of a name by their dates.
-		o.LastModified = e.Modified.UTC().Format("2006-01-02T15:04:05.000Z")
+		modified = e.Modified
 	}
 	if e.DeleteMarker {
-		return listedMarker{Key: name, VersionID: e.VersionID, IsLatest: e.Latest, LastModified: o.LastModified, Owner: o.Owner}
+		lines.begin("DeleteMarker")
+		lines.add("Key", name)
+		lines.add("VersionId", e.VersionID)
+		lines.add("IsLatest", strconv.FormatBool(e.Latest))
+		lines.addTime("LastModified", modified)
+		lines.addOwner(q.ownerOf(o))
+		lines.end("DeleteMarker")
+		return
 	}
-	return listedVersion{listedObject: o, VersionID: e.VersionID, IsLatest: e.Latest}
+	lines.begin("Version")
+	lines.add("Key", name)
+	lines.addTime("LastModified", modified)
+	q.describe(lines, o, found, true)
+	lines.add("VersionId", e.VersionID)
+	lines.add("IsLatest", strconv.FormatBool(e.Latest))
+	lines.end("Version")
 }
 
 // listVersionPage is listPage for versions.
@@ -103,6 +106,7 @@ func (q *request) listVersionPage(l listQuery, after, afterID string) (page []cl
 		// Without versioning, each object has only the null version. Programs that empty a bucket list its versions, so
 		// this must also work below feature level 3.
 		objects, more, err := q.listPage(l, after)
+		page = make([]client.VersionEntry, 0, len(objects))
 		for _, e := range objects {
 			e.VersionID = protocol.NullVersionID
 			page = append(page, client.VersionEntry{Entry: e, Latest: true})

@@ -60,6 +60,8 @@ type lister struct {
 	answer *pb.ListAnswer
 	// last is the last object name or common prefix added to this page of the listing.
 	last string
+	// row is reused for each object, because the answer takes only its fields.
+	row record.Object
 }
 
 func (l *lister) isFull() bool { return len(l.answer.Objects)+len(l.answer.Prefixes) >= l.limit }
@@ -128,11 +130,11 @@ func (l *lister) commonPrefix(name string) string {
 }
 
 func (l *lister) addObject(name string, key, value []byte) error {
-	o := &record.Object{}
-	if err := decode(key, value, o); err != nil {
+	l.row.Reset()
+	if err := decodeSharingInline(key, value, &l.row); err != nil {
 		return err
 	}
-	l.answer.Objects = append(l.answer.Objects, objectInfo(l.q.Bucket, name, o))
+	l.answer.Objects = append(l.answer.Objects, objectInfo(l.q.Bucket, name, &l.row))
 	l.last = name
 	return nil
 }
