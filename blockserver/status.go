@@ -123,13 +123,11 @@ func (s *Server) readyz(ctx *fasthttp.RequestCtx) error {
 	return protocol.Errorf(protocol.Unavailable, "no disk works; see %s", protocol.PathStatus)
 }
 
-// ok repeats the body of the request, so that a client can see whether large packets pass in both directions.
 func ok(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET, HEAD", fasthttp.MethodGet, fasthttp.MethodHead); err != nil {
 		return err
 	}
 	ctx.SetContentType("text/plain; charset=utf-8")
 	ctx.SetBodyString("ok\n")
-	ctx.Response.AppendBody(ctx.Request.Body())
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // ProbeNode sends one health check to the blockserver at an address from Status, and returns the time of its clock, exact
@@ -31,9 +32,9 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	return now, nil
 }
 
-// ProbeTransfer sends size bytes to the readiness check of a blockserver, which returns them without using a disk. It
+// ProbeTransfer calls the readiness check of a blockserver with a padded request and response, and wakes no disk. It
 // fails if the blockserver is not ready, or if the link to it loses large packets.
-func (c *Client) ProbeTransfer(ctx context.Context, address string, size int) error {
+func (c *Client) ProbeTransfer(ctx context.Context, address string) error {
 	ctx, end, err := c.beginCall(ctx)
 	if err != nil {
 		return err
@@ -42,6 +43,6 @@ func (c *Client) ProbeTransfer(ctx context.Context, address string, size int) er
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
-	req.SetBodyRaw(make([]byte, max(size, 0)))
+	rpc.Pad(req)
 	return c.nodes.Do(ctx, address, "/readyz", req, resp)
 }

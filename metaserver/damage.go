@@ -1,6 +1,7 @@
 package metaserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -87,7 +88,7 @@ func (s *Server) listRepairs() (out []*pb.MetadataRepair) {
 	known := s.repairs.known
 	s.repairs.mu.Unlock()
 	for _, r := range known {
-		one := &pb.MetadataRepair{UnixMs: r.Time.UnixMilli(), Folder: s.cfg.Dir, Damage: r.Damage}
+		one := &pb.MetadataRepair{UnixMs: r.Time.UnixMilli(), Folder: cmp.Or(r.Folder, s.cfg.Dir), Damage: r.Damage}
 		if r.OldFiles != "" && !s.repairs.isDeleted(r.OldFiles) {
 			one.OldFiles = r.OldFiles
 		}

@@ -35,7 +35,7 @@ type Place struct {
 // Complete returns a copy of f whose commands work at this place. A finding may be completed again for another place.
 func (p Place) Complete(f *pb.Finding) *pb.Finding {
 	out := proto.CloneOf(f)
-	setSteps(out, p.CompleteSteps(StepsOf(f)...))
+	SetSteps(out, p.CompleteSteps(StepsOf(f)...)...)
 	return out
 }
 
@@ -43,7 +43,7 @@ func (p Place) Complete(f *pb.Finding) *pb.Finding {
 func (p Place) CompleteSteps(steps ...Step) []Step {
 	out := slices.Clone(steps)
 	for i, s := range out {
-		if s.Host == "" || slices.Contains(p.Hosts, s.Host) {
+		if p.isHere(s) {
 			out[i].Command = cmp.Or(p.commandOf(s), s.Command)
 			if p.Container != nil && s.Action == ActionRun && len(s.args) == 0 {
 				out[i] = p.Container.confine(s)
@@ -52,6 +52,14 @@ func (p Place) CompleteSteps(steps ...Step) []Step {
 	}
 	return out
 }
+
+// OmitCall removes the steps of f that call ashlar with args at this place. The command that prints f uses it, so that
+// it does not advise itself.
+func (p Place) OmitCall(f *pb.Finding, args ...string) {
+	SetSteps(f, slices.DeleteFunc(StepsOf(f), func(s Step) bool { return p.isHere(s) && slices.Equal(s.args, args) })...)
+}
+
+func (p Place) isHere(s Step) bool { return s.Host == "" || slices.Contains(p.Hosts, s.Host) }
 
 func (p Place) commandOf(s Step) string {
 	switch {

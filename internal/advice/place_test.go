@@ -178,3 +178,11 @@ func TestNoVariableIsAdvisedForAFlagOfTheUnit(t *testing.T) {
 		t.Errorf("%s: %v", text, err)
 	}
 }
+
+func TestACommandDoesNotAdviseItself(t *testing.T) {
+	f := NoLeader.New("", "what", Show("here", "doctor").On("a"), Show("there", "doctor").On("b"), Show("other", "status"), Show("anywhere", "doctor"))
+	Place{Hosts: []string{"a"}}.OmitCall(f, "doctor")
+	if f.Next != "there: `ashlar doctor`; other: `ashlar status`" {
+		t.Error(f.Next)
+	}
+}

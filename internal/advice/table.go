@@ -64,15 +64,21 @@ func (k *Kind) LosesData() bool { return k.losesData }
 // Is reports whether f is of this kind.
 func (k *Kind) Is(f *pb.Finding) bool { return f.GetCode() == k.code }
 
+// IsAny reports whether f is of one of these kinds.
+func IsAny(f *pb.Finding, kinds ...*Kind) bool {
+	return slices.ContainsFunc(kinds, func(k *Kind) bool { return k.Is(f) })
+}
+
 // New makes a finding with the kind's usual severity. subject identifies the thing concerned for as long as the
 // finding lasts, and is empty for the whole store. The caller may add evidence, or change the severity.
 func (k *Kind) New(subject, what string, steps ...Step) *pb.Finding {
 	f := &pb.Finding{Severity: k.severity, Code: k.code, Subject: subject, What: what}
-	setSteps(f, steps)
+	SetSteps(f, steps...)
 	return f
 }
 
-func setSteps(f *pb.Finding, steps []Step) {
+// SetSteps replaces the steps of f.
+func SetSteps(f *pb.Finding, steps ...Step) {
 	f.Steps, f.Next = nil, Line(steps...)
 	for _, s := range steps {
 		f.Steps = append(f.Steps, s.encode())
@@ -90,9 +96,4 @@ func Line(steps ...Step) string {
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, "; ")
-}
-
-// Sort puts the worst findings first, and otherwise keeps their order.
-func Sort(found []*pb.Finding) {
-	slices.SortStableFunc(found, func(a, b *pb.Finding) int { return cmp.Compare(a.GetSeverity(), b.GetSeverity()) })
 }

@@ -92,10 +92,15 @@ var (
 		cause:  "No port of a machine responds: it is switched off, cut off, or has another address.",
 		remedy: "Switch it on, and check the network.",
 	})
+	LeaderUnreachable = define(Kind{
+		code: "leader-unreachable", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "The leader does not answer this machine, so the cluster could not be checked.",
+		remedy: "Check the firewalls and the MTU on the way to the address that the finding names.",
+	})
 	LinkBlocked = define(Kind{
 		code: "link-blocked", severity: warning, topic: topicServer, page: "recover/machine.md",
-		cause:  "A machine is up, but connections to the cluster's ports get no response.",
-		remedy: "Open those ports in the firewalls, in both directions.",
+		cause:  "A machine is up, but connections to the cluster's ports get no response, or lose large packets.",
+		remedy: "Open those ports in the firewalls, in both directions. Give all machines and switch ports the same MTU.",
 	})
 	NameUnresolved = define(Kind{
 		code: "name-unresolved", severity: warning, topic: topicServer, page: "recover/machine.md",

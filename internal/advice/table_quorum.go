@@ -20,7 +20,7 @@ var (
 	NotTheLeader = define(Kind{
 		code: "not-the-leader", severity: note, topic: topicMetadata,
 		cause:  "A follower has responded. Only the leader monitors the blockservers.",
-		remedy: "Ask the leader.",
+		remedy: "Unless you have asked with `--stale`, check the link to the leader.",
 	})
 	MetadataFull = define(Kind{
 		code: "metadata-full", severity: critical, topic: topicMetadata,
@@ -36,6 +36,11 @@ var (
 		code: "metaserver-silent", severity: warning, topic: topicMetadata, page: "recover/machine.md",
 		cause:  "A metaserver does not respond: it is stopped, its link fails, or its disk does.",
 		remedy: "Remove the cause that the finding names. Replace the server only if it will not return.",
+	})
+	MachineSilent = define(Kind{
+		code: "machine-silent", severity: warning, topic: topicServer, page: "recover/machine.md",
+		cause:  "The leader can use none of the servers of a machine.",
+		remedy: "Start the machine and its servers, and check the network.",
 	})
 	NoSpareMetaserver = define(Kind{
 		code: "no-spare-metaserver", severity: warning, topic: topicMetadata, page: "recover/quorum.md",

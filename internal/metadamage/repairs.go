@@ -23,6 +23,8 @@ const (
 type Repair struct {
 	Time   time.Time `json:"time"`
 	Damage string    `json:"damage"`
+	// Folder had the damage. It is empty for the folder that keeps this record.
+	Folder string `json:"folder,omitempty"`
 	// OldFiles is the result of MoveAside, if the repair needed that.
 	OldFiles string `json:"old_files,omitempty"`
 }

@@ -21,6 +21,8 @@ import (
 const (
 	// clocksFor is how long a measurement of clock skew is cached, provided that all servers responded.
 	clocksFor = time.Minute
+	// wrongClocksFor applies instead while a clock is off, so that the finding ends soon after the clock is set.
+	wrongClocksFor = 5 * time.Second
 	// clockTimeout bounds one response. clocksAtOnce bounds how many servers are asked at the
 	// same time.
 	clockTimeout = time.Second
@@ -332,7 +334,13 @@ func (c *clocks) compare(ctx context.Context, cfg Config, s *pb.ClusterStatus) [
 	}
 	asking.Wait()
 	c.known, c.asked, c.until = known, sources, time.Time{}
-	if len(known) > len(sources) {
+	// With half the limit, no two of the other clocks can differ by more than all of it.
+	isOff := func(c findings.Clock) bool { return c.Ahead.Abs() > findings.MaxClockDifference/2 }
+	switch {
+	case len(known) <= len(sources):
+	case slices.ContainsFunc(known, isOff):
+		c.until = time.Now().Add(wrongClocksFor)
+	default:
 		c.until = time.Now().Add(clocksFor)
 	}
 	return known

@@ -11,6 +11,7 @@
 // Invariants:
 //
 //   - No step gives up a disk that may hold the last copy of anything, and none that gives one up comes first.
+//   - One cause has one finding. What follows from it is listed after it, as its symptoms.
 //   - Only block copies on reachable nodes and disks count towards redundancy.
 //   - Facts that only the leader observes are evaluated only if the responding server is the leader.
 package findings
@@ -26,6 +27,7 @@ import (
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -162,7 +164,9 @@ type judge struct {
 	nodes []*pb.NodeInfo
 	// running has the machines of `ashlar server` that respond.
 	running map[string]bool
-	out     []*pb.Finding
+	// writesCause has the findings that say why no block can be stored. It is nil if blockservers are silent.
+	writesCause []*advice.Kind
+	out         []*pb.Finding
 }
 
 // List returns what an operator should know, the worst first. For a healthy cluster it
@@ -227,6 +231,7 @@ func List(f Facts) []*pb.Finding {
 	j.noteFullOwners()
 	j.noteFeeds()
 	j.judgeWebhooks()
+	j.linkSymptoms()
 	advice.Sort(j.out)
 	return j.out
 }
@@ -274,7 +279,8 @@ func (j *judge) judgeService() {
 		j.add(advice.NoLeader, "", next,
 			"there is no leader: nothing can be written. The rest is what metaserver %s knows", who)
 	case !j.leads:
-		j.add(advice.NotTheLeader, "", steps{advice.Read("leave --stale out to ask the leader")},
+		leader := j.Status.GetMembers()[slices.IndexFunc(j.Status.GetMembers(), (*pb.MetaMember).GetLeader)].GetClientAddress()
+		j.add(advice.NotTheLeader, "", steps{advice.OpenLink("unless you have asked with --stale, see that this machine reaches the leader at "+leader, leader)},
 			"metaserver %s has responded, but it is not the leader and does not monitor the blockservers", who)
 	}
 }
@@ -484,14 +490,20 @@ const (
 	classSeal       = 12
 )
 
-// classes are the names of the classes by number. Lifecycle rules are left out.
-var classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "", "code", "rebuild", "recode", "seal", "convert"}
+// classes has the name of each class by number, and what it does. Lifecycle rules are left out.
+var classes = []struct{ name, work string }{
+	1: {"redundancy", "re-replication"}, 2: {"move", "rebalancing"},
+	3: {"delete", "garbage collection"}, 4: {"condemn", "garbage collection"}, 5: {"reap", "garbage collection"},
+	6: {"scrub", "scrubbing"}, 7: {"names", "deletes by the trash, by lifecycle rules and by older jobs"},
+	9: {"code", "erasure coding"}, 10: {"rebuild", "the repair of erasure-coded data"},
+	11: {"recode", "erasure coding"}, 12: {"seal", "erasure coding"}, 13: {"convert", "the conversion of buckets"},
+}
 
 func (j *judge) notePauses() {
-	var paused []string
+	var paused, works []string
 	for i, class := range classes {
-		if class != "" && j.Status.GetPausedClasses()&(1<<i) != 0 {
-			paused = append(paused, class)
+		if class.name != "" && j.Status.GetPausedClasses()&(1<<i) != 0 {
+			paused, works = append(paused, class.name), union.Of(works, []string{class.work})
 		}
 	}
 	if len(paused) == 0 {
@@ -504,7 +516,7 @@ func (j *judge) notePauses() {
 	case j.Status.GetPausedClasses()&(1<<classDelete) != 0:
 		next = steps{advice.Run("resume it, unless you have restored the metadata and still miss objects", "gc", "resume")}
 	}
-	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(paused, ", "))
+	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(works, "; "))
 }
 
 func resume(text string, classes ...string) steps {

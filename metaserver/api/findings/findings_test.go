@@ -297,8 +297,8 @@ func TestList(t *testing.T) {
 			f.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Value: []byte(`{"ended":true,"warnings":1,"example":"no events"}`)}}
 		}, note, "no events", "--forget"},
 		{"inventory", func(f *Facts) { f.Nodes[0].Node.Suspect = true }, note, "block inventory", ""},
-		{"paused", func(f *Facts) { f.Status.PausedClasses = 1 << 3 }, note, "paused: delete", "ashlar gc resume"},
-		{"paused", func(f *Facts) { f.Status.PausedClasses, f.Status.Locks = 1<<3, &pb.LockStatus{Restored: true} }, note, "paused: delete", "ashlar cluster last-resort"},
+		{"paused", func(f *Facts) { f.Status.PausedClasses = 1 << 3 }, note, "paused: garbage collection", "ashlar gc resume"},
+		{"paused", func(f *Facts) { f.Status.PausedClasses, f.Status.Locks = 1<<3, &pb.LockStatus{Restored: true} }, note, "paused: garbage collection", "ashlar cluster last-resort"},
 		{"last-resort", func(f *Facts) {
 			f.Status.Locks = &pb.LockStatus{LastResortUntilUnixMs: f.Now.Add(time.Hour).UnixMilli()}
 		}, warning, "break-glass mode", "--end"},
@@ -367,7 +367,7 @@ func TestWorstFirst(t *testing.T) {
 	for _, one := range List(f) {
 		codes = append(codes, one.Code)
 	}
-	if got, want := strings.Join(codes, " "), "blocks-unreadable blockserver-silent blocks-at-risk no-spare-metaserver metaserver-silent paused"; got != want {
+	if got, want := strings.Join(codes, " "), "blockserver-silent blocks-unreadable blocks-at-risk metaserver-silent no-spare-metaserver paused"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -36,10 +36,12 @@ func (j *judge) judgeWrites() {
 		return
 	case !j.isQuorum(j.nodes):
 		why, next = fmt.Sprintf("the cluster has %d", len(j.nodes)), j.moreNodes()
+		j.writesCause = []*advice.Kind{advice.TooFewBlockservers}
 	case j.isQuorum(append(left, silent...)):
 		why, next = names(silent)+" "+doNotRespond(len(silent)), j.reviveNodes(silent).all()
 	default:
 		why, next = "there is no free space on "+names(full), j.freeSpace(full...)
+		j.writesCause = []*advice.Kind{advice.BlockserverFull}
 	}
 	needs := text.Count(uint64(quorum), "blockserver")
 	if zones := j.Status.GetQuorumZones(); zones > 1 {

@@ -39,6 +39,8 @@ func TestStepsFollowTheCause(t *testing.T) {
 		"a blocked port":    {advice.SilenceTimeout, false, "open-link | ashlar doctor"},
 		"an unmounted disk": {advice.SilenceRefused, false, "check-disk | open-link " + forget},
 		"a read-only disk":  {advice.SilenceDisk + "read-only file system", false, "check-disk " + forget},
+		"a smaller MTU":     {advice.SilenceStalled, true, "open-link"},
+		"failing copies":    {advice.SilenceNoCopies + "timeout; check its log", false, "read"},
 		"a wrong clock":     {"it refuses this metaserver: the clock says 1970", true, "read"},
 	} {
 		f := threeMachines()

@@ -14,7 +14,7 @@ import (
 
 // silentServer is a blockserver or a metaserver that does not respond.
 type silentServer struct {
-	name, address string
+	name, subject, address string
 	// machine is empty unless `ashlar server` runs it. path is the folder of its disk, if that is known.
 	machine, path string
 	// reason is why_silent.
@@ -27,14 +27,14 @@ type silentServer struct {
 func (j *judge) describeSilentNode(n *pb.NodeInfo) silentServer {
 	b := n.GetNode()
 	return silentServer{
-		name: names([]*pb.NodeInfo{n}), address: b.GetAddress(), machine: j.machineOf(b), path: j.DiskPaths[b.GetNode()],
+		name: names([]*pb.NodeInfo{n}), subject: nodeSubject(b), address: b.GetAddress(), machine: j.machineOf(b), path: j.DiskPaths[b.GetNode()],
 		reason: b.GetWhySilent(), sinceUnixMs: b.GetSilentSinceUnixMs(), replacement: j.replaceNode(n),
 	}
 }
 
 func (j *judge) describeSilentMember(m *pb.MetaMember) silentServer {
 	return silentServer{
-		name: "metaserver " + shortID(m.GetId()), address: m.GetRaftAddress(), machine: m.GetMachine(),
+		name: "metaserver " + shortID(m.GetId()), subject: memberSubject(m), address: m.GetRaftAddress(), machine: m.GetMachine(),
 		reason: m.GetWhySilent(), sinceUnixMs: m.GetSilentSinceUnixMs(), replacement: j.replaceMember(m),
 	}
 }
@@ -70,7 +70,7 @@ func (j *judge) findRunningMachines() map[string]bool {
 
 // hasResponded reports whether the reason comes from a response, and not from the network.
 func (s silentServer) hasResponded() bool {
-	return !slices.Contains([]string{"", advice.SilenceRefused, advice.SilenceTimeout, advice.SilenceUnresolved}, s.reason)
+	return !slices.Contains([]string{"", advice.SilenceRefused, advice.SilenceTimeout, advice.SilenceUnresolved, advice.SilenceStalled}, s.reason)
 }
 
 // describeSilence returns the predicate of the finding's sentence, and its evidence.
@@ -79,9 +79,16 @@ func (j *judge) describeSilence(s silentServer) (what string, evidence []string)
 	if s.sinceUnixMs != 0 {
 		what = "has not responded for " + text.Age(j.Now.Sub(time.UnixMilli(s.sinceUnixMs)))
 	}
-	why, _, _ := strings.Cut(s.reason, "; ")
-	if s.hasResponded() {
+	why, next, _ := strings.Cut(s.reason, "; ")
+	switch {
+	case next == advice.SilenceReplaced:
+		return what + ": another server has taken its address, as after a start on a wrong or empty folder", []string{why}
+	case strings.HasPrefix(why, advice.SilenceNoCopies):
+		return strings.TrimPrefix(why, "it "), nil
+	case s.hasResponded():
 		return what + ": " + why, nil
+	case s.reason == advice.SilenceStalled:
+		what = "cannot be used, because its link loses large packets"
 	}
 	if why != "" {
 		evidence = append(evidence, "from metaserver "+shortID(j.Status.GetAnsweredBy())+" to "+s.address+": "+why)
@@ -123,11 +130,15 @@ func (j *judge) chooseRemedy(s silentServer) remedy {
 	switch why, next, _ := strings.Cut(s.reason, "; "); {
 	case strings.HasPrefix(why, advice.SilenceDisk):
 		r.likely = steps{advice.CheckDisk(disk, s.path).On(host)}
+	case next == advice.SilenceReplaced:
+		folder := cmp.Or(s.path, "its former folder")
+		r.likely = steps{advice.Read("on " + host + ", see that " + folder + " is mounted and spelled correctly in the server's settings, and restart it").On(host)}
 	case s.hasResponded():
 		r.likely = steps{advice.Read(s.name + ": " + why + "; " + cmp.Or(next, "its log says more")).On(host)}
-		if !strings.Contains(next, advice.SilenceReplaced) {
-			r.replacement = nil // It runs, and has its disk.
-		}
+		r.replacement = nil // It runs, and has its disk.
+	case s.reason == advice.SilenceStalled:
+		mtu := "give " + host + " and its switch port the same MTU as the other machines, and check its link for packet loss"
+		r.likely, r.replacement = steps{advice.OpenLink(mtu, s.address).On(host)}, nil
 	case s.reason == advice.SilenceUnresolved:
 		r.likely = steps{advice.FixDNS("make the name "+hostport.Host(s.address)+" resolve on all machines", s.address)}
 		// The name of a container exists only while it runs.
@@ -146,8 +157,7 @@ func (j *judge) chooseRemedy(s silentServer) remedy {
 	return r
 }
 
-// reviveNodes returns the remedy for several blockservers. `ashlar status` shows only the worst finding, so a
-// consequence repeats the steps of its causes.
+// reviveNodes returns the remedy for several blockservers.
 func (j *judge) reviveNodes(silent []*pb.NodeInfo) (r remedy) {
 	for _, n := range silent {
 		r.merge(j.chooseRemedy(j.describeSilentNode(n)))

@@ -101,12 +101,12 @@ func TestDoctor(t *testing.T) {
 	var found []report.Finding
 	wait.Until(t, "the blocks are counted exactly", func() bool {
 		found = findWrong(t, at, "blocks-unreadable", "metaserver-silent", "no-spare-metaserver")
-		return !strings.HasPrefix(found[0].What, "up to ")
+		return found[1].Code == "blocks-unreadable" && !strings.HasPrefix(found[1].What, "up to ")
 	})
-	if found[0].Code != "blocks-unreadable" || found[0].Severity != "critical" {
-		t.Errorf("the worst is not the first: %+v", found)
+	if found[0].Code != "blockserver-silent" || found[0].Severity != "critical" || found[1].Cause != "blockserver-silent "+found[0].Subject {
+		t.Errorf("the cause of the worst is not the first: %+v", found)
 	}
-	if next := found[0].Next; strings.Contains(next, "remove") || !strings.Contains(next, "last copy") || !strings.Contains(next, "scrub damaged --endpoints "+at) {
+	if next := found[1].Next; strings.Contains(next, "remove") || !strings.Contains(next, "last copy") || !strings.Contains(next, "scrub damaged --endpoints "+at) {
 		t.Errorf("the advice is %q", next)
 	}
 	for _, code := range []string{"blockserver-silent", "metaserver-silent"} {
@@ -119,8 +119,8 @@ func TestDoctor(t *testing.T) {
 	// The leader counts again when it notices the next silent node.
 	if !wait.For(func() bool {
 		code, stdout, stderr = runCommand(t, nil, "status", "--endpoints", at)
-		return strings.HasPrefix(stdout, "WRONG   1 block has no reachable copy")
-	}) || code != 0 || !strings.Contains(stdout, "`ashlar doctor` shows ") || strings.Count(stdout, "WRONG") != 1 {
+		return strings.HasPrefix(stdout, "WRONG   blockserver ") && strings.Contains(stdout, "also: 1 block has no reachable copy")
+	}) || code != 0 || !strings.Contains(stdout, "`ashlar doctor` shows 3 more") || !strings.Contains(stdout, "scrub damaged") || strings.Count(stdout, "WRONG") != 1 {
 		t.Errorf("status: exit %d, %s%s", code, stdout, stderr)
 	}
 }

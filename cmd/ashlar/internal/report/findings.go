@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ type Finding struct {
 	Subject  string        `json:"subject,omitempty"`
 	Evidence []string      `json:"evidence,omitempty"`
 	Steps    []advice.Step `json:"steps,omitempty"`
+	// Cause is set in a symptom: the code and the subject of the finding that causes it.
+	Cause string `json:"cause,omitempty"`
 
 	source *pb.Finding
 }
@@ -51,11 +54,14 @@ func (f Finding) Lines() []string {
 	if f.Wrong {
 		mark = "WRONG   "
 	}
+	if f.Cause != "" {
+		mark, f.Evidence = indent+"also: ", nil
+	}
 	lines := []string{mark + text.SafeName(f.What)}
 	for _, seen := range f.Evidence {
 		lines = append(lines, indent+text.SafeName(seen))
 	}
-	for _, s := range f.Steps {
+	for _, s := range f.OwnSteps() {
 		line := indent + "-> " + text.SafeName(s.Sentence())
 		if s.Command == "" {
 			lines = append(lines, line)
@@ -66,6 +72,17 @@ func (f Finding) Lines() []string {
 	return lines
 }
 
+// OwnSteps returns the steps for a person, who has read those of the cause already. Of all symptoms, only unreadable
+// blocks have more: commands that list the objects, and repair them from an export.
+func (f Finding) OwnSteps() []advice.Step {
+	if f.Cause == "" {
+		return f.Steps
+	}
+	return slices.DeleteFunc(slices.Clone(f.Steps), func(s advice.Step) bool {
+		return f.Code != advice.BlocksUnreadable.Code() || s.Command == "" || s.Host != ""
+	})
+}
+
 // FindingsOf converts findings from the wire format and keeps their order: the worst
 // first.
 func FindingsOf(list []*pb.Finding) []Finding {
@@ -74,16 +91,17 @@ func FindingsOf(list []*pb.Finding) []Finding {
 		out = append(out, Finding{
 			Severity: strings.ToLower(f.GetSeverity().String()), Code: f.GetCode(),
 			Wrong: f.GetSeverity() != pb.Finding_NOTE, What: f.GetWhat(), Next: f.GetNext(),
-			Subject: f.GetSubject(), Evidence: f.GetEvidence(), Steps: advice.StepsOf(f), source: f,
+			Subject: f.GetSubject(), Evidence: f.GetEvidence(), Steps: advice.StepsOf(f), Cause: f.GetCause(), source: f,
 		})
 	}
 	return out
 }
 
-// CountWrong returns how many findings are critical, and how many are warnings.
+// CountWrong returns how many findings are critical, and how many are warnings. Symptoms do not count.
 func CountWrong(found []Finding) (critical, warnings int) {
 	for _, f := range found {
 		switch {
+		case f.Cause != "":
 		case f.Severity == "critical":
 			critical++
 		case f.Wrong:

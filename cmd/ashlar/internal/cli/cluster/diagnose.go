@@ -74,6 +74,13 @@ func diagnose[T any](
 		defer opened.Close()
 		cluster = opened.Cluster()
 		r = diagnosis.ReadCluster(ctx, opened, read)
+		// An election or a lost packet should not fail the check.
+		if c.isThorough && !r.IsCurrent && slices.ContainsFunc(r.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
+			r = diagnosis.ReadCluster(ctx, opened, read)
+		}
+		if c.isThorough || !c.app.Screen.JSON {
+			r.ProbeNodes(ctx, opened, true)
+		}
 	}
 	machines := <-asked
 	if !c.isThorough && !r.IsCurrent {
@@ -105,11 +112,14 @@ func diagnose[T any](
 		machines = slices.DeleteFunc(machines, func(m diagnosis.Machine) bool { return len(roles) > 0 && m.Cluster.IsZero() })
 	}
 	isSilent := protocol.KindOf(r.Err) == protocol.Unavailable
-	if len(machines)+len(roles) == 0 && isSilent && c.app.TLS.IsSet() {
+	knowsCluster := c.app.TLS.IsSet() || !cluster.IsZero()
+	if len(machines)+len(roles) == 0 && isSilent && knowsCluster {
 		machines = []diagnosis.Machine{{Peers: c.app.Endpoints}}
 	}
+	seen := diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
 	for _, m := range machines {
-		facts := diagnosis.Facts{Machine: m, Status: r.Status, IsCurrent: r.IsCurrent}
+		facts := seen
+		facts.Machine = m
 		if c.isThorough {
 			facts.ProbeLinks(ctx)
 		}
@@ -119,7 +129,10 @@ func diagnose[T any](
 	if !isSilent {
 		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
 	}
-	d.Add(c.diagnoseRoles(ctx, roles, diagnosis.Facts{Status: r.Status, IsCurrent: r.IsCurrent}))
+	d.Add(c.diagnoseRoles(ctx, roles, seen))
+	if len(d.Causes) == 0 && r.Err == nil {
+		d.Add(diagnosis.Diagnose(seen).Complete(c.app.Place())) // This command is a client too.
+	}
 	lacksLogin := r.Err != nil && len(machines) == 0 && !c.app.NamesCluster() && !c.app.TLS.IsSet()
 	if lacksLogin && c.mayLackLogin && len(roles) > 0 {
 		var borrowed []*pb.Finding
@@ -149,12 +162,12 @@ func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
 	return p
 }
 
-func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []report.Finding {
+func mergeFindings(a *app.App, d diagnosis.Diagnosis, ofCluster []report.Finding) []*pb.Finding {
 	list, place := slices.Concat(d.Others, report.Sources(ofCluster)), a.Place()
 	for i, f := range list {
 		list[i] = place.Complete(f)
 	}
-	return report.FindingsOf(d.Merge(list))
+	return d.Merge(list)
 }
 
 // askServers returns the facts of the servers that run on this machine.

@@ -3,12 +3,14 @@ package cluster
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -139,10 +141,29 @@ func borrowFindings(reports []role.Report) ([]*pb.Finding, error) {
 	}
 	next := advice.Read("run `ashlar doctor` on the machine of a metaserver, or after `ashlar login`")
 	found := []*pb.Finding{advice.NoLogin.New(onlyThisMachine, "only this machine was checked, because this user has no login", next)}
-	if !facts.IsFromLeader() {
+	switch {
+	case !slices.ContainsFunc(facts.Status.GetMembers(), (*pb.MetaMember).GetLeader):
 		found = append(found, advice.NoLeader.New("", "the metaservers have no leader", next))
+	case slices.ContainsFunc(reports, func(r role.Report) bool { return r.Machine.Role == diagnosis.Gateway }):
+		found = append(found, listOutages(facts.Status)...)
 	}
 	return found, nil
+}
+
+// listOutages returns the findings that the status alone shows, and that keep a gateway from serving its clients.
+func listOutages(status *pb.ClusterStatus) []*pb.Finding {
+	facts := findings.Facts{Status: status, Now: time.Now()}
+	for _, n := range status.GetNodes() {
+		facts.Nodes = append(facts.Nodes, &pb.NodeInfo{Node: n})
+	}
+	if status.GetMetaserversFull() {
+		facts.Refused = "the disks of the metaservers are full"
+	}
+	found := findings.List(facts)
+	if end := slices.IndexFunc(found, func(f *pb.Finding) bool { return f.GetSeverity() != pb.Finding_CRITICAL && f.GetCause() == "" }); end >= 0 {
+		return found[:end]
+	}
+	return found
 }
 
 // onlyThisMachine is the subject of the note that the findings of the cluster are unknown.

@@ -18,8 +18,9 @@ func DoctorCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [FOLDER...]",
 		Short: "List the problems of the cluster, and how to fix each",
-		Long: "doctor lists everything that is wrong, the worst first, with the steps that mend it. The harmless step\n" +
-			"comes first. Follow the first finding, and run doctor again. Notes at the end are not problems.\n\n" +
+		Long: "doctor lists everything that is wrong, the worst first, with the steps that mend it and its symptoms. The\n" +
+			"harmless step comes first. Follow the first finding, and run doctor again. Notes at the end are not problems.\n\n" +
+			"It says that all is well only if the leader and the blockservers have just exchanged data with this machine.\n\n" +
 			"On the machine of a server, metaserver, blockserver or gateway, it also checks the disks, which wakes them,\n" +
 			"and the links to the other machines. That needs no login and no quorum, and the servers may be stopped.\n" +
 			"It finds this user's servers, that of a container, and as root the systemd services. Otherwise name\n" +
@@ -54,7 +55,11 @@ func runDoctor(ctx context.Context, a *app.App, folders []string) error {
 		return r.Err
 	}
 	d := r.Value
-	d.Findings = mergeFindings(a, causes, d.Findings)
+	found, here := mergeFindings(a, causes, d.Findings), advice.Place{Hosts: slices.Concat(a.Place().Hosts, causes.Hosts)}
+	for _, f := range found {
+		here.OmitCall(f, "doctor")
+	}
+	d.Findings = report.FindingsOf(found)
 	if a.Screen.JSON {
 		if err := a.Screen.PrintJSON(d); err != nil {
 			return err

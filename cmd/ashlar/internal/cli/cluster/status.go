@@ -65,11 +65,15 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	for {
-		s, err := readStatus(ctx, a, c, f.stale)
+		// The page must not keep saying that all is well.
+		asking, cancel := context.WithTimeout(ctx, 2*leaderWait)
+		s, err := readStatus(asking, a, c, f.stale)
+		cancel()
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
+			a.Screen.ClearPage()
 			a.Screen.Notef("ashlar: %s", err)
 		default:
 			err = f.printWatched(a, s)
@@ -112,16 +116,15 @@ func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bo
 func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	r, d := diagnose(ctx, checkup{app: a}, report.ReadStatus)
 	s := r.Value
-	s.Found = mergeFindings(a, d, s.Found)
+	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
 	failure := cmp.Or(r.Err, cmdutil.NoLeaderWithin(leaderWait))
+	lacksCause := len(d.Causes) == 0 || advice.LeaderUnreachable.Is(d.Causes[0])
 	switch {
 	case r.IsCurrent && a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	case r.IsCurrent:
 		return printStatus(a, s)
-	case a.Screen.JSON && len(d.Causes) > 0:
-		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
-	case a.Screen.JSON && r.Status != nil:
+	case a.Screen.JSON && r.Status != nil && lacksCause:
 		// A script gets only the leader's status. Without a known cause, there may soon be one.
 		c, err := a.OpenClient(ctx)
 		if err != nil {
@@ -129,6 +132,8 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 		}
 		defer c.Close()
 		return printReadStatus(ctx, a, c, false)
+	case a.Screen.JSON && len(d.Causes) > 0:
+		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
 	case r.Err == nil:
 		return cmp.Or(printStatus(a, s), failure)
 	case len(d.Causes) > 0:
@@ -165,7 +170,7 @@ func statusLine(s report.Status) string {
 		line += "; paused: " + strings.Join(s.Paused, ", ")
 	}
 	for _, f := range s.Found {
-		if f.Wrong {
+		if f.Wrong && f.Cause == "" {
 			line += "; WRONG: " + f.What
 		}
 	}
@@ -248,16 +253,25 @@ func printStatus(a *app.App, s report.Status) error {
 // the other problems, and the notes.
 func printFindings(a *app.App, s report.Status) {
 	critical, warnings := report.CountWrong(s.Found)
-	if wrong := critical + warnings; wrong == 0 {
-		a.Screen.Printf("All is well: %s.\n", s.AllIsWellText())
-	} else {
+	wrong := critical + warnings
+	switch {
+	case wrong > 0:
 		printFinding(a, s.Found[0])
-		if wrong > 1 {
-			a.Screen.Printf("        `ashlar doctor` shows %d more\n", wrong-1)
-		}
+	case s.IsFromLeader():
+		a.Screen.Printf("All is well: %s.\n", s.AllIsWellText())
+	default:
+		a.Screen.Printf("The health of the cluster is not known, because the leader has not answered.\n")
 	}
 	for _, f := range s.Found {
-		if !f.Wrong {
+		if f.Cause == advice.Key(s.Found[0].Code, s.Found[0].Subject) {
+			printFinding(a, f)
+		}
+	}
+	if wrong > 1 {
+		a.Screen.Printf("        `ashlar doctor` shows %d more\n", wrong-1)
+	}
+	for _, f := range s.Found {
+		if !f.Wrong && f.Cause == "" {
 			printFinding(a, f)
 		}
 	}

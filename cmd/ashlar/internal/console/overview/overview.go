@@ -45,14 +45,17 @@ func (h *History) show(r *web.Request) error {
 		http.Redirect(r.W, r.Request, "/buckets", http.StatusSeeOther)
 		return nil
 	}
-	s, err := readStatus(r)
+	s, isCurrent, err := readStatus(r)
 	if err != nil {
 		return err
 	}
 	now, shown := time.Now(), min(len(s.Found), maxFindings)
 	v := view{
-		Status: &s, Health: judgeHealth(&s), Findings: s.Found[:shown], MoreFindings: len(s.Found) - shown,
+		Status: &s, Health: judgeHealth(&s, isCurrent), Findings: s.Found[:shown], MoreFindings: len(s.Found) - shown,
 		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s), Traffic: h.traffic, Charts: drawTraffic(h.traffic, now),
+	}
+	if survives := s.SurvivesNow; survives != nil && survives.Disk != nil && survives.Disk.Data == "lost" {
+		v.Health.Title += "; losing one disk would lose data"
 	}
 	if s.FreeSpace != nil {
 		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, s.FreeSpace.Fits[0].DiskBytes(), now)
@@ -60,39 +63,45 @@ func (h *History) show(r *web.Request) error {
 	return r.Render("overview.html", web.Page{Title: "Overview", Nav: "overview", Data: v})
 }
 
-// readStatus runs the diagnosis concurrently, because without a quorum both wait for a leader.
-func readStatus(r *web.Request) (report.Status, error) {
+// readStatus runs the diagnosis concurrently, because without a quorum both wait for a leader. isCurrent means that
+// the leader has answered.
+func readStatus(r *web.Request) (s report.Status, isCurrent bool, err error) {
 	var diagnosed []*pb.Finding
 	var isFromLeader bool
 	var diagnosing sync.WaitGroup
 	if r.Diagnose != nil {
 		diagnosing.Go(func() { diagnosed, isFromLeader = r.Diagnose(r.Context()) })
 	}
-	s, err := web.PreferLeader(r, func(ctx context.Context, stale bool) (report.Status, error) {
+	s, err = web.PreferLeader(r, func(ctx context.Context, stale bool) (report.Status, error) {
+		isCurrent = !stale
 		return report.ReadStatus(ctx, r.Client, stale)
 	})
 	report.Complete(s.Found, r.Place)
 	diagnosing.Wait()
-	// A diagnosis that has missed the leader must not hide what the leader says.
-	if isFromLeader || len(diagnosed) > 0 && !s.IsFromLeader() {
+	isCurrent = isCurrent && s.IsFromLeader()
+	switch {
+	case isFromLeader, len(diagnosed) > 0 && !isCurrent:
 		s.Found = report.FindingsOf(diagnosed)
+	case r.Diagnose != nil:
+		// Only the diagnosis tests large packets. Having missed the leader, it must not hide what the leader says.
+		isCurrent = false
 	}
-	return s, err
+	return s, isCurrent, err
 }
 
 // health is the summary of the cluster's health at the top of the overview page.
 type health struct{ Tone, Icon, Title, Text string }
 
-func judgeHealth(s *report.Status) health {
+func judgeHealth(s *report.Status, isCurrent bool) health {
 	critical, warnings := report.CountWrong(s.Found)
 	switch {
 	case critical > 0:
 		return health{"bad", "error", "The cluster needs immediate attention", fmt.Sprintf("%s and %s, the worst first.",
 			text.Count(uint64(critical), "critical problem"), text.Count(uint64(warnings), "warning"))}
+	case !isCurrent:
+		return health{"warn", "alert", "The leader did not respond in time", "The cluster could not be checked, and this status may be stale."}
 	case warnings > 0:
 		return health{"warn", "alert", "The cluster works, but needs attention", text.Count(uint64(warnings), "warning") + "."}
-	case !s.IsFromLeader():
-		return health{"warn", "alert", "The leader did not respond in time", "This status comes from another metaserver, and may be stale."}
 	}
 	return health{"ok", "check", "All is well", s.AllIsWellText() + "."}
 }

@@ -48,7 +48,7 @@ func TestOverview(t *testing.T) {
 	if err := c.Cluster.KillBlockserver(0); err != nil {
 		t.Fatal(err)
 	}
-	operator.Await("/", c.Cluster.BlockEndpoints()[0], "needs attention")
+	operator.Await("/", c.Cluster.BlockEndpoints()[0], "needs attention", "Also: ")
 
 	if p := c.SignIn(c.CreateKey("all:docs")).Get("/"); p.URL != "/buckets" {
 		t.Errorf("a key without admin is at %s", p.URL)

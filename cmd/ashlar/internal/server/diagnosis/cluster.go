@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const (
@@ -17,16 +18,18 @@ const (
 	staleDelay = 2 * time.Second
 )
 
-// Reading is what the metaservers have said. Status and IsCurrent are as in Facts.
+// Reading is what the metaservers have said. Status, IsCurrent and Transfers are as in Facts.
 type Reading[T any] struct {
 	Status    *pb.ClusterStatus
 	IsCurrent bool
+	Transfers map[uint32]string
 	Value     T
 	// Err is set if no metaserver has responded.
 	Err error
 }
 
-// ReadCluster reads the status and calls read: at the leader, or else at any metaserver. It takes at most seven seconds.
+// ReadCluster reads the status and calls read: at the leader, or else at any metaserver. It takes at most seven
+// seconds. The leader counts only if it can exchange large packets with this machine.
 func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context.Context, *client.Client, bool) (T, error)) Reading[T] {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -34,6 +37,9 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 		asking, cancel := context.WithTimeout(ctx, LeaderWait)
 		defer cancel()
 		r.Status, r.Err = c.Status(asking, opts...)
+		if r.Err == nil && !stale {
+			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, rpc.ProbeSize)}, new(pb.ClusterStatus))
+		}
 		if r.Err == nil {
 			r.Value, r.Err = read(asking, c, stale)
 		}

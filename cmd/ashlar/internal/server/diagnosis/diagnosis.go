@@ -1,7 +1,9 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,29 +16,58 @@ type Diagnosis struct {
 	Causes []*pb.Finding
 	// Others are findings of the machine that cause nothing.
 	Others []*pb.Finding
-	// explained has the subjects of the cluster's findings that follow from the causes.
-	explained []string
+	// Hosts are the names of the machine.
+	Hosts []string
+	// explained has the subjects of the cluster's findings that follow from the causes, each with the key of its cause.
+	explained map[string]string
+	// doubtsOutage means that the blockservers serve this machine, whatever the leader says.
+	doubtsOutage bool
+	// hasFailedStart means that the server's last command line would fail again.
+	hasFailedStart bool
 }
 
 type judge struct {
 	Facts
 	Diagnosis
+	// blamed is like explained, with the subject that the cause probably has.
+	blamed map[string]string
 }
 
 // Diagnose returns the causes that the facts show. Their commands are not yet completed for a place.
 func Diagnose(f Facts) Diagnosis {
-	j := &judge{Facts: f}
-	if f.Role == "" {
-		j.judgeMachine()
-	} else {
+	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, explained: map[string]string{}}, blamed: map[string]string{}}
+	switch {
+	case f.Role != "":
 		j.judgeRole()
+	case f.exists() || f.Status == nil:
+		j.judgeMachine()
 	}
-	if !j.IsFromLeader() || j.countUnreadable() > 0 || !slices.ContainsFunc(j.Disks, j.worksOrHasPeers) && j.exists() {
+	j.judgeService()
+	if len(j.Causes) == 0 {
+		return j.Diagnosis
+	}
+	for subject, blamed := range j.blamed {
+		at := slices.IndexFunc(j.Causes, func(cause *pb.Finding) bool { return cause.GetSubject() == blamed })
+		j.explained[subject] = advice.KeyOf(j.Causes[max(at, 0)])
+	}
+	if j.showsOutage() {
 		for _, cause := range j.Causes {
 			cause.Severity = pb.Finding_CRITICAL
 		}
 	}
 	return j.Diagnosis
+}
+
+func (j *judge) showsOutage() bool {
+	switch {
+	case j.isClient(), j.doubtsOutage:
+		return false
+	case !j.hasLeader(), j.countUnreadable() > 0:
+		return true
+	case !j.IsFromLeader() && j.IsSelfReported:
+		return true // A command that misses the leader proves less, because the server has other connections.
+	}
+	return j.exists() && !slices.ContainsFunc(j.Disks, j.worksOrHasPeers)
 }
 
 // judgeMachine is the whole diagnosis of `ashlar server`, and of a machine without a server.
@@ -72,7 +103,7 @@ func (j *judge) add(f *pb.Finding, evidence ...string) {
 // subject tells apart the single roles that share a machine.
 func (m Machine) subject() string {
 	if m.Role == "" {
-		return machineSubject(m.Name)
+		return machineSubject(cmp.Or(m.Name, "of this client"))
 	}
 	return strings.TrimSpace(machineSubject(m.Name) + " " + string(m.Role) + " " + m.Address)
 }
@@ -84,29 +115,36 @@ func (j *judge) countUnreadable() uint64 {
 	return j.Status.GetUnreadableBlocks() - min(j.Status.GetLostBlocks(), j.Status.GetUnreadableBlocks())
 }
 
-func (j *judge) explainDisk(d Disk) {
-	j.explained = append(j.explained, fmt.Sprint("node ", d.Node), "metaserver "+d.Member)
+// explain says that the cause with this subject is why the servers of d are in trouble.
+func (j *judge) explain(subject string, d Disk) {
+	j.blamed[fmt.Sprint("node ", d.Node)], j.blamed["metaserver "+d.Member] = subject, subject
 }
+
+func (j *judge) explainDisk(d Disk) { j.explain(j.subject()+" disk "+d.Path, d) }
 
 func (j *judge) explainMachine(name string) {
 	for _, m := range j.Status.GetMembers() {
 		if m.GetMachine() == name {
-			j.explainDisk(Disk{Member: m.GetId()})
+			j.explain(machineSubject(name), Disk{Member: m.GetId()})
 		}
 	}
 	for _, n := range j.nodes() {
 		if n.GetZone() == name {
-			j.explainDisk(Disk{Node: n.GetNode()})
+			j.explain(machineSubject(name), Disk{Node: n.GetNode()})
 		}
 	}
 }
 
 // Add appends the causes of another server on the same machine.
 func (d *Diagnosis) Add(other Diagnosis) {
-	d.explained = append(d.explained, other.explained...)
-	d.Others = append(d.Others, other.Others...)
+	if d.explained == nil {
+		d.explained = map[string]string{}
+	}
+	maps.Copy(d.explained, other.explained)
+	d.Others, d.Hosts = append(d.Others, other.Others...), append(d.Hosts, other.Hosts...)
+	d.doubtsOutage = d.doubtsOutage || other.doubtsOutage
 	for _, f := range other.Causes {
-		if !slices.ContainsFunc(d.Causes, func(g *pb.Finding) bool { return g.GetCode() == f.GetCode() && g.GetSubject() == f.GetSubject() }) {
+		if d.findByKey(advice.KeyOf(f)) == nil {
 			d.Causes = append(d.Causes, f)
 		}
 	}
@@ -114,59 +152,12 @@ func (d *Diagnosis) Add(other Diagnosis) {
 
 // Complete makes the commands work at a place.
 func (d Diagnosis) Complete(at advice.Place) Diagnosis {
+	if d.hasFailedStart {
+		at.ServerArgs = nil
+	}
 	d.Causes = slices.Clone(d.Causes)
 	for i, f := range d.Causes {
 		d.Causes[i] = at.Complete(f)
 	}
 	return d
-}
-
-// Merge returns the causes with the cluster's findings, the worst first. A symptom of a cause stays, because scripts
-// look for its code. But it loses its steps, which had to guess the cause.
-func (d Diagnosis) Merge(cluster []*pb.Finding) []*pb.Finding {
-	all := slices.Clone(d.Causes)
-	for _, f := range cluster {
-		if kind := d.findSymptom(f, cluster); kind != nil {
-			short := kind.New(f.GetSubject(), f.GetWhat(), advice.Wait("this ends with its cause, which is listed first"))
-			short.Severity = f.GetSeverity()
-			f = short
-		}
-		all = append(all, f)
-	}
-	if len(d.Causes) > 0 && slices.ContainsFunc(cluster, func(f *pb.Finding) bool { return stopsWrites(f) != nil }) {
-		d.Causes[0].Severity = pb.Finding_CRITICAL
-	}
-	advice.Sort(all)
-	return all
-}
-
-func stopsWrites(f *pb.Finding) *advice.Kind {
-	return findKind(f, advice.NoLeader, advice.OnlyReads, advice.NoWriteQuorum)
-}
-
-// findSymptom returns the kind of f if a cause explains it, and otherwise nil.
-func (d Diagnosis) findSymptom(f *pb.Finding, cluster []*pb.Finding) *advice.Kind {
-	isExplainedVoter := func(g *pb.Finding) bool {
-		return advice.MetaserverSilent.Is(g) && slices.Contains(d.explained, g.GetSubject())
-	}
-	switch {
-	case len(d.Causes) == 0:
-		return nil
-	case advice.NoSpareMetaserver.Is(f) && slices.ContainsFunc(cluster, isExplainedVoter):
-		return advice.NoSpareMetaserver
-	case slices.Contains(d.explained, f.GetSubject()):
-		return findKind(f, advice.BlockserverSilent, advice.MetaserverSilent, advice.DiskFailed)
-	case advice.NotServing.Is(f) && slices.ContainsFunc(d.Causes, advice.NeedsRebuild.Is):
-		return advice.NotServing
-	}
-	return findKind(f, advice.NoLeader, advice.OnlyReads)
-}
-
-func findKind(f *pb.Finding, kinds ...*advice.Kind) *advice.Kind {
-	for _, kind := range kinds {
-		if kind.Is(f) {
-			return kind
-		}
-	}
-	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -94,24 +93,25 @@ func TestTheFirstCause(t *testing.T) {
 		facts Facts
 		want  string
 	}{
-		"healthy":             {site(3, 1), ""},
-		"stopped":             {with(site(1, 1), stopped), "server-stopped: start-server"},
-		"the only disk hangs": {with(site(1, 1), fault(1, Hung)), "disk-hung: check-disk | read"},
-		"one of three disks":  {with(site(1, 3), fault(2, Failing)), "disk-error: check-disk | (disk forget /d2) insert-disk"},
-		"a last copy":         {with(site(1, 3), fault(2, Failing), lastCopy), "disk-error: check-disk | read"},
-		"one of two disks":    {with(site(1, 2), fault(2, Missing), noLeader), "disk-missing: check-disk | (disk forget /d2) insert-disk"},
-		"files of root":       {with(site(1, 1), fault(1, Denied), stopped), "wrong-owner: (chown -R 7:7 /d1) restart-server"},
-		"damage with peers":   {with(site(1, 3), fault(2, DamagedMetadata)), "files-damaged: wait"},
-		"damage alone":        {with(site(1, 1), fault(1, DamagedMetadata), noLeader), rebuild},
-		"rolled back":         {with(site(1, 1), func(f *Facts) { f.Status.NotServing = "rolled back" }), rebuild},
-		"a stopped peer":      {with(site(3, 1), link(2, Refused)), "server-stopped: start-server | open-link"},
-		"a dead peer":         {with(site(3, 1), link(2, Silent)), "machine-unreachable: start-server | open-link | (node remove --machine h2)"},
-		"its last copy":       {with(site(3, 1), link(2, Silent), lastCopy), "machine-unreachable: start-server | open-link"},
-		"a firewall there":    {with(site(3, 1), link(2, Blocked)), "link-blocked: open-link"},
-		"a firewall here":     {with(site(3, 1), func(f *Facts) { f.Status.Nodes[0].Reachable = false }), "link-blocked: open-link | fix-dns"},
-		"no DNS":              {with(site(3, 1), link(2, NoDNS), link(3, NoDNS), noLeader), "name-unresolved: fix-dns"},
-		"the clock here":      {with(site(3, 1), link(2, Open), link(3, Open), otherTime, noLeader), "clock-wrong: set-clock"},
-		"after a clone":       {with(site(3, 1), afterClone), "metaserver-left-behind: (member remove m3)"},
+		"healthy":                {site(3, 1), ""},
+		"stopped":                {with(site(1, 1), stopped), "server-stopped: start-server"},
+		"the only disk hangs":    {with(site(1, 1), fault(1, Hung)), "disk-hung: check-disk | read"},
+		"one of three disks":     {with(site(1, 3), fault(2, Failing)), "disk-error: check-disk | (disk forget /d2) insert-disk"},
+		"an empty disk is there": {with(site(1, 3), fault(2, Missing), func(f *Facts) { f.Disks[1].HasEmptyDisk = true }), "disk-missing: check-disk | (disk forget /d2)"},
+		"a last copy":            {with(site(1, 3), fault(2, Failing), lastCopy), "disk-error: check-disk | read"},
+		"one of two disks":       {with(site(1, 2), fault(2, Missing), noLeader), "disk-missing: check-disk | (disk forget /d2) insert-disk"},
+		"files of root":          {with(site(1, 1), fault(1, Denied), stopped), "wrong-owner: (chown -R 7:7 /d1) restart-server"},
+		"damage with peers":      {with(site(1, 3), fault(2, DamagedMetadata)), "files-damaged: wait"},
+		"damage alone":           {with(site(1, 1), fault(1, DamagedMetadata), noLeader), rebuild},
+		"rolled back":            {with(site(1, 1), func(f *Facts) { f.Status.NotServing = "rolled back" }), rebuild},
+		"a stopped peer":         {with(site(3, 1), link(2, Refused)), "server-stopped: start-server | open-link"},
+		"a dead peer":            {with(site(3, 1), link(2, Silent)), "machine-unreachable: start-server | open-link | (node remove --machine h2)"},
+		"its last copy":          {with(site(3, 1), link(2, Silent), lastCopy), "machine-unreachable: start-server | open-link"},
+		"a firewall there":       {with(site(3, 1), link(2, Blocked)), "link-blocked: open-link"},
+		"a firewall here":        {with(site(3, 1), func(f *Facts) { f.Status.Nodes[0].Reachable = false }), "link-blocked: open-link | fix-dns"},
+		"no DNS":                 {with(site(3, 1), link(2, NoDNS), link(3, NoDNS), noLeader), "name-unresolved: fix-dns"},
+		"the clock here":         {with(site(3, 1), link(2, Open), link(3, Open), otherTime, noLeader), "clock-wrong: set-clock"},
+		"after a clone":          {with(site(3, 1), afterClone), "metaserver-left-behind: (member remove m3)"},
 		"damage on a nearly full disk": {
 			with(site(1, 1), fault(1, DamagedMetadata), stopped, func(f *Facts) { f.Disks[0].LacksSpace = true }),
 			strings.Replace(rebuild, "stop-server", "free-space stop-server", 1),
@@ -188,19 +188,6 @@ func TestAVoterThatServesNoReadsMayBeAnOlderCopy(t *testing.T) {
 		if next := Diagnose(f).Causes[0].GetNext(); strings.Contains(next, "older copy") == serves {
 			t.Errorf("serves reads: %v: %s", serves, next)
 		}
-	}
-}
-
-func TestASymptomFollowsItsCause(t *testing.T) {
-	var got []string
-	for _, f := range Diagnose(with(site(3, 1), link(2, Blocked))).Merge([]*pb.Finding{
-		advice.BlockserverSilent.New("node 2", "silent", advice.StartServer("start it")),
-		advice.BlockserverSilent.New("node 3", "silent", advice.StartServer("start it")),
-	}) {
-		got = append(got, outline(f))
-	}
-	if want := []string{"link-blocked: open-link", "blockserver-silent: wait", "blockserver-silent: start-server"}; !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
 	}
 }
 

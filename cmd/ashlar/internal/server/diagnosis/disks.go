@@ -136,7 +136,7 @@ func (j *judge) replaceDisk(d Disk) []advice.Step {
 		return nil
 	}
 	forget := ifLost + "continue without it; this is refused if any object needs it"
-	insert := advice.InsertDisk("mount an empty disk at "+d.Path+", unless one has taken its place already, and keep the old one", d.Path)
+	insert := insertDisks([]Disk{d})
 	switch v := j.askForget(d); {
 	case j.mayHoldLastCopy(d):
 		return []advice.Step{advice.Read("it may hold the last copy of some data, so do not erase it; if it is failing, " +
@@ -144,10 +144,9 @@ func (j *judge) replaceDisk(d Disk) []advice.Step {
 	case j.isStopped() && j.hasDataDiskBeside(d):
 		return []advice.Step{advice.StartServer(ifLost + "start the server without it, and run `ashlar doctor` again").Else()}
 	case j.isStopped() && j.IsFromLeader():
-		return []advice.Step{
-			advice.Run(forget, "node", "remove", "--machine", j.Name).Else(), insert,
-			advice.Show("join the cluster again, with --format and the flags that this prints", "token", "create", "--machine"),
-		}
+		remove := advice.Run(forget, "node", "remove", "--machine", j.Name).Else()
+		join := advice.Show("join the cluster again, with --format and the flags that this prints", "token", "create", "--machine")
+		return slices.Concat([]advice.Step{remove}, insert, []advice.Step{join})
 	case v.Action == verdict.BeginGroup && !v.Risks.Has(verdict.MayLoseChanges):
 		forget = ifLost + "continue from the other voter, with all that was acknowledged"
 		if !j.ServesReads {
@@ -156,7 +155,7 @@ func (j *judge) replaceDisk(d Disk) []advice.Step {
 	case v.Action != verdict.Remove:
 		return nil
 	}
-	return []advice.Step{advice.Run(forget, "disk", "forget", d.Path).Else(), insert}
+	return append([]advice.Step{advice.Run(forget, "disk", "forget", d.Path).Else()}, insert...)
 }
 
 // hasOtherDataDisk reports whether the machine has a disk for blocks apart from these.
@@ -208,7 +207,9 @@ func continueWithout(args []string) []advice.Step {
 
 func insertDisks(disks []Disk) (steps []advice.Step) {
 	for _, d := range disks {
-		steps = append(steps, advice.InsertDisk("mount an empty disk at "+d.Path+", and keep the old one", d.Path))
+		if !d.HasEmptyDisk {
+			steps = append(steps, advice.InsertDisk("mount an empty disk at "+d.Path+", unless one has taken its place already, and keep the old one", d.Path))
+		}
 	}
 	return steps
 }

@@ -6,6 +6,7 @@
 // into findings without I/O, and [Diagnosis.Merge] puts them before the symptoms that the cluster reports.
 //
 // Invariants, by name:
+//   - No good news without evidence: unless the leader has just answered, there is a finding.
 //   - Harmless first: a step that gives anything up is an alternative to steps that bring it back.
 //   - The last copy stays: no step replaces the only disk, or one without which blocks cannot be read. The exception is
 //     a lost quorum, whose last step is marked as losing data, and follows a count of the damage.
@@ -34,12 +35,14 @@ type Facts struct {
 	// Status is nil if no metaserver has responded. IsCurrent means that it is not a stale read.
 	Status    *pb.ClusterStatus
 	IsCurrent bool
+	// Transfers has the error of a transfer to each blockserver that was probed, by its number. "" means success.
+	Transfers map[uint32]string
 	Links     []Link
 }
 
 // Machine describes an `ashlar server`, or a single role. It is passed between processes as JSON.
 type Machine struct {
-	// Process is zero for `ashlar server`.
+	// Process is zero for `ashlar server`, apart from IsSelfReported.
 	Process
 	Name    string
 	Cluster protocol.ID
@@ -96,6 +99,8 @@ type Disk struct {
 	IsSurplus bool
 	// HasSuccessor means that it is missing, and an empty disk has taken its folder.
 	HasSuccessor bool
+	// HasEmptyDisk means that it is missing, and an empty disk is mounted in its place.
+	HasEmptyDisk bool
 	// LacksSpace means that a copy of its metadata may not fit on it. It is set only for a stopped server.
 	LacksSpace bool
 }
@@ -158,17 +163,17 @@ func (d Disk) hasWorkingMetadata() bool { return d.HasMetadata && !d.IsFaulty() 
 
 func (m Machine) exists() bool { return len(m.Disks) > 0 }
 
+func (m Machine) isClient() bool { return m.Role == "" && !m.exists() }
+
 func (m Machine) isStopped() bool { return m.exists() && !m.IsRunning }
 
 // IsFromLeader reports whether Status has the leader's observations, such as the number of unreadable blocks.
 func (f Facts) IsFromLeader() bool {
-	return f.IsCurrent && slices.ContainsFunc(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
+	return f.IsCurrent && f.findLeader() != nil
 }
 
 // hasLeader reports whether anybody knows a leader.
-func (f Facts) hasLeader() bool {
-	return f.KnowsLeader || slices.ContainsFunc(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
-}
+func (f Facts) hasLeader() bool { return f.KnowsLeader || f.findLeader() != nil }
 
 func filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })

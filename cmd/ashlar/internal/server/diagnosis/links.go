@@ -93,9 +93,7 @@ func (l Link) describe() (kind *advice.Kind, what string, steps []advice.Step) {
 	dns := advice.FixDNS("make "+host+" resolve to that machine, in DNS or /etc/hosts", l.Address)
 	switch l.State {
 	case Blocked:
-		return advice.LinkBlocked, name + " is up, but connections from this machine to " + l.Address + " get no response", []advice.Step{
-			advice.OpenLink("allow TCP to "+l.Address+" and the cluster's other ports, in the firewalls of both machines", l.Address),
-		}
+		return advice.LinkBlocked, name + " is up, but connections from this machine to " + l.Address + " get no response", []advice.Step{openLinkTo(l.Address)}
 	case NoDNS:
 		return advice.NameUnresolved, "DNS does not respond when asked for " + host, []advice.Step{dns}
 	case UnknownName:
@@ -207,16 +205,16 @@ func (j *judge) judgeInbound() {
 	own := filter(j.nodes(), func(n *pb.BlockNode) bool {
 		return slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.Node == n.GetNode() })
 	})
-	if len(j.Causes) > 0 || len(j.Peers) == 0 || j.Uptime < noticeTime || !j.IsFromLeader() || len(own) == 0 ||
+	if len(j.Causes) > 0 || j.isLeaderCutOff() || len(j.Peers) == 0 || j.Uptime < noticeTime || !j.IsFromLeader() || len(own) == 0 ||
 		slices.ContainsFunc(own, (*pb.BlockNode).GetReachable) {
 		return
 	}
 	address := own[0].GetAddress()
-	if hostport.Host(address) != j.Host || strings.Contains(own[0].GetWhySilent(), "certificate") {
+	if hostport.Host(address) != j.Host || !blamesNetwork(own[0].GetWhySilent()) {
 		return
 	}
 	j.explainMachine(j.Name)
 	j.add(advice.LinkBlocked.New(j.subject(), "the server and the disks of this machine work, but the leader cannot connect to "+address,
-		advice.OpenLink("allow incoming TCP to "+address+" and the cluster's other ports", address),
+		openLinkTo(address),
 		advice.FixDNS("if no firewall is in the way, see that "+j.Host+" leads to this machine on the others", address).Else()), own[0].GetWhySilent())
 }

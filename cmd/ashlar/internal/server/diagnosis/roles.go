@@ -100,7 +100,8 @@ func (j *judge) addRoleDisk(d Disk) {
 	default:
 		steps = j.mendRoleDisk(d)
 	}
-	steps = append(steps, j.replaceRoleDisk(d)...)
+	isNeedless := func(s advice.Step) bool { return s.Action == advice.ActionInsertDisk && d.HasEmptyDisk }
+	steps = append(steps, slices.DeleteFunc(j.replaceRoleDisk(d), isNeedless)...)
 	// The folders of a trial are deleted with their whole cluster.
 	isClusterGone := j.Status == nil && !j.hasOpenLink()
 	if d.Fault == Missing && !j.IsRunning && isClusterGone && j.Place.Unit == nil && j.Record != "" {
@@ -259,9 +260,10 @@ func (j *judge) judgeStoppedRole() {
 	case j.NeedsToken:
 		kind, what = advice.TokenNeeded, j.command()+" does not start, because it has no join token that the cluster accepts"
 		steps = j.joinAgain()
+		j.hasFailedStart = true
 	case j.LastError != "":
 		what += "; it has ended with an error"
-		steps = []advice.Step{advice.StartServer("remove the cause of that error, if it still exists, and start the server")}
+		steps = []advice.Step{j.startAfterError()}
 	}
 	// Only the cluster can say that one of its members is gone for good.
 	isNeeded := j.IsMember() && !j.IsRemoved

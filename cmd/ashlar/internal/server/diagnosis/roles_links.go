@@ -48,11 +48,6 @@ func (f Facts) listTargetsOfRole() (all []*target) {
 			t.raftAddresses = append(t.raftAddresses, m.GetRaftAddress())
 		}
 	}
-	for _, n := range f.nodes() {
-		if f.Role == Gateway && f.IsFromLeader() && n.GetReachable() {
-			find(n.GetAddress())
-		}
-	}
 	return all
 }
 
@@ -97,7 +92,7 @@ func (j *judge) judgeClockOfGateway() {
 // judgeInboundOfRole finds a firewall in front of this machine: the server and its disks work, and it reaches the
 // leader, which does not reach it.
 func (j *judge) judgeInboundOfRole() {
-	if len(j.Causes) > 0 || !j.IsRunning || j.Uptime < noticeTime || !j.IsFromLeader() {
+	if len(j.Causes) > 0 || j.isLeaderCutOff() || !j.IsRunning || j.Uptime < noticeTime || !j.IsFromLeader() {
 		return
 	}
 	var address, why string
@@ -107,13 +102,12 @@ func (j *judge) judgeInboundOfRole() {
 	case n != nil && !n.GetReachable():
 		address, why = n.GetAddress(), n.GetWhySilent()
 	}
-	// The leader does not tell a blockserver the reason.
-	if address == "" || !slices.Contains([]string{"", advice.SilenceTimeout, advice.SilenceRefused, advice.SilenceUnresolved}, why) {
+	if address == "" || !blamesNetwork(why) {
 		return
 	}
 	why, _, _ = strings.Cut(why, "; ")
 	j.add(advice.LinkBlocked.New(j.subject(), j.command()+" and its disks work, but the leader cannot connect to "+address,
-		advice.OpenLink("allow incoming TCP to "+address+" and the cluster's other ports", address),
+		openLinkTo(address),
 		advice.FixDNS("if no firewall is in the way, see that "+hostport.Host(address)+" leads to this machine on the others", address).Else()), why)
 }
 
@@ -133,7 +127,7 @@ func (j *judge) judgeLinksOfRole() {
 			continue // The leader is about to notice.
 		case j.IsFromLeader() && l.State == Silent:
 			kind, what = advice.LinkBlocked, "the leader reaches "+l.Machine+", but connections from this machine to "+l.Address+" get no response"
-			steps = []advice.Step{advice.OpenLink("allow TCP to "+l.Address+" and the cluster's other ports, in the firewalls of both machines", l.Address)}
+			steps = []advice.Step{openLinkTo(l.Address)}
 		case l.State == Refused || l.State == Silent:
 			steps = append(steps, checkNetwork(l))
 		}

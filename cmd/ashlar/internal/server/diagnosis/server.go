@@ -45,11 +45,16 @@ func (j *judge) judgeStoppedServer() {
 			first.Evidence = append(first.Evidence, "the last run has ended with: "+j.LastError)
 		}
 	case j.LastError != "":
-		j.add(advice.ServerStopped.New(j.subject(), what+"; it has ended with an error",
-			advice.StartServer("remove the cause of that error, if it still exists, and start the server")), j.LastError)
+		j.add(advice.ServerStopped.New(j.subject(), what+"; it has ended with an error", j.startAfterError()), j.LastError)
 	default:
 		j.add(advice.ServerStopped.New(j.subject(), what, advice.StartServer("start the server")))
 	}
+}
+
+// startAfterError returns a step without the last command line, which may be the cause.
+func (j *judge) startAfterError() advice.Step {
+	j.hasFailedStart = true
+	return advice.StartServer("remove the cause of that error, which may be in the server's command line or settings, and start the server")
 }
 
 // addClone leaves the choice to a person: whichever of the two starts second is refused, also the original.

@@ -152,6 +152,13 @@ func (f Folder) IsUnmounted(former *Entry) bool {
 	return hasLostMountPoint || f.Source.Lacks(former.Source)
 }
 
+// IsEmptyDiskFor reports whether an empty disk is mounted in the place of a missing one.
+func (f Folder) IsEmptyDiskFor(missing Entry) bool {
+	isEmpty := f.Err == nil && f.Marker == nil && f.Foreign == ""
+	isMounted := f.Unmounted == "" && !f.IsUnmounted(&missing)
+	return f.Path == missing.Path && isEmpty && isMounted
+}
+
 // describeMissingMount says where a disk belongs, for a folder whose IsUnmounted is true.
 func (f Folder) describeMissingMount(former *Entry) string {
 	if f.Source.Lacks(former.Source) {

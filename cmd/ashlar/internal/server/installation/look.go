@@ -27,12 +27,13 @@ const (
 
 // Sight is what a look at a disk's folder shows.
 type Sight struct {
-	HasMetadata bool
-	Login       join.Saved
+	HasMetadata, HasEmptyDisk bool
+	Login                     join.Saved
 }
 
-// LookAt returns an error unless the disk with this id is at path, and writable. It blocks while the disk hangs.
-func LookAt(path, id string, probe bool) (seen Sight, err error) {
+// LookAt returns an error unless the disk of e is in its folder, and writable. It blocks while the disk hangs.
+func LookAt(e disks.Entry, probe bool) (seen Sight, err error) {
+	path, id := e.Path, e.ID
 	f := disks.Inspect(path)
 	seen.Login, _ = join.Load(filepath.Join(path, disks.LoginFile)) // the server replaces a damaged one
 	_, err = os.Stat(filepath.Join(path, disks.MetaFolder))
@@ -44,6 +45,7 @@ func LookAt(path, id string, probe bool) (seen Sight, err error) {
 	case f.Marker == nil && hasData():
 		return seen, protocol.Errorf(protocol.Corrupt, "%s has data, but no %s", path, disks.MarkerFile)
 	case f.Marker == nil:
+		seen.HasEmptyDisk = f.IsEmptyDiskFor(e)
 		return seen, protocol.Errorf(protocol.Disk, "%w: %s has no %s, and is on the file system of %s", diagnosis.ErrMissing, path, disks.MarkerFile, f.Mount)
 	case id != "" && f.Marker.Disk != id:
 		return Sight{}, protocol.Errorf(protocol.Disk, "%w: %s has disk %s of %s", diagnosis.ErrMissing, path, f.Marker.Disk, f.Marker.Describe())
@@ -81,7 +83,7 @@ type stoppedSight struct {
 func (s Start) lookAt(e disks.Entry, checksLock bool) (seen stoppedSight, err error) {
 	seen.user = s.findUser(e.Path)
 	seen.isLocked = checksLock && disks.IsLocked(e.Path)
-	seen.Sight, err = LookAt(e.Path, e.ID, true)
+	seen.Sight, err = LookAt(e, true)
 	if err != nil || seen.isLocked {
 		return seen, err
 	}
@@ -107,7 +109,7 @@ func (s Start) findUser(path string) disks.Owner {
 
 // describeDisk fills in d from a look that has ended with err.
 func (seen stoppedSight) describeDisk(d *diagnosis.Disk, err error) {
-	d.HasMetadata, d.LacksSpace = seen.HasMetadata, seen.lacksSpace
+	d.HasMetadata, d.HasEmptyDisk, d.LacksSpace = seen.HasMetadata, seen.HasEmptyDisk, seen.lacksSpace
 	if disks.IsHung(err) {
 		err = disks.NewHungError(d.Path)
 	}

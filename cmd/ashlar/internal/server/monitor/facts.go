@@ -32,7 +32,7 @@ func (m *Monitor) Facts(probe bool) diagnosis.Machine {
 	var looking sync.WaitGroup
 	for i := range facts.Disks {
 		d := &facts.Disks[i]
-		looking.Go(func() { issued[i] = m.describeDisk(d, state.Roles[d.ID], probe) })
+		looking.Go(func() { issued[i] = m.describeDisk(d, r.Disks[i], state.Roles[d.ID], probe) })
 	}
 	looking.Go(func() { facts.OtherStores = m.findOtherStores() })
 	group := m.machine.FindGroup()
@@ -49,7 +49,7 @@ func (m *Monitor) Facts(probe bool) diagnosis.Machine {
 }
 
 // describeDisk fills in the state of a disk. It returns when the disk's login was issued, or zero if it has not looked.
-func (m *Monitor) describeDisk(out *diagnosis.Disk, roles Roles, probe bool) (issued time.Time) {
+func (m *Monitor) describeDisk(out *diagnosis.Disk, e disks.Entry, roles Roles, probe bool) (issued time.Time) {
 	path, id := out.Path, out.ID
 	d := m.disks.Find(id)
 	isInUse := d != nil
@@ -64,7 +64,7 @@ func (m *Monitor) describeDisk(out *diagnosis.Disk, roles Roles, probe bool) (is
 		return issued
 	}
 	// An unused disk is always probed: one that has hung at the start may have its marker in the page cache.
-	look := func() (installation.Sight, error) { return installation.LookAt(path, id, probe || !isInUse) }
+	look := func() (installation.Sight, error) { return installation.LookAt(e, probe || !isInUse) }
 	seen, err := hung.Call(m.guard(id), disks.SurveyTimeout, look)
 	switch {
 	case disks.IsHung(err):
@@ -73,6 +73,7 @@ func (m *Monitor) describeDisk(out *diagnosis.Disk, roles Roles, probe bool) (is
 		err = protocol.Errorf(protocol.Disk, "%w for the server: %s is not among its folders, or its log says why that is not used", diagnosis.ErrMissing, path)
 	}
 	out.HasMetadata = out.HasMetadata || seen.HasMetadata
+	out.HasEmptyDisk = seen.HasEmptyDisk
 	// The error of a role may only be a consequence of the disk's.
 	out.SetError(cmp.Or(err, roles.Trouble))
 	return seen.Login.From

@@ -101,9 +101,11 @@ func readNoFindings(context.Context, *client.Client, bool) ([]*pb.Finding, error
 func (m *Monitor) collectFacts(ctx context.Context, read findingsReader) (facts diagnosis.Facts, ofCluster []*pb.Finding) {
 	if c := m.machine.ReadState().Client; c != nil {
 		r := diagnosis.ReadCluster(ctx, c, read)
-		facts.Status, facts.IsCurrent, ofCluster = r.Status, r.IsCurrent, r.Value
+		r.ProbeNodes(ctx, c, true)
+		facts.Status, facts.IsCurrent, facts.Transfers, ofCluster = r.Status, r.IsCurrent, r.Transfers, r.Value
 	}
 	facts.Machine = m.Facts(!facts.IsCurrent)
+	facts.IsSelfReported = true
 	facts.ProbeLinks(ctx)
 	return facts, ofCluster
 }

@@ -6,6 +6,7 @@
 //
 // Invariants, by name:
 //   - No false relief: a finding ends only while a leader responds.
+//   - One cause, one message: a symptom is listed below its cause, and begins and ends with it.
 //   - No flood: one message has all changes, a finding that returns ends later each time, and each receiver has a rate
 //     limit. Machines take turns for the findings of the whole cluster; see [Rank].
 //   - Text stays text: a finding's text never reaches a header, an argument, or the start of a line.

@@ -1,8 +1,11 @@
 package notify
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -67,33 +70,64 @@ func startOnce(since *time.Time, now time.Time) time.Duration {
 }
 
 func (l *ledger) observe(o Observation, now time.Time) {
-	present := map[string]bool{}
+	present := map[*entry]bool{}
 	for i, f := range o.Findings {
 		key, limit := f.GetCode()+" "+f.GetSubject(), maxEntries/2
 		if f.GetSeverity() == pb.Finding_CRITICAL {
 			limit = maxEntries
 		}
-		if f.GetSeverity() == pb.Finding_NOTE || present[key] || l.Entries[key] == nil && len(l.Entries) >= limit {
+		isHarmless := f.GetSeverity() == pb.Finding_NOTE && !advice.MetadataRepaired.Is(f)
+		lacksRoom := l.Entries[key] == nil && len(l.Entries) >= limit
+		if isHarmless || present[l.Entries[key]] || lacksRoom {
 			continue
 		}
 		if l.Entries[key] == nil {
 			l.Entries[key] = &entry{}
 		}
-		present[key] = true
+		present[l.Entries[key]] = true
 		l.markPresent(l.Entries[key], f, o, now)
 		l.Entries[key].Finding.position = i
 	}
+	causes := l.findCauses()
 	for key, e := range l.Entries {
+		cause := causes[e]
+		awaitsCause := cause != nil && !present[cause] && cause.EndedAt.IsZero()
 		switch {
-		case present[key]:
+		case present[e]:
 		case !o.IsComplete:
 			e.absentSince = time.Time{}
 		case e.EndedAt.IsZero():
-			l.markAbsent(e, now)
+			if !awaitsCause {
+				l.markAbsent(e, now)
+			}
 		case e.Due == "" && (e.Ends == 0 || now.Sub(e.EndedAt) > forgetAfter):
 			delete(l.Entries, key)
 		}
 	}
+	// A symptom and its cause begin in the same message, and end in the same one.
+	for symptom, cause := range causes {
+		if present[symptom] && present[cause] && symptom.Due != symptom.Told {
+			cause.markDue()
+		}
+	}
+	for symptom, cause := range causes {
+		if present[symptom] && cause.Due != cause.Told {
+			symptom.markDue()
+		} else if !present[symptom] && symptom.EndedAt.IsZero() && !cause.EndedAt.IsZero() {
+			symptom.markEnded(now)
+		}
+	}
+}
+
+// findCauses returns the cause of each symptom.
+func (l *ledger) findCauses() map[*entry]*entry {
+	causes := map[*entry]*entry{}
+	for _, group := range advice.Group(slices.Collect(maps.Values(l.Entries)), func(e *entry) (string, string) { return e.Finding.identify() }) {
+		for _, symptom := range group[1:] {
+			causes[symptom] = group[0]
+		}
+	}
+	return causes
 }
 
 func (l *ledger) markPresent(e *entry, f *pb.Finding, o Observation, now time.Time) {
@@ -114,8 +148,14 @@ func (l *ledger) markPresent(e *entry, f *pb.Finding, o Observation, now time.Ti
 		}
 	}
 	rank := o.rankFor(f)
-	isDue := o.isLast || rank < Senders && age >= delay*time.Duration(max(1, rank*rankFactor))
-	if isDue && e.Due != critical {
+	hasLasted := rank < Senders && age >= delay*time.Duration(max(1, rank*rankFactor))
+	if o.isLast || hasLasted {
+		e.markDue()
+	}
+}
+
+func (e *entry) markDue() {
+	if e.Due != critical {
 		e.Due = e.Finding.Severity
 	}
 }
@@ -135,9 +175,12 @@ func (l *ledger) markAbsent(e *entry, now time.Time) {
 	if e.Due != "" {
 		delay = sleep.Backoff{First: delay, Max: maxEndDelay}.Pause(2 * e.Ends)
 	}
-	if startOnce(&e.absentSince, now) < delay {
-		return
+	if startOnce(&e.absentSince, now) >= delay {
+		e.markEnded(now)
 	}
+}
+
+func (e *entry) markEnded(now time.Time) {
 	e.EndedAt = now
 	e.seenSince, e.criticalSince, e.warningSince = time.Time{}, time.Time{}, time.Time{}
 	if e.Due != "" {
@@ -173,7 +216,7 @@ func (l *ledger) isDue(now time.Time) bool {
 	if l.mustPause(now) {
 		return false
 	}
-	for _, f := range l.list() {
+	for _, f := range l.listNews() {
 		allowed := time.Duration(burst)
 		if f.Event == began && f.Severity == critical {
 			allowed = criticalBurst
@@ -184,6 +227,15 @@ func (l *ledger) isDue(now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// listNews leaves out the symptoms that are only warnings. They wait for the next message about their cause.
+func (l *ledger) listNews() (news []finding) {
+	for _, group := range advice.Group(l.list(), finding.identify) {
+		news = append(news, group[0])
+		news = append(news, slices.DeleteFunc(group[1:], func(f finding) bool { return f.Severity != critical })...)
+	}
+	return news
 }
 
 func (l *ledger) mustPause(now time.Time) bool {

@@ -34,16 +34,23 @@ type finding struct {
 	What     string    `json:"what"`
 	Evidence []string  `json:"evidence,omitempty"`
 	Next     string    `json:"next,omitempty"`
+	Cause    string    `json:"cause,omitempty"`
 
 	// position is its place in the diagnosis, which lists causes before their symptoms.
 	position int
 }
+
+func (f finding) identify() (key, cause string) { return advice.Key(f.Code, f.Subject), f.Cause }
 
 // summarize keeps only the first, harmless step, because a message may be read long after the state has changed.
 func summarize(f *pb.Finding, since time.Time) finding {
 	out := finding{Severity: warning, Code: f.GetCode(), Subject: clip(f.GetSubject(), maxLine), Since: since, What: clip(f.GetWhat(), maxLine)}
 	if f.GetSeverity() == pb.Finding_CRITICAL {
 		out.Severity = critical
+	}
+	if f.GetCause() != "" {
+		out.Cause = clip(f.GetCause(), maxLine)
+		return out
 	}
 	for _, line := range f.GetEvidence()[:min(len(f.GetEvidence()), maxEvidence)] {
 		out.Evidence = append(out.Evidence, clip(line, maxLine))
@@ -89,19 +96,22 @@ func newMessage(machine string, all []finding) message {
 	// One finding of each kind comes first, so that a hundred silent disks do not hide another problem.
 	first, rest, counts := []finding{}, []finding{}, map[string]int{}
 	seen := map[string]bool{}
-	for _, f := range all {
+	for _, group := range advice.Group(all, finding.identify) {
+		group[0].Cause = "" // If it has one, that is not in this message.
+		group = slices.CompactFunc(group, func(a, b finding) bool { return a.Event == b.Event && a.Code == b.Code })
+		f := group[0]
 		counts[f.Event]++
 		if f.Event != ended && m.Severity != critical {
 			m.Severity = f.Severity
 		}
 		if seen[f.Event+f.Code] {
-			rest = append(rest, f)
+			rest = append(rest, group...)
 		} else {
-			first = append(first, f)
+			first = append(first, group...)
 		}
 		seen[f.Event+f.Code] = true
 	}
-	m.Findings = append(first, rest...)[:min(len(all), maxListed)]
+	m.Findings = append(first, rest...)[:min(len(first)+len(rest), maxListed)]
 	m.Omitted = len(all) - len(m.Findings)
 	summary := "test message"
 	if !m.IsTest {
@@ -126,6 +136,9 @@ func (m message) render(limit int, escape func(string) string, hasSteps bool) st
 			lines = append(lines, "-> "+f.Next)
 		}
 		part := escape(strings.Join(lines, "\n  ")) + "\n"
+		if f.Cause != "" {
+			part = "  also " + escape(strings.Join(lines, ": ")) + "\n"
+		}
 		if b.Len()+len(part) > limit {
 			omitted++
 		} else {

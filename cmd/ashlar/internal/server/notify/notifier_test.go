@@ -294,3 +294,46 @@ func TestOnlyRepeatedShortUncleanRunsAreReported(t *testing.T) {
 		b.expect("ended server-stopped")
 	})
 }
+
+func symptomOf(cause *pb.Finding, kind *advice.Kind) *pb.Finding {
+	f := kind.New("", "a symptom", advice.Wait("this ends with its cause"))
+	advice.AddSymptom(cause, f)
+	return f
+}
+
+func TestASymptomBeginsAndEndsWithItsCause(t *testing.T) {
+	inBed(t, func(b *bed) {
+		// The symptom is older than the cause that is known last, and has flapped before.
+		for range 2 {
+			b.run(10*time.Minute, led(advice.BlocksAtRisk.New("", "alone")))
+			b.run(time.Hour, led())
+		}
+		b.got = nil
+		cause := advice.MachineUnreachable.New("machine b", "the cause")
+		b.run(4*time.Minute, led(silent, symptomOf(silent, advice.BlocksAtRisk)))
+		b.run(2*time.Minute, led(cause, symptomOf(cause, advice.BlocksAtRisk)))
+		if text := b.got[0].Text; !strings.Contains(text, "the cause\n  also BEGAN blocks-at-risk") || strings.Contains(text, "ends with") {
+			b.t.Error(text)
+		}
+		b.expect("began machine-unreachable, began blocks-at-risk")
+		b.run(time.Hour, led(cause, symptomOf(cause, advice.BlocksAtRisk), symptomOf(cause, advice.NoSpareMetaserver)))
+		b.expect()
+		b.run(3*time.Minute, led())
+		b.expect("ended machine-unreachable, ended blocks-at-risk, ended no-spare-metaserver")
+	})
+}
+
+func TestASymptomThatOutlastsItsCauseIsNotEnded(t *testing.T) {
+	inBed(t, func(b *bed) {
+		b.run(time.Hour, led(silent, symptomOf(silent, advice.BlocksAtRisk)))
+		b.run(time.Hour, led(advice.BlocksAtRisk.New("", "the repair runs")))
+		b.expect("began blockserver-silent, began blocks-at-risk", "ended blockserver-silent, lasts blocks-at-risk")
+	})
+}
+
+func TestRepairedMetadataIsNews(t *testing.T) {
+	inBed(t, func(b *bed) {
+		b.run(time.Hour, led(advice.MetadataRepaired.New("metaserver 1", "the disk may be failing")))
+		b.expect("began metadata-repaired")
+	})
+}

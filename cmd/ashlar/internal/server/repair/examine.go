@@ -105,21 +105,12 @@ func (rp *repairer) examine(readAll bool) *examined {
 	}
 	x.missing = rp.disks.Missing()
 	for _, e := range disks.ListMetadataDisks(x.missing, nil) {
-		if rp.hasEmptyDiskInPlaceOf(e) {
+		if slices.ContainsFunc(rp.disks.Named(), func(f disks.Folder) bool { return f.IsEmptyDiskFor(e) }) {
 			x.replaced = append(x.replaced, e)
 		}
 	}
 	x.facts = x.collectFacts(r)
 	return x
-}
-
-// hasEmptyDiskInPlaceOf reports whether the folder of a missing disk is named, mounted and empty.
-func (rp *repairer) hasEmptyDiskInPlaceOf(e disks.Entry) bool {
-	return slices.ContainsFunc(rp.disks.Named(), func(f disks.Folder) bool {
-		isEmpty := f.Err == nil && f.Marker == nil && f.Foreign == ""
-		isMounted := f.Unmounted == "" && !f.IsUnmounted(&e)
-		return f.Path == e.Path && isEmpty && isMounted
-	})
 }
 
 // examineDisk reads the small files of a disk first, because they tell whether its whole table must be read.

@@ -165,7 +165,7 @@ func (rp *repairer) rebuild(ctx context.Context, x *examined, out *Rebuilt, conf
 	if err != nil {
 		return err
 	}
-	err = prepareCommit(target, scratch, out)
+	err = prepareCommit(x, target, scratch, out)
 	if err != nil {
 		return err
 	}
@@ -190,11 +190,13 @@ func (rp *repairer) rebuild(ctx context.Context, x *examined, out *Rebuilt, conf
 
 // prepareCommit gives the files in scratch to their owner, and puts the report where the operator can read it before
 // giving consent.
-func prepareCommit(target *disks.Disk, scratch string, out *Rebuilt) error {
+func prepareCommit(x *examined, target *disks.Disk, scratch string, out *Rebuilt) error {
 	isLossless := len(out.Losses) == 0
-	if isLossless {
-		repair := metadamage.Repair{Time: time.Now(), Damage: strings.Join(out.Faults, "; ")}
-		_ = metadamage.Record(filepath.Join(scratch, disks.MetaFolder), repair) // it is only displayed
+	for _, c := range x.metas {
+		if isLossless && c.Damage != nil {
+			repair := metadamage.Repair{Time: time.Now(), Damage: protocol.AsError(c.Damage).Detail, Folder: c.disk.File(disks.MetaFolder)}
+			_ = metadamage.Record(filepath.Join(scratch, disks.MetaFolder), repair) // it is only displayed
+		}
 	}
 	err := disks.GiveToOwner(target.Path, scratch)
 	if err != nil {

@@ -126,6 +126,8 @@ type sight struct {
 	owner              disks.Owner
 	// unusedMount is the mount point on which the server may not make this folder.
 	unusedMount string
+	// isMounted means that a folder without files is on a disk that is mounted where the former one was.
+	isMounted bool
 }
 
 // inspect describes the server from its record and its folders. It does not wait for a disk that hangs.
@@ -178,7 +180,7 @@ func (r record) inspect(ctx context.Context, how look) diagnosis.Machine {
 }
 
 func (r record) describeDisk(dir string, seen sight, err error, lacksDisk bool) diagnosis.Disk {
-	d := diagnosis.Disk{ID: seen.Disk, Path: dir, Node: r.Node, Member: r.Member}
+	d := diagnosis.Disk{ID: seen.Disk, Path: dir, Node: r.Node, Member: r.Member, HasEmptyDisk: seen.isMounted}
 	isEmpty := errors.Is(err, diagnosis.ErrMissing)
 	switch {
 	case disks.IsHung(err):
@@ -211,6 +213,8 @@ func (r record) lookAt(dir string, how look) (seen sight, err error) {
 	switch isAbsent := errors.Is(err, fs.ErrNotExist); {
 	case isAbsent && !seen.hasFiles:
 		seen.unusedMount = r.findUnusedMount(dir)
+		absent, err := mount.FindAbsent(dir, r.Mounts[dir])
+		seen.isMounted = err == nil && absent == "" && r.Mounts[dir].Point != ""
 		return seen, describeAbsence(dir, files.marker)
 	case isAbsent && r.Role == diagnosis.Blockserver && !how.isOutside:
 		return seen, nil // It is being formatted.

@@ -21,6 +21,7 @@ type Report struct {
 	// responded. Only a metaserver may read the findings.
 	Status, Findings []byte
 	IsCurrent        bool
+	Transfers        map[uint32]string
 	// IsUnconfirmed means that only the settings of a unit show this server. It may never have run.
 	IsUnconfirmed bool
 }
@@ -28,7 +29,7 @@ type Report struct {
 type reading = diagnosis.Reading[*pb.FindingsAnswer]
 
 func newReport(m diagnosis.Machine, r reading) Report {
-	report := Report{Machine: m, IsCurrent: r.IsCurrent}
+	report := Report{Machine: m, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
 	if r.Err == nil && r.Status != nil {
 		report.Status, _ = proto.Marshal(r.Status) // It was decoded just now.
 	}
@@ -44,7 +45,7 @@ func (r Report) Facts() diagnosis.Facts {
 	if len(r.Status) == 0 || proto.Unmarshal(r.Status, status) != nil {
 		return diagnosis.Facts{Machine: r.Machine}
 	}
-	return diagnosis.Facts{Machine: r.Machine, Status: status, IsCurrent: r.IsCurrent}
+	return diagnosis.Facts{Machine: r.Machine, Status: status, IsCurrent: r.IsCurrent, Transfers: r.Transfers}
 }
 
 // ClusterFindings returns the findings of the cluster, or nil if they are unknown.
@@ -73,10 +74,12 @@ func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config)
 }
 
 func readCluster(ctx context.Context, role diagnosis.Role, c *client.Client) reading {
-	return diagnosis.ReadCluster(ctx, c, func(ctx context.Context, c *client.Client, stale bool) (*pb.FindingsAnswer, error) {
+	r := diagnosis.ReadCluster(ctx, c, func(ctx context.Context, c *client.Client, stale bool) (*pb.FindingsAnswer, error) {
 		if role != diagnosis.Metaserver {
 			return nil, nil
 		}
 		return admin.New(c).Findings(ctx, stale)
 	})
+	r.ProbeNodes(ctx, c, role == diagnosis.Gateway)
+	return r
 }

@@ -24,7 +24,7 @@ import (
 
 const (
 	// connectTimeout bounds the search for a metaserver, and readTimeout that search with the reading of the cluster.
-	connectTimeout, readTimeout = 3 * time.Second, 11 * time.Second
+	connectTimeout, readTimeout = 3 * time.Second, 13 * time.Second
 	// diagnoseEvery is the pause between two diagnoses for the log.
 	diagnoseEvery = 30 * time.Second
 	// peersEvery is the pause between two looks at a metaserver's list of the other members.
@@ -215,7 +215,7 @@ func noteReadError(m *diagnosis.Machine, err error) {
 // collectFacts also returns the cluster's findings. While the leader finds this server well, it wakes no disk.
 func (p *Process) collectFacts(ctx context.Context) (diagnosis.Facts, []*pb.Finding) {
 	got := p.read(ctx)
-	facts := diagnosis.Facts{Machine: p.describe(ctx, false), Status: got.Status, IsCurrent: got.IsCurrent}
+	facts := diagnosis.Facts{Machine: p.describe(ctx, false), Status: got.Status, IsCurrent: got.IsCurrent, Transfers: got.Transfers}
 	member, node := facts.FindOwnServer()
 	hasNodeTrouble := node != nil && (!node.GetReachable() || node.GetSlow())
 	hasFault := slices.ContainsFunc(facts.Disks, diagnosis.Disk.IsFaulty)
@@ -223,7 +223,8 @@ func (p *Process) collectFacts(ctx context.Context) (diagnosis.Facts, []*pb.Find
 		facts.Machine = p.describe(ctx, true)
 	}
 	noteReadError(&facts.Machine, got.Err)
-	if !facts.IsFromLeader() {
+	// The leader does not know a gateway's clock.
+	if !facts.IsFromLeader() || facts.Role == diagnosis.Gateway {
 		facts.ProbeLinks(ctx)
 	}
 	return facts, got.Value.GetFindings()

@@ -1,0 +1,142 @@
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The leader's view may differ from that of the clients on this machine. The checks in this file compare the two.
+
+const (
+	// transferTimeout bounds the transfers to the blockservers, which all run at once.
+	transferTimeout = 4 * time.Second
+	// maxProbedNodes bounds those transfers. In a larger cluster, they are spread evenly.
+	maxProbedNodes = 64
+	// maxNamed bounds the addresses in one sentence.
+	maxNamed = 5
+)
+
+// ProbeNodes sets Transfers. It wakes no disk. Only for a client does it probe the blockservers that the leader reaches.
+func (r *Reading[T]) ProbeNodes(ctx context.Context, c *client.Client, isClient bool) {
+	if !(Facts{Status: r.Status, IsCurrent: r.IsCurrent}).IsFromLeader() {
+		return
+	}
+	nodes := filter(r.Status.GetNodes(), func(n *pb.BlockNode) bool {
+		return n.GetState() == pb.NodeState_NODE_STATE_UP || n.GetState() == pb.NodeState_NODE_STATE_DRAINING
+	})
+	// Silence on a single host may come from a disk that hangs, which a probe does not notice.
+	silent := filter(nodes, func(n *pb.BlockNode) bool { return !n.GetReachable() })
+	doubtsLeader := slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
+		return hostport.Host(n.GetAddress()) != hostport.Host(silent[0].GetAddress())
+	})
+	nodes = filter(nodes, func(n *pb.BlockNode) bool {
+		if n.GetReachable() {
+			return isClient
+		}
+		return doubtsLeader
+	})
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	r.Transfers = map[uint32]string{}
+	var mu sync.Mutex
+	var probing sync.WaitGroup
+	for chunk := range slices.Chunk(nodes, 1+len(nodes)/maxProbedNodes) {
+		probing.Go(func() {
+			var failure string
+			if err := c.ProbeTransfer(ctx, chunk[0].GetAddress()); err != nil && protocol.KindOf(err) != protocol.Busy {
+				failure = protocol.AsError(err).Error()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			r.Transfers[chunk[0].GetNode()] = failure
+		})
+	}
+	probing.Wait()
+}
+
+// listProbed returns the probed blockservers that the leader reaches, or those that it does not.
+func (f Facts) listProbed(isReachable bool) []*pb.BlockNode {
+	return filter(f.nodes(), func(n *pb.BlockNode) bool {
+		_, isProbed := f.Transfers[n.GetNode()]
+		return isProbed && n.GetReachable() == isReachable
+	})
+}
+
+func (f Facts) hasFailedTransfer(n *pb.BlockNode) bool { return f.Transfers[n.GetNode()] != "" }
+
+// isLeaderCutOff reports whether all the blockservers that the leader cannot call serve this machine.
+func (f Facts) isLeaderCutOff() bool {
+	silent := f.listProbed(false)
+	return len(silent) > 0 && !slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
+		return f.hasFailedTransfer(n) || !blamesNetwork(n.GetWhySilent())
+	})
+}
+
+// blamesNetwork is also true if the leader has not told the reason for a silence. It tells only operators.
+func blamesNetwork(why string) bool {
+	return slices.Contains([]string{"", advice.SilenceTimeout, advice.SilenceRefused, advice.SilenceUnresolved, advice.SilenceStalled}, why)
+}
+
+func (f Facts) findLeader() *pb.MetaMember {
+	for _, m := range filter(f.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
+		return m
+	}
+	return nil
+}
+
+func openLinkTo(address string) advice.Step {
+	return advice.OpenLink("allow TCP to "+address+" and the cluster's other ports in the firewalls of both machines, and see that they and their switch ports have the same MTU", address)
+}
+
+func (j *judge) judgeService() {
+	leader := j.findLeader()
+	host := cmp.Or(leader.GetMachine(), hostport.Host(leader.GetClientAddress()))
+	lookThere := advice.Show("if the link works, look for the cause on "+host, "doctor").On(host).Else()
+	failed := filter(j.listProbed(true), j.hasFailedTransfer)
+	switch {
+	case j.isLeaderCutOff():
+		silent := j.listProbed(false)
+		for _, n := range filter(j.nodes(), func(n *pb.BlockNode) bool { return !n.GetReachable() }) {
+			j.explain(machineSubject(host), Disk{Node: n.GetNode()})
+		}
+		what := "the leader on " + host + " cannot use the blockservers at " + nameAddresses(silent) + ", although they serve this machine"
+		j.add(advice.LinkBlocked.New(machineSubject(host), what+"; it cannot repair or delete blocks", openLinkTo(silent[0].GetAddress()).On(host)))
+		j.doubtsOutage = true
+	case len(j.Causes) > 0:
+	case leader != nil && !j.IsCurrent:
+		what := "the leader on " + host + " does not answer this machine, so the cluster could not be checked, and clients here may not be served"
+		j.add(advice.LeaderUnreachable.New(j.subject(), what, openLinkTo(leader.GetClientAddress()), lookThere))
+	case j.Status == nil && j.isClient() && len(j.Links) > 0:
+		what := "the metaservers accept connections from this machine, but none answers, so the cluster could not be checked"
+		j.add(advice.LeaderUnreachable.New(j.subject(), what, openLinkTo(j.Links[0].Address),
+			advice.Read("if the link works, run `ashlar doctor` on "+j.Links[0].Machine).Else()))
+	case len(failed) > 0:
+		f := advice.LinkBlocked.New(j.subject(), "this machine cannot exchange data with "+nameAddresses(failed)+", although the leader can",
+			openLinkTo(failed[0].GetAddress()))
+		if j.IsSelfReported && len(j.listProbed(true))-len(failed) < int(j.Status.GetQuorum()) {
+			f.Severity = pb.Finding_CRITICAL
+		}
+		j.add(f, j.Transfers[failed[0].GetNode()])
+	}
+}
+
+func nameAddresses(nodes []*pb.BlockNode) string {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.GetAddress())
+	}
+	if len(addresses) > maxNamed {
+		return strings.Join(addresses[:maxNamed], ", ") + " and others"
+	}
+	return strings.Join(addresses, ", ")
+}
