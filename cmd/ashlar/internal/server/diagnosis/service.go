@@ -52,8 +52,11 @@ func (r *Reading[T]) ProbeNodes(ctx context.Context, c *client.Client, isClient 
 	var probing sync.WaitGroup
 	for chunk := range slices.Chunk(nodes, 1+len(nodes)/maxProbedNodes) {
 		probing.Go(func() {
+			err := c.ProbeTransfer(ctx, chunk[0].GetAddress())
+			// These responses show that the link works.
+			isStarting := protocol.KindOf(err) == protocol.NotRegistered && chunk[0].GetReachable()
 			var failure string
-			if err := c.ProbeTransfer(ctx, chunk[0].GetAddress()); err != nil && protocol.KindOf(err) != protocol.Busy {
+			if err != nil && !isStarting && protocol.KindOf(err) != protocol.Busy {
 				failure = protocol.AsError(err).Error()
 			}
 			mu.Lock()
