@@ -47,7 +47,7 @@ func TestDoctorReportsNoOutageIfOnlyTheLeaderMissesTheBlockservers(t *testing.T)
 	for _, m := range []*singleRole{one, two} {
 		c.startBlockserver(m, "--data", "blocks")
 	}
-	c.operator.AwaitSuccess("doctor")
+	awaitNoCause(c.operator, "too-few-blockservers")
 	for _, m := range []*singleRole{one, two} {
 		must(t, c.network.Drop(m.host, "ip saddr "+meta.Address+" tcp dport 7420"))
 	}
