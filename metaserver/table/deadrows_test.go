@@ -61,3 +61,44 @@ func TestListingClearsDeadRows(t *testing.T) {
 		})
 	}
 }
+
+// TestPollsClearAnEmptiedQueue: the leader polls its work queues every second, also after a mass delete has emptied them.
+func TestPollsClearAnEmptiedQueue(t *testing.T) {
+	const rows = 20_000
+	p, err := OpenPebble(PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	for _, deletes := range []bool{false, true} {
+		var batch []state.Mutation
+		for i := range rows {
+			batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "q%05d", i), Delete: deletes})
+		}
+		if err := p.Write(batch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lower, upper := []byte("q"), []byte("r")
+	poll := func() {
+		if err := p.Scan(lower, upper, func(_, _ []byte) bool { return true }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	poll()
+	if p.dead.cancel != nil {
+		t.Fatal("one poll has caused a compaction")
+	}
+	for range maxSkippedRows / rows {
+		poll()
+	}
+	wait.Until(t, "a poll passes over no dead row", func() bool {
+		it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer it.Close()
+		it.First()
+		return it.Stats().ForwardStepCount[pebble.InternalIterCall] == 0
+	})
+}

@@ -384,8 +384,6 @@ func scan(r pebble.Reader, dead *deadRows, lower, upper []byte, fn func(key, val
 			break
 		}
 	}
-	if state.IsListed(lower) {
-		dead.noteScan(it, lower, upper)
-	}
+	dead.noteScan(it, lower, upper)
 	return errors.Join(it.Error(), it.Close())
 }
