@@ -33,6 +33,7 @@ RUNS     ?= 200
 ATONCE   ?= 2
 CUTS     ?= 4
 SOAK     ?= 1h
+OBJECTS  ?= 10000000
 CODES    ?= false
 SECONDS  ?= 60
 # The first run's seed, 0 to draw one, and its number: faults go by number.
@@ -56,7 +57,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
+	soak scale many powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -92,7 +93,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
 	$(MAKE) partial links operator kubernetes
-	$(MAKE) soak
+	$(MAKE) soak many
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
 
@@ -159,6 +160,9 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/server/gateway
 	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/backup
 	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone|TestYear' ./cmd/ashlar/internal/export ./integration/exports
+
+many: ## one cluster of OBJECTS (10000000) gains metaservers, is restored and loses half, under writes; takes hours and 10 kB of TMPDIR for each
+	$(RELEASE) -timeout 0 -run TestManyObjects ./integration/costs -many.objects $(OBJECTS)
 
 codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts
 	$(RELEASE) -timeout 3h -run 'TestAnyThreeNodes|TestCodeCosts|TestCutByContent|TestPowerCutWhileCoding' ./integration -powercut.cuts 20

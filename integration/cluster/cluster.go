@@ -10,6 +10,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -52,6 +53,8 @@ type Config struct {
 	Mixed bool
 	// MetaFlags and BlockFlags are further flags for the servers of each role.
 	MetaFlags, BlockFlags []string
+	// StartTimeout replaces the constant of that name, for a cluster whose restore takes long.
+	StartTimeout time.Duration
 }
 
 // Cluster is a set of server processes.
@@ -157,7 +160,7 @@ func (c *Cluster) Command(ctx context.Context, args ...string) *exec.Cmd {
 
 // WaitReady waits until every server runs and the leader reaches all blockservers.
 func (c *Cluster) WaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.cfg.StartTimeout, StartTimeout))
 	defer cancel()
 	var last error
 	for ctx.Err() == nil {
@@ -252,7 +255,7 @@ func (c *Cluster) logTails() string {
 // cluster has had.
 func (c *Cluster) Restore(ctx context.Context, backup string, generation int) error {
 	first := c.Meta[0]
-	first.useNewFolder(append(c.recoveryFlags(), "--restore-from", backup, "--restore-generation", strconv.Itoa(generation))...)
+	first.useNewFolder(append(c.RecoveryFlags(), "--restore-from", backup, "--restore-generation", strconv.Itoa(generation))...)
 	if err := first.Start(); err != nil {
 		return err
 	}

@@ -22,6 +22,11 @@ import (
 
 func (c *Cluster) loginFile() string { return filepath.Join(c.cfg.Secrets, "login.pem") }
 
+func (c *Cluster) rootKeyFile() string { return filepath.Join(c.cfg.Secrets, "root.key") }
+
+// rootKeyFlag names a command, because servers refuse a key file on the file system of their data.
+func (c *Cluster) rootKeyFlag() string { return "--root-key-command=cat '" + c.rootKeyFile() + "'" }
+
 // login returns the certificate of the cluster's clients; none for a cluster without TLS.
 func (c *Cluster) login() trust.Files {
 	if c.cfg.Secrets == "" {
@@ -33,12 +38,10 @@ func (c *Cluster) login() trust.Files {
 // foundEncrypted starts the first metaserver with a root key, which makes it create a CA. The other servers get that
 // root key and a join token.
 func (c *Cluster) foundEncrypted(ctx context.Context) error {
-	keyFile := filepath.Join(c.cfg.Secrets, "root.key")
-	if _, err := atrest.CreateRootKey(keyFile); err != nil {
+	if _, err := atrest.CreateRootKey(c.rootKeyFile()); err != nil {
 		return err
 	}
-	// Servers refuse a key file on the file system of their data.
-	keyFlag := "--root-key-command=cat '" + keyFile + "'"
+	keyFlag := c.rootKeyFlag()
 	for i, m := range c.Members() {
 		if c.cfg.Mixed && i%2 == 1 {
 			m.args = append(m.args, "--disks-are-encrypted") // the cluster admits no other plain folder
@@ -77,7 +80,7 @@ const spareJoins = 10
 
 // makeToken gives members a join token for their next start on an empty folder.
 func (c *Cluster) makeToken(ctx context.Context, role string, members []*Member) error {
-	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.cfg.StartTimeout, StartTimeout))
 	defer cancel()
 	token, err := c.retry(ctx, "token", "create", "--role", role, "--uses", strconv.Itoa(len(members)+spareJoins))
 	for _, m := range members {
@@ -88,8 +91,8 @@ func (c *Cluster) makeToken(ctx context.Context, role string, members []*Member)
 
 func (c *Cluster) recoveryFile() string { return filepath.Join(c.cfg.Secrets, "recovery.key") }
 
-// recoveryFlags returns what a restore needs to open a backup.
-func (c *Cluster) recoveryFlags() []string {
+// RecoveryFlags returns what a restore needs to open a backup.
+func (c *Cluster) RecoveryFlags() []string {
 	if c.cfg.Secrets == "" {
 		return nil
 	}

@@ -94,6 +94,20 @@ func (c *Cluster) addBlock(name, zone string) error {
 	return nil
 }
 
+// AddMetaserver starts another metaserver with these further flags. It joins through the first one.
+func (c *Cluster) AddMetaserver(flags ...string) (*Member, error) {
+	if err := c.addMeta(fmt.Sprintf("meta-%d", len(c.Meta)+1)); err != nil {
+		return nil, err
+	}
+	first, m := c.Meta[0], c.Meta[len(c.Meta)-1]
+	if c.cfg.Secrets != "" {
+		m.args = append(m.args, c.rootKeyFlag())
+	}
+	m.args, m.token = append(m.args, flags...), first.token
+	m.begin = m.joinFlags(first.Admin)
+	return m, m.Start()
+}
+
 // AddBlockserver starts another blockserver, in its own zone. Stop ends it together with
 // the others.
 func (c *Cluster) AddBlockserver() (*Member, error) {

@@ -23,6 +23,7 @@ type Proxy struct {
 
 	delay  atomic.Int64 // nanoseconds, each way
 	spread atomic.Int64 // nanoseconds; the random part of the delay
+	rate   atomic.Int64 // bytes per second; 0 means no limit
 	// loseEvery: withhold every nth answer and close its connection; 0 means none.
 	loseEvery atomic.Int64
 	// twiceEvery: send every nth request twice; 0 means none.
@@ -73,6 +74,9 @@ func (p *Proxy) SetDelay(d, spread time.Duration) {
 	p.spread.Store(int64(spread))
 }
 
+// SetRate limits each direction of each connection to this many bytes per second. 0 turns it off.
+func (p *Proxy) SetRate(bytes int64) { p.rate.Store(bytes) }
+
 // LoseAnswers withholds every nth answer and closes its connection: the request was
 // executed, but the client cannot know. 0 turns it off.
 func (p *Proxy) LoseAnswers(n int) { p.loseEvery.Store(int64(n)) }
@@ -90,6 +94,7 @@ func (p *Proxy) DoubledRequests() int64 { return p.doubled.Load() }
 // Heal turns off all disturbances. Open connections stay open.
 func (p *Proxy) Heal() {
 	p.SetDelay(0, 0)
+	p.SetRate(0)
 	p.LoseAnswers(0)
 	p.SendTwice(0)
 }
@@ -184,6 +189,9 @@ func (p *Proxy) copyData(to io.Writer, from io.Reader, allow func() bool) {
 		}
 		if err != nil {
 			return
+		}
+		if rate := p.rate.Load(); rate > 0 {
+			time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
 		}
 	}
 }

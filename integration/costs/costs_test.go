@@ -1,0 +1,133 @@
+package costs
+
+import (
+	"cmp"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// largeScale is the size of the larger store, as a multiple of the smaller one.
+const largeScale = 10
+
+// noise is the cost below which a job counts as free. An inventory or a compaction that runs beside a job costs as much.
+var noise = cost{read: 2e6, written: 2e6, cpu: 250 * time.Millisecond}
+
+// mostTries bounds how often a job is measured. Unrelated work only adds to a cost, so the least of the tries counts.
+const mostTries = 3
+
+func TestCosts(t *testing.T) {
+	tier.Need(t, tier.Full)
+	tier.NeedLinux(t, "/proc")
+	for name, start := range map[string]func(*testing.T) *store{"server": startServer, "roles": startRoles} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			small, large := start(t), start(t)
+			runBoth(t, func() { small.fill(1) }, func() { large.fill(largeScale) })
+			for _, j := range jobs {
+				if !j.needsRoles || small.roles != nil {
+					compare(t, j, func() (ofSmall, ofLarge cost) {
+						runBoth(t, func() { ofSmall = small.measure(j) }, func() { ofLarge = large.measure(j) })
+						return ofSmall, ofLarge
+					})
+				}
+			}
+			runBoth(t, small.prepareIdling, large.prepareIdling)
+			compare(t, job{name: "an idle minute"}, func() (cost, cost) { return measureIdling(small, large) })
+		})
+	}
+}
+
+// runBoth runs two steps at once, so that the same load on the machine slows both. It ends the test if one has ended it.
+func runBoth(t *testing.T, steps ...func()) {
+	var running sync.WaitGroup
+	var finished atomic.Int32
+	for _, step := range steps {
+		running.Go(func() {
+			step()
+			finished.Add(1)
+		})
+	}
+	running.Wait()
+	if int(finished.Load()) < len(steps) {
+		t.FailNow()
+	}
+}
+
+func compare(t *testing.T, j job, measure func() (small, large cost)) {
+	begun := time.Now()
+	small, large := measure()
+	tries := 1
+	for ; tries < mostTries && !j.allows(small, large); tries++ {
+		smallAgain, largeAgain := measure()
+		small, large = leastOf(small, smallAgain), leastOf(large, largeAgain)
+	}
+	t.Logf("%-31s %v | %v | %d in %.0f s", j.name, small, large, tries, time.Since(begun).Seconds())
+	if !j.allows(small, large) {
+		t.Errorf("%s costs too much in the larger store; the limit is %v", j.name, j.findLimit(small))
+	}
+}
+
+func (j job) findLimit(small cost) cost {
+	factor := int64(2)
+	if j.listedAs != "" {
+		factor *= largeScale
+	}
+	return cost{
+		read:    cmp.Or(j.mostRead, factor*max(small.read, noise.read)),
+		written: factor * max(small.written, noise.written),
+		cpu:     time.Duration(factor) * max(small.cpu, noise.cpu),
+	}
+}
+
+func (j job) allows(small, large cost) bool { return leastOf(large, j.findLimit(small)) == large }
+
+func (s *store) measure(j job) cost {
+	work := j.prepare(s)
+	s.awaitQuiet()
+	meter := s.startMeter()
+	work()
+	s.awaitQuiet()
+	return meter()
+}
+
+// An idle hour is sixty idle minutes, and the few jobs that run less often than once a minute. The hourly backup is made
+// due within the minute. The others begin with every start, and so are measured there: the gateway's search for
+// abandoned uploads, and the inventory. Lifecycle passes and the scrub are measured by themselves.
+const (
+	idleMinute      = 65 * time.Second
+	idleBackupEvery = 30 * time.Second
+)
+
+func (s *store) prepareIdling() {
+	s.stop()
+	s.start(idleBackupEvery)
+	prepareLifecycle(s)() // the rule stays, so the minute shows that passes rest
+	s.backUp()
+}
+
+func measureIdling(small, large *store) (cost, cost) {
+	small.awaitQuiet()
+	large.awaitQuiet()
+	ofSmall, ofLarge, begun := small.startMeter(), large.startMeter(), time.Now()
+	wait.Within(small.t, small.ctx, "the minute ends", func() bool { return time.Since(begun) >= idleMinute })
+	return ofSmall(), ofLarge()
+}
+
+func TestManualListsTheJobsThatFollowTheSize(t *testing.T) {
+	page, err := os.ReadFile("../../docs/internals/large.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "### Jobs that follow the size of the store\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for _, j := range jobs {
+		if j.listedAs != "" && !strings.Contains(section, "\n| "+j.listedAs+" |") {
+			t.Errorf("%s may follow the size of the store, but the manual does not say so", j.name)
+		}
+	}
+}
