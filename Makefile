@@ -161,7 +161,7 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/backup
 	$(RELEASE) -timeout 3h -run 'TestMemory|TestSpeedBesideRclone|TestYear' ./cmd/ashlar/internal/export ./integration/exports
 
-many: ## one cluster of OBJECTS (10000000) gains metaservers, is restored and loses half, under writes; takes hours and 10 kB of TMPDIR for each
+many: ## one cluster of OBJECTS (10000000) gains metaservers, is restored and loses half, under writes; takes hours, and about 12 kB of TMPDIR for each object
 	$(RELEASE) -timeout 0 -run TestManyObjects ./integration/costs -many.objects $(OBJECTS)
 
 codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts
