@@ -20,6 +20,10 @@ const (
 	probeEvery = 5
 	// suspectFor is how long the checks of a suspect may fail. It outlasts an election and the registration of a node.
 	suspectFor = 10 * time.Second
+	// probeTimeout exceeds that of a dial, so that a connection that is never made does not look like a stall.
+	probeTimeout = rpc.DialTimeout + time.Second
+	// probesPeersLevel is the feature level of the first release whose nodes probe a peer. Earlier ones report success.
+	probesPeersLevel = 7
 )
 
 // suspicion is what is known about a node whose orders have failed.
@@ -105,7 +109,7 @@ func (l *leading) probe(ctx context.Context, addr, peer string) error {
 	if l.cfg.Probe == nil {
 		return nil
 	}
-	timeout := rpc.DialTimeout
+	timeout := probeTimeout
 	if peer != "" {
 		timeout += rpc.DialTimeout
 	}
@@ -117,13 +121,15 @@ func (l *leading) probe(ctx context.Context, addr, peer string) error {
 	return nil
 }
 
-// findOnOtherHosts returns the addresses of up to most nodes that respond. They are on different hosts, and not on that of addr.
+// findOnOtherHosts returns the addresses of up to most nodes that respond and can probe a peer. They are on different
+// hosts, and not on that of addr.
 func (s *sight) findOnOtherHosts(addr string, most int) (found []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken := map[string]bool{hostport.Host(addr): true}
 	for _, at := range s.seen {
-		if host := hostport.Host(at.address); at.Known && at.failed == 0 && !taken[host] && len(found) < most {
+		isWitness := at.failed == 0 && at.supportedLevel >= probesPeersLevel
+		if host := hostport.Host(at.address); isWitness && !taken[host] && len(found) < most {
 			taken[host] = true
 			found = append(found, at.address)
 		}

@@ -21,6 +21,8 @@ import (
 type halfBrokenNodes struct {
 	dispatch.Nodes
 	isBroken atomic.Bool
+	// hasOldPeers means that all nodes but the first run release 0.6.
+	hasOldPeers bool
 	// orders returns the error of each batch.
 	orders func(addr string) error
 	// link returns the error of a probe between two nodes, or between the leader and a node if peer is empty.
@@ -67,6 +69,12 @@ func TestOnlyANodeThatTakesNoCopiesIsUnreachable(t *testing.T) {
 			&halfBrokenNodes{link: func(addr, peer string) error { return failIf(addr == victim && peer != "", protocol.Unavailable) }},
 			advice.SilenceNoCopies,
 		},
+		"its peers cannot probe each other": {
+			&halfBrokenNodes{
+				hasOldPeers: true,
+				link:        func(addr, peer string) error { return failIf(addr == victim && peer != "", protocol.Unavailable) },
+			}, "",
+		},
 		"it is busy": {
 			&halfBrokenNodes{
 				orders: func(addr string) error { return failIf(addr == victim, protocol.Busy) },
@@ -91,7 +99,10 @@ func TestOnlyANodeThatTakesNoCopiesIsUnreachable(t *testing.T) {
 						if addr == victim {
 							time.Sleep(time.Millisecond) // its peers respond first, because only one batch fails
 						}
-						return &pb.BlockserverStatus{}, nil
+						if nodes.hasOldPeers && addr != victim {
+							return &pb.BlockserverStatus{SupportedLevel: 6}, nil
+						}
+						return &pb.BlockserverStatus{SupportedLevel: 7}, nil
 					},
 				})
 				b.runDispatcher(d, 1)

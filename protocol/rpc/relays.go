@@ -129,14 +129,14 @@ func (d *destination) startCheck(c *Client, pause time.Duration) {
 }
 
 // choosePath returns a relay only if the direct path fails after that relay has worked. So a server that was frozen or
-// has restarted is still called directly.
+// has restarted is still called directly. If no path works, the present one stays: the server may only be overloaded.
 func (d *destination) choosePath(c *Client) (via string) {
 	ctx, relays := d.relays.life, d.relays.find(d.addr)
 	if len(relays) == 0 || c.probe(ctx, d.addr, "", headStart) == nil {
 		return ""
 	}
 	begun := time.Now()
-	via = d.findRelay(c, relays)
+	via = cmp.Or(d.findRelay(c, relays), d.path.Load().via)
 	if via == "" || c.probe(ctx, d.addr, "", time.Since(begun)+directGrace) == nil {
 		return ""
 	}

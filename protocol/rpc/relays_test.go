@@ -164,25 +164,51 @@ func TestAServerThatWorksIsNotRelayed(t *testing.T) {
 	}
 }
 
-func TestARelayKeepsTheCallersAddress(t *testing.T) {
+func TestThePathStaysIfNoneWorks(t *testing.T) {
+	t.Parallel()
 	b := newRelayBed(t, true)
-	via, own := b.listFollowers("")[0], netip.MustParseAddr("127.0.0.7")
-	other, err := (&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(own, 0))}).Dial("tcp", via)
-	if err != nil {
-		t.Skip("this system has only one loopback address:", err)
+	c, via := b.newClient(t), b.listFollowers("")[0]
+	d := c.cfg.Relays.destinationOf(b.leader)
+	d.setPath(via)
+	b.largest.Store(1)
+	for _, s := range b.followers {
+		_ = s.Shutdown(t.Context())
 	}
-	c := b.newClient(t)
-	c.cfg.WrapConn = func(conn net.Conn) net.Conn {
-		_ = conn.Close()
-		return other
+	if got := d.choosePath(c); got != via {
+		t.Errorf("the path has changed from %s to %q", via, got)
 	}
-	c.cfg.Relays.destinationOf(b.leader).checked.Store(new(time.Now()))
-	c.cfg.Relays.destinationOf(b.leader).setPath(via)
-	if err := b.call(t, c); err != nil {
-		t.Fatal(err)
+}
+
+func TestTheServerSeesTheAddressThatARelayNames(t *testing.T) {
+	b := newRelayBed(t, true)
+	relay, c := newTestClient(t, ClientConfig{Trust: b.issue(t, trust.Meta)}), b.newClient(t)
+	// A client on the relay's loopback has the relay's address.
+	for named, want := range map[string]string{"192.0.2.7": "192.0.2.7", "127.0.0.7": "127.0.0.1"} {
+		tunnel, err := relay.openTunnel(t.Context(), b.leader, trust.Meta, pathRelayed, named)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := c.cfg
+		cfg.WrapConn = func(conn net.Conn) net.Conn {
+			_ = conn.Close()
+			return tunnel
+		}
+		if err := b.call(t, newTestClient(t, cfg)); err != nil {
+			t.Fatal(err)
+		}
+		if got := b.caller.Load(); got != (caller{b.key.ID, "client", netip.MustParseAddr(want)}) {
+			t.Errorf("the relay names %s, and the caller is %v", named, got)
+		}
 	}
-	if got, want := b.caller.Load(), (caller{b.key.ID, "client", own}); got != want {
-		t.Errorf("the caller is %v, want %v", got, want)
+}
+
+func TestAPortThatAcceptsPlainTextStillNeedsTLSOfARelay(t *testing.T) {
+	source := trusttest.Open(t, trusttest.New(t).Issue(trust.Meta))
+	source.Mix()
+	addr := startServer(t, NewServer(ServerConfig{Trust: source}))
+	_, err := newTestClient(t, ClientConfig{}).openTunnel(t.Context(), addr, trust.Meta, pathRelayed, "192.0.2.7")
+	if err == nil || !strings.Contains(err.Error(), "a relay must use TLS") {
+		t.Errorf("without TLS: %v", err)
 	}
 }
 

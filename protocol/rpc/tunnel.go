@@ -104,9 +104,15 @@ func (x *exchange) serveRelayed() error {
 	if err := CheckCaller(x.context(), trust.Meta); err != nil {
 		return err
 	}
+	if s.cfg.Trust != nil && Certificate(x.context()) == nil {
+		return protocol.RefusedPlain.Errorf("a relay must use TLS")
+	}
 	from, err := netip.ParseAddr(string(x.http.Request.Header.Peek(headerAddress)))
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "header %s must be an IP address: %w", headerAddress, err)
+	}
+	if from.IsLoopback() {
+		from = addressOf(x.http.Conn()) // the client is on the relay's machine, not on this one
 	}
 	outer := x.grantTunnel()
 	outer.from = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
