@@ -90,7 +90,7 @@ func (id *identity) explainReplaced(shown []*x509.Certificate, err error) error 
 	case Block:
 		next = "start this blockserver with a new --token; it keeps its blocks"
 	}
-	return protocol.Errorf(protocol.Unauthorized,
+	return protocol.RefusedForeign.Errorf(
 		"the cluster has replaced its CA, and one side has a certificate from before that. If it is this one, %s", next)
 }
 
@@ -137,6 +137,13 @@ func WhyRefused(err error) string {
 func IsRefusedForDates(err error) bool {
 	var r *refusedServer
 	return errors.As(err, &r) && errors.Is(r.why, protocol.RefusedExpired)
+}
+
+// IsRefusedForCA reports whether Dial has not accepted the certificate of a server because it comes from another CA: the
+// cluster has replaced its CA, or the server belongs to another cluster.
+func IsRefusedForCA(err error) bool {
+	var r *refusedServer
+	return errors.As(err, &r) && errors.Is(r.why, protocol.RefusedForeign)
 }
 
 // admit returns the name in a certificate whose chain was verified. It returns Unauthorized if

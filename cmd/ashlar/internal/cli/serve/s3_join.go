@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
@@ -23,9 +22,6 @@ import (
 
 // rejoinAdvice is the next step for a gateway whose certificate the cluster does not accept.
 const rejoinAdvice = "start the gateway with --join and a --token from `ashlar token create --role gateway`"
-
-// replacedCA is a part of the error of package trust for a certificate from a former CA.
-const replacedCA = "the cluster has replaced its CA"
 
 // gatewayLogin gets the certificate with which a gateway that joins calls the cluster. While the gateway runs, its
 // client renews the file.
@@ -77,8 +73,8 @@ func (l *gatewayLogin) obtain(ctx context.Context) error {
 		return l.enroll(ctx, err)
 	}
 	// The handshake fails here before a metaserver can refuse, so it looks like an outage. No waiting ends this one.
-	if strings.Contains(err.Error(), replacedCA) {
-		return l.enroll(ctx, protocol.Errorf(protocol.Unauthorized, replacedCA))
+	if trust.IsRefusedForCA(err) {
+		return l.enroll(ctx, protocol.Errorf(protocol.Unauthorized, "the gateway's certificate is from another cluster, or the cluster has replaced its CA"))
 	}
 	// A renewal needs a leader, and a cluster without one may still serve reads.
 	if saved, unusable := l.load(); unusable == nil && saved.IsValid(time.Now()) {
