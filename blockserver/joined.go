@@ -176,8 +176,7 @@ func useCertificateFile[T any](s *Server, path string, use func() (T, error)) (T
 	if len(s.cfg.Data) == 1 {
 		return use()
 	}
-	guard, _ := s.certificateGuards.LoadOrStore(path, new(hung.Guard))
-	return hung.Call(guard.(*hung.Guard), folders.HungAfter, use)
+	return hung.Call(s.certificateGuards.Of(path), folders.HungAfter, use)
 }
 
 // lacksCertificateCopy reports whether a disk has no certificate, as a new one. It may outlive all others.

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/device"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -85,8 +86,8 @@ type Server struct {
 	known   atomic.Pointer[join.Servers]
 	joined  bool
 	doubted chan struct{}
-	// certificateGuards has a *hung.Guard for each certificate file.
-	certificateGuards sync.Map
+	// certificateGuards has a guard for each certificate file.
+	certificateGuards hung.Guards
 	// moved wakes keepCertificate when the list of metaservers has changed.
 	moved chan struct{}
 	// conditional has a channel, used as a lock, for each block that a request with If-Match or If-None-Match is

@@ -20,6 +20,15 @@ var ErrNoResponse = errors.New("the disk does not respond")
 // Guard runs the calls to one disk. Its zero value is ready, and it is safe for concurrent use.
 type Guard struct{ running atomic.Pointer[call] }
 
+// Guards has one Guard for each name, such as a folder. Its zero value is ready, and it is safe for concurrent use.
+type Guards struct{ byName sync.Map }
+
+// Of returns the Guard of name.
+func (g *Guards) Of(name string) *Guard {
+	guard, _ := g.byName.LoadOrStore(name, new(Guard))
+	return guard.(*Guard)
+}
+
 type call struct {
 	began time.Time
 	done  chan struct{}

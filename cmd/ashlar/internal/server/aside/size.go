@@ -30,8 +30,8 @@ type Size struct {
 type Meter struct {
 	mu     sync.Mutex
 	counts map[string]*count
-	// guards has a *hung.Guard for each folder.
-	guards sync.Map
+	// guards has a guard for each folder.
+	guards hung.Guards
 }
 
 // count is the measurement of one item.
@@ -49,9 +49,8 @@ func (m *Meter) FindAll(folders []string) []Item {
 	found := make([][]Item, len(folders))
 	var looking sync.WaitGroup
 	for i, folder := range folders {
-		guard, _ := m.guards.LoadOrStore(folder, new(hung.Guard))
 		looking.Go(func() {
-			found[i], _ = hung.Call(guard.(*hung.Guard), findTimeout, func() ([]Item, error) { return m.find(folder), nil })
+			found[i], _ = hung.Call(m.guards.Of(folder), findTimeout, func() ([]Item, error) { return m.find(folder), nil })
 		})
 	}
 	looking.Wait()
@@ -99,20 +98,17 @@ func (c *count) run(path string) {
 }
 
 func (c *count) await(deadline time.Time) Size {
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
 	select {
 	case <-c.done:
-	case <-time.After(time.Until(deadline)):
+	case <-timer.C:
 	}
-	// The state is read before the bytes, so that a partial sum never counts as complete.
-	isComplete := isClosed(c.done) && !c.hasFailed.Load()
-	return Size{Bytes: c.bytes.Load(), IsPartial: !isComplete}
-}
-
-func isClosed(done <-chan struct{}) bool {
+	// A count that is done wins, even if the deadline has passed too.
 	select {
-	case <-done:
-		return true
+	case <-c.done:
+		return Size{Bytes: c.bytes.Load(), IsPartial: c.hasFailed.Load()}
 	default:
-		return false
+		return Size{Bytes: c.bytes.Load(), IsPartial: true}
 	}
 }

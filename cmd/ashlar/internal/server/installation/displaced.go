@@ -50,7 +50,7 @@ func (in *Installation) startedAt() time.Time {
 // exists reports whether a disk of the server is in its folder, hangs, or is not mounted where /etc/fstab has it.
 func (in *Installation) exists() bool {
 	return slices.ContainsFunc(in.memory.Disks, func(e disks.Entry) bool {
-		f, err := hung.Call(in.guard(e.Path), disks.Timeout, func() (disks.Folder, error) { return disks.Inspect(e.Path), nil })
+		f, err := hung.Call(in.guards.Of(e.Path), disks.Timeout, func() (disks.Folder, error) { return disks.Inspect(e.Path), nil })
 		if f.Marker != nil {
 			return f.Marker.Machine == in.memory.Machine
 		}

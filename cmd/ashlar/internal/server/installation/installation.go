@@ -22,8 +22,8 @@ type Installation struct {
 	// memory is zero if only the folders are known.
 	memory disks.Remembered
 	start  Start
-	// guards has a *hung.Guard for each path.
-	guards sync.Map
+	// guards has a guard for each path.
+	guards hung.Guards
 }
 
 // List returns the servers that have left a record in these folders (disks.Config.Memory). The first record
@@ -126,7 +126,7 @@ func (in *Installation) inspect(ctx context.Context, checksLocks bool) (diagnosi
 			continue
 		}
 		look := func() (stoppedSight, error) { return in.start.lookAt(e, checksLocks) }
-		looking.Go(func() { sights[i], failures[i] = hung.Call(in.guard(e.Path), disks.SurveyTimeout, look) })
+		looking.Go(func() { sights[i], failures[i] = hung.Call(in.guards.Of(e.Path), disks.SurveyTimeout, look) })
 	}
 	facts.CheckListen(ctx, in.start.Listen)
 	looking.Wait()
@@ -149,11 +149,6 @@ func (in *Installation) inspect(ctx context.Context, checksLocks bool) (diagnosi
 	return facts, r.Machine
 }
 
-func (in *Installation) guard(path string) *hung.Guard {
-	guard, _ := in.guards.LoadOrStore(path, new(hung.Guard))
-	return guard.(*hung.Guard)
-}
-
 // findRecord returns the newest machine record, with the paths at which its disks are now. If there is none, the result
 // lists the folders without ids.
 func (in *Installation) findRecord() (r disks.Record, hasMoved bool) {
@@ -163,7 +158,7 @@ func (in *Installation) findRecord() (r disks.Record, hasMoved bool) {
 	for i, path := range paths {
 		looking.Go(func() {
 			// The next look at the folder reports a timeout.
-			folders[i], _ = hung.Call(in.guard(path), disks.SurveyTimeout, func() (disks.Folder, error) { return disks.Inspect(path), nil })
+			folders[i], _ = hung.Call(in.guards.Of(path), disks.SurveyTimeout, func() (disks.Folder, error) { return disks.Inspect(path), nil })
 		})
 	}
 	looking.Wait()

@@ -65,7 +65,7 @@ func (m *Monitor) describeDisk(out *diagnosis.Disk, e disks.Entry, roles Roles, 
 	}
 	// An unused disk is always probed: one that has hung at the start may have its marker in the page cache.
 	look := func() (installation.Sight, error) { return installation.LookAt(e, probe || !isInUse) }
-	seen, err := hung.Call(m.guard(id), disks.SurveyTimeout, look)
+	seen, err := hung.Call(m.guards.Of(id), disks.SurveyTimeout, look)
 	switch {
 	case disks.IsHung(err):
 		err = disks.NewHungError(path)
@@ -103,11 +103,6 @@ func (m *Monitor) WarnOfDisplacedStores() {
 func (m *Monitor) findOtherStores() []diagnosis.OtherStore {
 	memory, id := m.disks.Config().Memory, m.disks.Record().Machine
 	find := func() ([]diagnosis.OtherStore, error) { return installation.FindOtherStores(memory, id), nil }
-	stores, _ := hung.Call(m.guard(memory), disks.Timeout, find)
+	stores, _ := hung.Call(m.guards.Of(memory), disks.Timeout, find)
 	return stores
-}
-
-func (m *Monitor) guard(name string) *hung.Guard {
-	guard, _ := m.guards.LoadOrStore(name, new(hung.Guard))
-	return guard.(*hung.Guard)
 }

@@ -12,7 +12,6 @@ package monitor
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -21,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -68,8 +68,8 @@ type Monitor struct {
 	start   installation.Start
 	log     *slog.Logger
 	began   time.Time
-	// guards has a *hung.Guard for the id of each disk that was looked at, and for the configuration folder.
-	guards   sync.Map
+	// guards has a guard for the id of each disk that was looked at, and for the configuration folder.
+	guards   hung.Guards
 	setAside aside.Meter
 }
 

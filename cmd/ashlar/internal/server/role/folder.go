@@ -114,8 +114,8 @@ type look struct {
 	suspect   []string
 	// isOutside is set unless the running server looks at its own folders.
 	isOutside bool
-	// guards has a *hung.Guard for each folder.
-	guards *sync.Map
+	// guards has a guard for each folder.
+	guards *hung.Guards
 }
 
 // sight is what a look at one folder shows.
@@ -135,9 +135,8 @@ func (r record) inspect(ctx context.Context, how look) diagnosis.Machine {
 	results := make([]hung.Result[sight], len(r.Folders))
 	var looking sync.WaitGroup
 	for i, dir := range r.Folders {
-		guard, _ := how.guards.LoadOrStore(dir, new(hung.Guard))
 		looking.Go(func() {
-			results[i].Value, results[i].Err = hung.Call(guard.(*hung.Guard), disks.SurveyTimeout, func() (sight, error) { return r.lookAt(dir, how) })
+			results[i].Value, results[i].Err = hung.Call(how.guards.Of(dir), disks.SurveyTimeout, func() (sight, error) { return r.lookAt(dir, how) })
 		})
 	}
 	m := r.describe()

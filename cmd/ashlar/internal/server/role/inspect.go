@@ -232,7 +232,7 @@ func (r record) report(ctx context.Context) Report {
 	if err == nil {
 		return report
 	}
-	m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: new(sync.Map)})
+	m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: new(hung.Guards)})
 	m.IsFrozen = errors.Is(err, hung.ErrNoResponse)
 	m.IsRunning = m.IsRunning || m.IsFrozen || r.isUnrecordedGateway(ctx)
 	m.SetAside = new(aside.Meter).FindAll(m.ListWorkingFolders())

@@ -62,9 +62,8 @@ func (p *Process) lookAtMounts() []hung.Result[folderMount] {
 	results := make([]hung.Result[folderMount], len(p.cfg.Folders))
 	var looking sync.WaitGroup
 	for i, dir := range p.cfg.Folders {
-		guard, _ := p.folders.LoadOrStore(dir, new(hung.Guard))
 		looking.Go(func() {
-			results[i].Value, results[i].Err = hung.Call(guard.(*hung.Guard), disks.Timeout, func() (folderMount, error) {
+			results[i].Value, results[i].Err = hung.Call(p.folders.Of(dir), disks.Timeout, func() (folderMount, error) {
 				place, err := mount.PlaceOf(dir)
 				return folderMount{place: place, hasFiles: hasFilesOf(p.cfg.Role, dir)}, err
 			})

@@ -41,9 +41,9 @@ type Process struct {
 	control control.Server
 	// server is nil until the role serves, and while it is opened again.
 	server atomic.Pointer[server]
-	// folders has a *hung.Guard for each folder. saving guards the record, connecting the certificate, and checking
+	// folders has a guard for each folder. saving guards the record, connecting the certificate, and checking
 	// the status of a blockserver.
-	folders                      sync.Map
+	folders                      hung.Guards
 	saving, connecting, checking hung.Guard
 	setAside                     aside.Meter
 
