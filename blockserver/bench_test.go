@@ -18,6 +18,11 @@ import (
 // atOnce is how many requests the benchmarks send at the same time.
 const atOnce = 8
 
+// newHostClient avoids the default dialer of fasthttp, whose goroutine outlives the benchmark.
+func newHostClient(addr string) *fasthttp.HostClient {
+	return &fasthttp.HostClient{Addr: addr, Dial: func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }}
+}
+
 // fetchAll sends count requests, atOnce at a time, and checks that each response has size
 // bytes.
 func fetchAll(b *testing.B, client *fasthttp.HostClient, count int, coding string, size int, cluster string, url func(i int) string) time.Duration {
@@ -58,7 +63,7 @@ func serveFromMemory(b *testing.B, blocks [][]byte) *fasthttp.HostClient {
 	ln := listen(b)
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(ln) }()
-	client := &fasthttp.HostClient{Addr: ln.Addr().String()}
+	client := newHostClient(ln.Addr().String())
 	b.Cleanup(func() {
 		client.CloseIdleConnections()
 		if err := server.Shutdown(); err != nil {
@@ -89,19 +94,33 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+// forOneAndFourDisks runs a benchmark on both kinds of node: only one with several disks guards against one that hangs.
+func forOneAndFourDisks(b *testing.B, run func(*testing.B, *node)) {
+	for _, disks := range []int{1, 4} {
+		b.Run("disks="+strconv.Itoa(disks), func(b *testing.B) {
+			run(b, startReady(b, func(cfg *Config) {
+				for len(cfg.Data) < disks {
+					cfg.Data = append(cfg.Data, store.Dir{Path: b.TempDir()})
+				}
+			}))
+		})
+	}
+}
+
 // BenchmarkGet compares three ways to get random blocks of 1 MiB, in turns within one run:
 // as stored frames, as plain bytes, and from a fasthttp server that responds from memory.
 // Each has 8 requests in flight.
-func BenchmarkGet(b *testing.B) {
+func BenchmarkGet(b *testing.B) { forOneAndFourDisks(b, benchmarkGet) }
+
+func benchmarkGet(b *testing.B, n *node) {
 	const size, count, turn = protocol.DefaultBlockSize, 64, 64
-	n := startReady(b)
 	blocks, paths := make([][]byte, count), make([]string, count)
 	for i := range blocks {
 		blocks[i] = randomBytes(uint64(i), size)
 		paths[i] = "http://" + n.Addr() + n.mustPut(blocks[i])
 	}
 	memory, cluster := serveFromMemory(b, blocks), n.store.Cluster().String()
-	node := &fasthttp.HostClient{Addr: n.Addr()}
+	node := newHostClient(n.Addr())
 	defer node.CloseIdleConnections()
 	inMemory := func(i int) string { return "http://" + memory.Addr + "/" + strconv.Itoa(i) }
 	onNode := func(i int) string { return paths[i%count] }
@@ -122,13 +141,15 @@ func BenchmarkGet(b *testing.B) {
 }
 
 // BenchmarkPut stores new random blocks of 1 MiB, with 8 requests in flight.
-func BenchmarkPut(b *testing.B) {
+func BenchmarkPut(b *testing.B) { forOneAndFourDisks(b, benchmarkPut) }
+
+func benchmarkPut(b *testing.B, n *node) {
 	const size = protocol.DefaultBlockSize
-	n := startReady(b)
-	client := &fasthttp.HostClient{Addr: n.Addr()}
+	client := newHostClient(n.Addr())
 	defer client.CloseIdleConnections()
 	b.SetBytes(size * atOnce)
 	seed := uint64(0)
+	var cpu time.Duration
 	for b.Loop() {
 		b.StopTimer()
 		batch := make([][]byte, atOnce)
@@ -138,6 +159,7 @@ func BenchmarkPut(b *testing.B) {
 			seed++
 		}
 		b.StartTimer()
+		before := processorTime(b)
 		var all sync.WaitGroup
 		for _, plain := range batch {
 			all.Go(func() {
@@ -153,7 +175,9 @@ func BenchmarkPut(b *testing.B) {
 			})
 		}
 		all.Wait()
+		cpu += processorTime(b) - before
 	}
+	b.ReportMetric(cpu.Seconds()*1e3/float64(seed), "cpu-ms")
 }
 
 // BenchmarkStandIn reads a random block of 1 MiB in a stripe of the code 6+3: from its own node, and from a stand-in
@@ -172,7 +196,7 @@ func BenchmarkStandIn(b *testing.B) {
 				bed.descriptor.Pieces[position].Sources = nil
 			}
 			bed.publish()
-			client := &fasthttp.HostClient{Addr: bed.nodes[away].Addr(), Dial: func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }}
+			client := newHostClient(bed.nodes[away].Addr())
 			defer client.CloseIdleConnections()
 			b.SetBytes(size)
 			b.ReportAllocs()
