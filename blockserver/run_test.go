@@ -2,6 +2,8 @@ package blockserver
 
 import (
 	"context"
+	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -113,6 +115,56 @@ func TestOnlyAForgottenDiskIsReplaced(t *testing.T) {
 	if next := n.awaitDisks(2, 0)[1]; slices.Equal(next.GetDisk(), missing.GetDisk()) || next.GetPath() != second {
 		t.Errorf("the new disk is %v", next)
 	}
+}
+
+func TestNewDiskWaitsForAFailedOneWithLastCopies(t *testing.T) {
+	t.Parallel()
+	cfg, second := newTwoDisks(t)
+	third := filepath.Join(t.TempDir(), "blocks")
+	cfg.Data, cfg.Format = append(cfg.Data, store.Dir{Path: third}), true
+	n := runNode(t, cfg)
+	n.awaitDisks(3, 0)
+	n.stop()
+	mustDo(t, os.RemoveAll(third))
+	cfg.Format = false
+	var waits atomic.Bool
+	cfg.Logger = slog.New(slog.NewTextHandler(textWatcher{"the new disk in " + third + " waits", &waits}, nil))
+	n = runNode(t, cfg)
+	defer n.stop()
+	missing := n.awaitDisks(2, 1)[2]
+
+	// The second disk takes no more writes, and no leader can say that its blocks have other copies.
+	server := n.server.Load()
+	failed := server.store.Disks()[1].ID
+	mustDo(t, os.Mkdir(filepath.Join(second, ".ashlar-probe"), 0o700))
+	mustDo(t, os.RemoveAll(filepath.Join(second, "tmp")))
+	mustDo(t, os.WriteFile(filepath.Join(second, "tmp"), nil, 0o600))
+	writer, seed := &node{Server: server, t: t, http: &http.Client{}}, uint64(0)
+	defer writer.http.CloseIdleConnections()
+	wait.Until(t, "the failure of the disk", func() bool {
+		seed++
+		plain := randomBytes(seed, protocol.DefaultBlockSize)
+		writer.do(http.MethodPut, pathOf(plain), plain)
+		return server.isRetired(failed)
+	})
+	mustDo(t, server.ForgetDisk(t.Context(), &pb.ForgetDiskRequest{Disk: missing.GetDisk(), AcceptLoss: true}))
+	wait.Until(t, "a decision on the empty folder", func() bool { return waits.Load() || n.server.Load() != server })
+	if n.server.Load() != server {
+		t.Error("the node has closed the failed disk")
+	}
+}
+
+// textWatcher notes that a text was written.
+type textWatcher struct {
+	text string
+	seen *atomic.Bool
+}
+
+func (w textWatcher) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), w.text) {
+		w.seen.Store(true)
+	}
+	return len(p), nil
 }
 
 func TestDiskThatLeavesWhileTheNodeClosesIsNotFormatted(t *testing.T) {

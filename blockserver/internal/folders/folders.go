@@ -241,6 +241,14 @@ func (s *Set) AwaitChange(ctx context.Context, open *store.Store, mayClose func(
 		}
 		returned, replacements := s.findArrivals(working, awaited)
 		closes := slices.ContainsFunc(failed, func(id protocol.ID) bool { return s.takeCloseRequest(id) || mayClose(ctx, id) })
+		// Each opening leaves out the failed disks. An empty disk is not worth their last copies.
+		if len(failed) > 0 && !closes {
+			for _, f := range replacements {
+				s.leaveOut(f, fmt.Errorf("the new disk in %s waits, because the failed disk %s may still serve the last copy of a block; "+
+					"`ashlar doctor` says what to do about that disk", f.path, failed[0]))
+			}
+			replacements = nil
+		}
 		if len(returned)+len(replacements) == 0 && !closes {
 			continue
 		}
