@@ -33,15 +33,13 @@ const copies = 3
 type measures map[string]int
 
 // listAllowances says by how much a store of this age may exceed the idle one, because of what it remembers on purpose.
-func listAllowances(age time.Duration, got, idle measures) measures {
+func listAllowances(age time.Duration, got measures) measures {
 	// Only the three backups of the metadata can have more blocks: no other objects are allowed, and `ashlar verify`
 	// recounts the references. They are larger by the rows below, and by the log of the table.
-	references, size := got["references"], got["bytes of objects"]-idle["bytes of objects"]
+	references, backups := got["references"], got["bytes of backups"]
 	return measures{
-		"references": references, "bytes of objects": max(size, 0), "bytes of files": copies * max(size, 0),
+		"references": references, "bytes of backups": backups, "bytes of files": copies * backups,
 		"rows p": references/protocol.MaxBlocksPerPage + 3,
-		// The idle store may have made only one backup.
-		"rows o": 2,
 
 		"rows a": auditRows,
 		// A row for each second, minute and hour in which a bucket with a trash has changed.
@@ -78,7 +76,7 @@ func (s *soak) waitForIdle(want measures) {
 	closeSessions := sync.OnceFunc(s.restartFollowers)
 	for begin := time.Now(); ; sleep.For(s.Context(), settlePause) {
 		got := s.measure(s.hosts...)
-		allowed := listAllowances(time.Since(s.begin), got, want)
+		allowed := listAllowances(time.Since(s.begin), got)
 		var all, left []string
 		for _, name := range slices.Sorted(maps.Keys(got)) {
 			line := fmt.Sprintf("%s: %d (idle: %d)", name, got[name], want[name])
@@ -131,8 +129,12 @@ func (s *soak) measure(hosts ...*host) measures {
 	must(s.T, err)
 	defer func() { _ = rows.Close() }()
 	counts := measures{}
+	// The backups have an object for each table file, and compactions decide how many there are.
+	ofBackups := []byte("o" + protocol.BackupBucket + "\x00")
 	must(s.T, rows.Scan(nil, nil, func(key, _ []byte) bool {
-		counts["rows "+string(key[:1])]++
+		if !bytes.HasPrefix(key, ofBackups) {
+			counts["rows "+string(key[:1])]++
+		}
 		return true
 	}))
 
@@ -142,6 +144,7 @@ func (s *soak) measure(hosts ...*host) measures {
 			Blocks     int `json:"live_blocks"`
 			Bytes      int `json:"logical_bytes"`
 		}
+		BackupBytes int `json:"backup_stored_bytes"`
 	}
 	must(s.T, json.Unmarshal([]byte(h.Run("status", "-o", "json")), &status))
 	files := 0
@@ -154,6 +157,7 @@ func (s *soak) measure(hosts ...*host) measures {
 		s.Fatalf("the locked data has %d files of %d blocks", files, status.Counters.Blocks)
 	}
 	counts["references"], counts["bytes of objects"] = status.Counters.References, status.Counters.Bytes
+	counts["bytes of backups"] = status.BackupBytes
 	counts["blocks that nothing uses"] = counts["rows b"] - status.Counters.Blocks
 	counts["files that no block needs"] = max(files-copies*status.Counters.Blocks, 0)
 	delete(counts, "rows b")
