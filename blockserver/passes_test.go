@@ -122,6 +122,27 @@ func TestClientsWaitForMetaservers(t *testing.T) {
 	}
 }
 
+func TestOnlyAMetaserverHasAPeerProbed(t *testing.T) {
+	t.Parallel()
+	a := trusttest.New(t)
+	meta := newTLSRegistrar(t, trusttest.Open(t, a.Issue(trust.Meta)))
+	cfg := configFor(t, meta.addr)
+	cfg.TLS = a.Issue(trust.Block)
+	n := startNode(t, cfg)
+	n.waitReady()
+	probeAs := func(role trust.Roles) error {
+		c := rpc.NewClient(rpc.ClientConfig{Trust: trusttest.Open(t, a.Issue(role)), Servers: trust.Block})
+		defer c.Close()
+		return c.Do(t.Context(), n.Addr(), protocol.PathStatus+"?peer="+n.Addr(), &fasthttp.Request{}, &fasthttp.Response{})
+	}
+	if err := probeAs(trust.Meta); err != nil {
+		t.Errorf("a metaserver: %v", err)
+	}
+	if err := probeAs(trust.Admin); protocol.KindOf(err) != protocol.Unauthorized {
+		t.Errorf("an operator: %v", err)
+	}
+}
+
 // TestKeepsRevoked: a node refuses every certificate that a metaserver has revoked, also if another one lags
 // behind, or the metadata was restored from a backup that does not have it.
 func TestKeepsRevoked(t *testing.T) {

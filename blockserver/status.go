@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // serveStatus handles GET /v1/status. With ?peer=ADDRESS it fails unless this node can fetch from that one.
@@ -23,6 +24,10 @@ func (s *Server) serveStatus(ctx *fasthttp.RequestCtx) error {
 	}
 	_, query := rpc.Target(ctx)
 	if peer, asked := strings.CutPrefix(string(query), "peer="); asked {
+		// The caller chooses the address that this node connects to.
+		if err := rpc.CheckCaller(rpc.Context(ctx), trust.Meta); err != nil {
+			return err
+		}
 		if err := s.peers.Probe(rpc.Context(ctx), peer); err != nil {
 			return protocol.Errorf(protocol.Unavailable, "it cannot fetch from %s: %v", peer, err)
 		}
