@@ -3,12 +3,14 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,8 +23,8 @@ type BackupParts struct {
 	// IDs has an id for each table file. Files with the same name and id have the same content.
 	IDs []protocol.ID
 
-	paths []string
-	key   *atrest.Key
+	paths   []string
+	replica *Replica
 }
 
 // OpenBackup is Backup for a caller that has some of the table files already. It needs feature level bundle.PartsLevel.
@@ -31,7 +33,7 @@ func (r *Replica) OpenBackup(ctx context.Context) (*BackupParts, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &BackupParts{Closer: stream, key: r.cfg.Key}
+	b := &BackupParts{Closer: stream, replica: r}
 	b.Parts, err = r.snapshots.Split(one)
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -42,10 +44,10 @@ func (r *Replica) OpenBackup(ctx context.Context) (*BackupParts, error) {
 	var current *generation
 	err = r.useState(func(g *generation) { current = g })
 	if err == nil {
-		b.IDs, err = current.identifyFiles(ctx, b.paths, b.key)
+		b.IDs, err = current.identifyFiles(ctx, b.paths, r.cfg.Key)
 	}
 	if err != nil {
-		return nil, errors.Join(err, b.Close())
+		return nil, errors.Join(r.handleBackupError(err), b.Close())
 	}
 	return b, nil
 }
@@ -54,13 +56,51 @@ func (r *Replica) OpenBackup(ctx context.Context) (*BackupParts, error) {
 // member was repaired.
 func (b *BackupParts) WriteTable(w io.Writer, index int) (protocol.Hash, error) {
 	sum, err := b.Parts.WriteTable(w, index)
-	if err != nil {
+	if err != nil && protocol.KindOf(err) != protocol.Corrupt {
 		return sum, err
 	}
-	if err := table.CheckFile(b.paths[index], b.key); err != nil {
-		return sum, protocol.Errorf(protocol.Corrupt, "%s is damaged, so it was not backed up: %w", b.paths[index], err)
+	if cause := table.CheckFile(b.paths[index], b.replica.cfg.Key); cause != nil {
+		return sum, b.replica.handleBackupError(classifyTableError(b.paths[index], cause))
 	}
-	return sum, nil
+	return sum, err
+}
+
+// classifyTableError tells a damaged table file of a snapshot from one that the system could not read.
+func classifyTableError(path string, cause error) error {
+	err := metadamage.Classify(metadamage.Snapshot, path, cause)
+	if metadamage.Of(err) != nil {
+		return err
+	}
+	return fmt.Errorf("%s cannot be read, so it was not backed up: %w", path, err)
+}
+
+// handleBackupError stops the member if err is about a damaged file that its table has too. Every later snapshot would
+// have that file, so no backup could succeed until the member is rebuilt.
+func (r *Replica) handleBackupError(err error) error {
+	damage := metadamage.Of(err)
+	if damage == nil {
+		return err
+	}
+	var own error
+	_ = r.useState(func(g *generation) { own = g.checkOwnCopy(damage.Path, r.cfg.Key) })
+	if metadamage.Of(own) == nil {
+		return fmt.Errorf("%w; the next backup takes a new snapshot", err)
+	}
+	r.fail(own)
+	return own
+}
+
+// checkOwnCopy verifies the file of g that a checkpoint has at path, as a link or a copy. It returns nil if g has none.
+func (g *generation) checkOwnCopy(path string, key *atrest.Key) error {
+	own := filepath.Join(g.dir, filepath.Base(path))
+	if !isSameSize(path, own) {
+		return nil
+	}
+	err := table.CheckFile(own, key)
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		return nil // a compaction may have deleted it
+	}
+	return metadamage.Classify(metadamage.Table, own, err)
 }
 
 // identifyFiles returns the ids of a checkpoint's table files. It remembers those that are links to files of g, because
@@ -79,7 +119,7 @@ func (g *generation) identifyFiles(ctx context.Context, paths []string, key *atr
 			id, err = table.ReadFileID(path, key)
 		}
 		if err != nil {
-			return nil, protocol.Errorf(protocol.Corrupt, "%s cannot be read, so it was not backed up: %w", path, err)
+			return nil, classifyTableError(path, err)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -100,4 +140,10 @@ func isSameFile(a, b string) bool {
 	first, errFirst := os.Stat(a)
 	second, errSecond := os.Stat(b)
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}
+
+func isSameSize(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && first.Size() == second.Size()
 }

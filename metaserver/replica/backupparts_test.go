@@ -1,12 +1,17 @@
 package replica
 
 import (
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -47,5 +52,39 @@ func TestOldTableFileKeepsItsIDOnlyInItsDatabase(t *testing.T) {
 	}
 	if identify(g, foreign) == first || identify(&generation{dir: g.dir}, linked) == first {
 		t.Error("the name alone was taken for proof")
+	}
+}
+
+func TestABackupThatFindsADamagedTableStopsTheMember(t *testing.T) {
+	t.Parallel()
+	g, _ := newCheckedGroup(t, 1, false)
+	m := g.members[0]
+	g.put("key", "Qx7#pLz!")
+	m.stop()
+	m.start() // flushes the table
+	g.put("other", "value")
+	check(t, m.Snapshot())
+	r := m.currentReplica()
+	one, _ := r.snapshots.Newest()
+	parts, err := bundle.Folder{Dir: one.CheckpointDir(), Key: r.cfg.Key}.Split(bundle.Header{Level: bundle.PartsLevel})
+	check(t, err)
+	b := &BackupParts{Parts: parts, replica: r}
+	for _, name := range parts.Tables() {
+		b.paths = append(b.paths, filepath.Join(one.CheckpointDir(), name))
+	}
+	m.flip(t, "Qx7#pLz!", stateFolder+"/*/*.sst")
+	for i := range b.paths {
+		_, failed := b.WriteTable(io.Discard, i)
+		err = errors.Join(err, failed)
+	}
+	if damage := metadamage.Of(r.checkHealthy()); err == nil || damage == nil || damage.Part != metadamage.Table {
+		t.Fatalf("the backup says %v, and the member %v", err, r.checkHealthy())
+	}
+}
+
+func TestAReadErrorInABackupIsNotDamage(t *testing.T) {
+	err := classifyTableError("000001.sst", &os.PathError{Op: "open", Path: "000001.sst", Err: syscall.EMFILE})
+	if !errors.Is(err, syscall.EMFILE) || protocol.KindOf(err) == protocol.Corrupt {
+		t.Error(err)
 	}
 }
