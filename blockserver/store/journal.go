@@ -107,6 +107,12 @@ func openJournal(d *disk, limit int64, next uint64) (*journal, error) {
 			return nil, err
 		}
 	}
+	// On FUSE, macOS and FreeBSD, a sync of the whole file system does not make the new names durable.
+	if syncsFiles {
+		if err := d.syncDir(dirData); err != nil {
+			return nil, errors.Join(err, j.close())
+		}
+	}
 	return j, nil
 }
 

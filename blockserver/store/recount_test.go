@@ -153,3 +153,25 @@ func TestDeletesFreeADiskThatCopiesOnWrite(t *testing.T) {
 		t.Errorf("after a crash, the disk counts %d blocks; the deleted one: %v", s.Disk(0).Blocks, err)
 	}
 }
+
+// likeFUSE is a file system that ignores a sync of all its files.
+type likeFUSE struct{ withoutSyncAll }
+
+func (likeFUSE) SyncAll() error { return nil }
+
+// TestNewJournalSurvivesACrash: only the journal has the disk's count of acknowledged writes.
+func TestNewJournalSurvivesACrash(t *testing.T) {
+	disk := crashfs.New(crashfs.Config{})
+	s, err := tryOpenSmall(likeFUSE{withoutSyncAll{disk}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	storeAll(t, s, 1)
+	disk = disk.Crash(0)
+	_ = s.Close()
+	for _, name := range []string{"data/ashlar-journal-0", "data/ashlar-journal-1"} {
+		if _, err := disk.Stat(name); err != nil {
+			t.Error(err)
+		}
+	}
+}
