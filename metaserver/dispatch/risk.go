@@ -140,7 +140,7 @@ func (l *leading) watchRisk(ctx context.Context) {
 		losses := l.risk.countLosses()
 		err := l.readState(ctx, func(r state.Reader) (err error) {
 			more, err = l.advanceRiskScan(r, &scan, losses)
-			if more || err != nil {
+			if err != nil {
 				return err
 			}
 			return l.publishRisk(r)

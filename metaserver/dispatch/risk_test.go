@@ -3,6 +3,7 @@ package dispatch_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -155,5 +156,29 @@ func TestLongCountOfRiskIsPaced(t *testing.T) {
 		silent.setSilent(2, true)
 		silent.setSilent(3, true)
 		awaitCount(blocks)
+	})
+}
+
+// TestMetricShowsRiskDuringALongCount: alerts must not wait for the exact number.
+func TestMetricShowsRiskDuringALongCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBed(t, 3)
+		for i := range 2100 {
+			b.commitObject(fmt.Sprint(i), 1, 2, 3)
+		}
+		log, silent, registry := slowBlocks{b, &atomic.Int64{}}, &silence{at: map[string]bool{}}, prometheus.NewRegistry()
+		b.runDispatcher(dispatch.New(dispatch.Config{Log: log, Registry: registry, Ping: silent.ping}), 1)
+		silent.setSilent(1, true)
+		wait.Until(t, "the second page is being read", func() bool {
+			time.Sleep(time.Second)
+			return log.scans.Load() > 1
+		})
+		families, err := registry.Gather()
+		for _, f := range families {
+			if strings.Contains(f.GetName(), "at_risk") && f.GetMetric()[0].GetGauge().GetValue() > 0 {
+				return
+			}
+		}
+		t.Errorf("no metric shows blocks at risk: %v", err)
 	})
 }
