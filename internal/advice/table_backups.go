@@ -27,6 +27,11 @@ var (
 		cause:  "Backups fail, and garbage collection keeps all blocks that the last one references.",
 		remedy: "Remove the cause of the failure, then run `ashlar gc run`.",
 	})
+	BackupShortOfSpace = define(Kind{
+		code: "backup-short-of-space", severity: warning, topic: topicBackups,
+		cause:  "The blockservers have less free space than twice the backups take. A new leader has to store a full backup beside them.",
+		remedy: "Add disks, or delete objects and run `ashlar gc run`.",
+	})
 	BackupWithoutSecrets = define(Kind{
 		code: "backup-without-secrets", severity: note, topic: topicBackups,
 		cause:  "The last backup is older than the first recovery key, so it lacks certificates and keys.",

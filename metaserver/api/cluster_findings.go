@@ -77,6 +77,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	}
 	facts.MakesCertificates, facts.RecoveryKey, facts.BackupKey = a.cfg.Authority != nil, backup.present, backup.newest
 	facts.BackupUnusable = backup.unusable
+	if group.Leader == a.cfg.Self && status.GetBackupStoredBytes() >= findings.LargeBackups {
+		if facts.FreeSpace, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.readFreeSpace); err != nil {
+			return nil, err
+		}
+	}
 	facts.RefusedJoins = a.joins.list(a.cfg.Now())
 	cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
 		func(r state.Reader, _ struct{}) (*record.Cluster, error) { return state.ClusterRow(r) })

@@ -1,9 +1,11 @@
 package findings
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -28,6 +30,28 @@ func (j *judge) judgeUnusableBackup() bool {
 		return false
 	}
 	return true
+}
+
+// Backups need backupSpaceFactor times their size in free space, which warns well before a full one no longer fits. Below
+// LargeBackups bytes, the findings about full disks come early enough.
+const (
+	backupSpaceFactor = 2
+	LargeBackups      = 128 << 20
+)
+
+func (j *judge) judgeBackupSpace() {
+	fits, size := j.FreeSpace.GetFits(), j.Status.GetBackupStoredBytes()
+	if len(fits) == 0 || j.BackupEvery <= 0 || size < LargeBackups {
+		return
+	}
+	// Backups have the cluster's replication factor, and never an erasure code.
+	at := slices.IndexFunc(fits, func(f *pb.Fit) bool { return f.GetRedundancy() == j.Status.GetRedundancy() })
+	fit := fits[max(at, 0)]
+	if fit.GetNode() != 0 && fit.GetBytes() < backupSpaceFactor*size {
+		j.add(advice.BackupShortOfSpace, "", j.freeSpace(),
+			"the backups of the metadata take %s, and only %s more fits on the blockservers; after a change of leader, a full backup must fit too",
+			text.Size(size), text.Size(fit.GetBytes()))
+	}
 }
 
 func (j *judge) makeBackup() advice.Step {

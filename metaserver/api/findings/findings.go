@@ -78,6 +78,8 @@ type Facts struct {
 	BackupFailure string
 	// BackupUnusable says why the last backup cannot be found or opened. Status then shows none.
 	BackupUnusable string
+	// FreeSpace is needed only by a leader with LargeBackups.
+	FreeSpace *pb.FreeSpace
 	// MakesCertificates is set if the cluster has its own CA, which backups include, encrypted to the recovery key.
 	// RecoveryKey names the current recovery key, and BackupKey the one used for the newest backup. Each is empty if
 	// there is none.
@@ -202,6 +204,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeInventories()
 	j.judgeClocks()
 	j.judgeBackup()
+	j.judgeBackupSpace()
 	j.judgePinnedGarbage()
 	j.judgeReplicas()
 	j.judgeExports()

@@ -131,6 +131,12 @@ func TestList(t *testing.T) {
 		{"no-leader", func(f *Facts) { label(f); f.Status.Members[0].Leader = false }, critical, "there is no leader", "`ashlar doctor` on each machine"},
 		{"metaserver-silent", func(f *Facts) { label(f); f.Status.Members[2].Silent = true }, warning, "metaserver c", "`ashlar server` runs on host-c"},
 		{"blockserver-silent", func(f *Facts) { label(f); silence(f, 2); f.Nodes[1].Node.Zone = "nas" }, warning, "blockserver 2", "`ashlar server` runs on nas"},
+		{"backup-short-of-space", func(f *Facts) {
+			f.Status.BackupStoredBytes = 3 << 30
+			f.FreeSpace = &pb.FreeSpace{Fits: []*pb.Fit{
+				{Redundancy: 0x0402, Bytes: 10 << 30, Node: 1}, {Redundancy: f.Status.Redundancy, Bytes: 5 << 30, Node: 1},
+			}}
+		}, warning, "take 3.0 GiB, and only 5.0 GiB more fits", "ashlar gc run"},
 		{"backup-holds-garbage", func(f *Facts) {
 			f.BackupFailure, f.Status.Counters.UnreferencedBlocks = "it is full", 7
 		}, warning, "(7 blocks unreferenced), and the last attempt failed: it is full", "ashlar gc run"},

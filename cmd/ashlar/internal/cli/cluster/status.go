@@ -307,7 +307,11 @@ func backupText(s report.Status) string {
 		return "of the metadata: none yet"
 	}
 	age := max(time.Since(time.UnixMilli(s.LastBackupUnixMs)), 0).Round(time.Minute)
-	return "of the metadata: version " + s.LastBackupVersion + ", " + cmdutil.NumberText(uint64(age/time.Minute)) + " minutes old"
+	line := "of the metadata: version " + s.LastBackupVersion + ", " + cmdutil.NumberText(uint64(age/time.Minute)) + " minutes old"
+	if s.BackupStoredBytes > 0 {
+		line += "; all backups take " + text.Size(s.BackupStoredBytes)
+	}
+	return line
 }
 
 func fitsText(s report.Status) string {
