@@ -121,6 +121,7 @@ func (s *Server) group() api.Group {
 	}
 	g.Syncs, g.HandedOver = s.replica.Fitness()
 	g.Refused, g.WithoutRoom = s.replica.Shortage()
+	g.TightRoom, g.CatchingUp = s.replica.TightRoom(), s.replica.CatchingUp()
 	led, term := s.replica.LeadershipAge()
 	g.Led, g.Term = time.Duration(led)*time.Millisecond, term
 	return g

@@ -16,8 +16,8 @@ import (
 // TrailingLogs.
 const manyEntries = 64
 
-// TrailingLogs is a flag for MetaFlags. With it, a follower that falls behind soon has to
-// install a snapshot.
+// TrailingLogs is a flag for MetaFlags. With it, a follower that is away soon has to
+// install a snapshot, as long as the metadata is below 4 MiB.
 const TrailingLogs = "--trailing-logs=16"
 
 // groupFaults returns the faults of section C of docs/internals/faults.md that operators

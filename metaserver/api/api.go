@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
+	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/minioadmin"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
@@ -60,6 +61,9 @@ type Group struct {
 	// the leader.
 	Refused     string
 	WithoutRoom map[string]string
+	// TightRoom and CatchingUp are as in findings.Facts.
+	TightRoom  map[string]string
+	CatchingUp []catchup.Progress
 	// Led is how long this replica has been the leader, or 0 if it is not. Term is the Raft term of that leadership.
 	Led  time.Duration
 	Term uint64

@@ -64,6 +64,7 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	group := a.cfg.Group()
 	facts.Syncs, facts.HandedOver = group.Syncs, group.HandedOver
 	facts.Refused, facts.WithoutRoom = group.Refused, group.WithoutRoom
+	facts.TightRoom, facts.CatchingUp = group.TightRoom, group.CatchingUp
 	facts.BackupEvery, facts.Led = a.cfg.BackupEvery, group.Led
 	if refusal := a.cfg.WhyReadOnly(); refusal != nil {
 		facts.ReadOnly = protocol.AsError(refusal).Detail

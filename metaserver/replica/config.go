@@ -34,13 +34,17 @@ const (
 	MaxConnections = 256
 	// MaxIDLength bounds a member's id, in bytes.
 	MaxIDLength = 63
-	// MaxCall bounds the bytes of one raft call: 64 entries and their headers. MaxInstall
-	// bounds the bytes of a snapshot's stream.
-	MaxCall    = 32 << 20
+	// MaxCall bounds the bytes of one raft call: 64 entries and their headers.
+	MaxCall = 32 << 20
+	// MaxInstall was the largest size of a snapshot.
+	//
+	// Deprecated: only the free space limits a snapshot.
 	MaxInstall = 1 << 40
 	// MaxConnectionsPerMember bounds the idle connections to one member.
 	MaxConnectionsPerMember = 3
 )
+
+const defaultTrailingLogs = 10240
 
 // Config has the settings of a replica. A zero field means the default that its comment
 // names.
@@ -91,7 +95,7 @@ type Config struct {
 
 	// SnapshotInterval (120 s) is how often raft checks whether it needs a snapshot. It
 	// makes one after SnapshotThreshold (8192) new entries. TrailingLogs (10240) entries
-	// stay in the log after it.
+	// stay in the log after it, and more for members that need them (retention.go).
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
@@ -134,8 +138,9 @@ type Config struct {
 	space func(dir string) (space, error)
 	// inFlight replaces MaxInFlight in measurements.
 	inFlight int
-	// probeTimeout replaces its default in tests.
+	// probeTimeout and smallLog replace their defaults in tests.
 	probeTimeout time.Duration
+	smallLog     uint64
 }
 
 // withDefaults returns cfg with its defaults, or InvalidArgument.
@@ -164,10 +169,11 @@ func (cfg Config) withDefaultLimits() Config {
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, 50*time.Millisecond)
 	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)
 	cfg.probeTimeout = cmp.Or(cfg.probeTimeout, defaultProbeTimeout)
+	cfg.smallLog = cmp.Or(cfg.smallLog, defaultSmallLog)
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, 10*time.Second)
 	cfg.SnapshotInterval = cmp.Or(cfg.SnapshotInterval, 120*time.Second)
 	cfg.SnapshotThreshold = cmp.Or(cfg.SnapshotThreshold, 8192)
-	cfg.TrailingLogs = cmp.Or(cfg.TrailingLogs, 10240)
+	cfg.TrailingLogs = cmp.Or(cfg.TrailingLogs, defaultTrailingLogs)
 	if cfg.space == nil {
 		cfg.space = diskSpace
 	}

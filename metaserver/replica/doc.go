@@ -30,7 +30,8 @@
 // A snapshot costs only hard links. It becomes a stream (package bundle) only when a member
 // has to install it. That member makes a new state beside the old one, and then replaces
 // the file CURRENT by a rename, so that it names the new state. Readers of the old state
-// can finish.
+// can finish. The leader keeps the entries that follow until the member has them (retention.go),
+// and resumes a transfer that breaks (followers.go).
 //
 // # Linearizable reads
 //
@@ -93,8 +94,8 @@
 //     (replace.go).
 //   - *one process*: a process on a copy of a live member's folder (a clone) takes no part in the group, and neither
 //     does one that has committed an address change together with other clones (duplicate.go).
-//   - *bounded*: proposals, reads, entries in flight, connections, calls and snapshots have
-//     named limits (config.go).
+//   - *bounded*: proposals, reads, entries in flight, connections and calls have named
+//     limits (config.go). Only the free space limits a snapshot.
 //
 // These choices differ from raft's defaults, or must stay as they are:
 //

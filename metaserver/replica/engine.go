@@ -53,7 +53,7 @@ func (r *Replica) startRaft() error {
 		fatal: r.fail, healthy: r.checkHealthy, replace: r.replaceRaft,
 	}
 	r.logs.StartAnswering()
-	node, err := raft.NewRaft(rc, machine, failStopLog{witnessedLog{r.logs, r}}, r.logs, scrubbedSnapshots{r.snapshots, &r.watcher.scrub.sent}, transport)
+	node, err := raft.NewRaft(rc, machine, retainingLog{failStopLog{witnessedLog{r.logs, r}}}, r.logs, r.snapshots, trackedTransport{transport, r})
 	if err != nil {
 		return errors.Join(err, transport.Close())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -61,7 +62,7 @@ type SnapshotStatus struct {
 }
 
 // caughtUp is how many entries a new member may still lack when the comparison of its state begins (promotion.go).
-const caughtUp = 64
+const caughtUp = catchup.Level
 
 // askAgain bounds the pause between two requests to a member.
 const askAgain = 100 * time.Millisecond

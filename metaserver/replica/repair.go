@@ -29,16 +29,17 @@ type repair struct {
 	group    logstore.Committed
 }
 
-// planRepair reads the whole log, and changes nothing. It returns the damage as an error if the table cannot replace it.
+// planRepair reads the log, and changes nothing. It returns the damage as an error if the table cannot replace it. It
+// skips the old entries that a leader has kept for other members. Their damage is found if they are sent (scrub.go).
 func (r *Replica) planRepair(g *generation) (p repair, err error) {
-	p.through, p.cause = r.logs.FindDamage()
+	newest, _ := r.snapshots.Newest()
+	p.through, p.cause = r.logs.FindDamageFrom(newest.Index - min(newest.Index, defaultTrailingLogs))
 	if p.cause != nil && metadamage.Of(p.cause) == nil {
 		return p, p.cause
 	}
 	first, _ := r.logs.FirstIndex()
 	last, _ := r.logs.LastIndex()
 	applied, appliedTerm := g.machine.Applied()
-	newest, _ := r.snapshots.Newest()
 	lostSnapshot, err := r.snapshots.Damage()
 	p.cause = cmp.Or(p.cause, err)
 	if first > newest.Index+1 {

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,7 @@ type Replica struct {
 	rounds    *rounds
 	reads     atomic.Int64
 	watcher   watcher
+	followers followers
 	places    places
 	replayed  replayCache
 	// fixedServers is the configuration of a read-only replica.
@@ -103,7 +105,7 @@ func (r *Replica) openDisk() (err error) {
 	}
 	r.snapshots, err = snapshots.Open(snapshots.Config{
 		Dir: filepath.Join(r.cfg.Dir, snapFolder), Key: r.cfg.Key, Cluster: r.Cluster, Covered: r.logs.SetSnapshot, Now: r.cfg.Now,
-		AllowDamage: true, Check: r.checkCheckpoint,
+		AllowDamage: true, Check: r.checkCheckpoint, CheckTables: r.checkTables,
 	})
 	if err != nil {
 		return err
@@ -259,7 +261,7 @@ func (r *Replica) startPortAndRaft() (err error) {
 		Places: r.AddressesOf, Removed: r.isRemovedForSure, Term: r.termAnswer, Mark: r.ownMark, Trust: r.cfg.Trust, Refused: r.cfg.Refused, Dial: r.cfg.dial,
 		Ports: r.portsOf, Yields: r.yieldsElection,
 		HandshakeTimeout: r.cfg.DialTimeout, Silence: r.cfg.DialTimeout,
-		MaxConnections: MaxConnections, MaxCall: MaxCall, MaxInstall: MaxInstall, Logger: r.cfg.Logger,
+		MaxConnections: MaxConnections, MaxCall: MaxCall, MaxInstall: math.MaxInt64, Kept: r.describeKept, Logger: r.cfg.Logger,
 	})
 	r.port.Store(r.layer)
 	if err := r.checkHealthy(); err != nil {

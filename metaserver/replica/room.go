@@ -42,6 +42,9 @@ const (
 	// The space of a member that has missed absentPolls polls in a row is of no use to the group.
 	absentPolls = 3
 
+	// A member warns if it has less than tightPercent of a snapshot's size free.
+	tightPercent = 150
+
 	// If the log fills more than 1/logShare of the disk, it is shortened early.
 	logShare = 8
 	// thriftyLogs is how many entries stay in the log after a snapshot while space is
@@ -121,6 +124,9 @@ type room struct {
 	// its connections.
 	lastLog uint64
 	unmute  func()
+	// seenLog is the log's last entry at the previous check.
+	seenLog   uint64
+	leftovers leftovers
 }
 
 // rooms is an immutable summary of the free space on all members' disks.
@@ -128,6 +134,8 @@ type rooms struct {
 	own      link.Room
 	free     uint64
 	measured time.Time
+	// logLimit is how many bytes the log may keep for other members.
+	logLimit uint64
 	// replaced is closed when there is a newer summary.
 	replaced chan struct{}
 	// refused says why new objects are refused; it is empty if they are not.
@@ -176,6 +184,26 @@ func (r *Replica) Shortage() (refused string, without map[string]string) {
 	return now.refused, now.without
 }
 
+// TightRoom describes, by id, the free space of the members that have enough for new objects, but little for a snapshot.
+// Only the leader knows the others.
+func (r *Replica) TightRoom() map[string]string {
+	now := r.watcher.room.now.Load()
+	if now == nil {
+		return nil
+	}
+	tight := map[string]string{}
+	add := func(id string, said link.Room) {
+		if said.Level == link.Enough && said.Text != "" {
+			tight[id] = said.Text
+		}
+	}
+	add(r.id, now.own)
+	for id, n := range now.others {
+		add(id, n.Room)
+	}
+	return tight
+}
+
 func explainShortage(id, address, left string) string {
 	return fmt.Sprintf("metaserver %s (raft port %s): %s", id, address, left)
 }
@@ -193,13 +221,18 @@ func (r *Replica) watchRoom() {
 			return
 		}
 		r.updateRoom(s)
+		r.removeKeptTables()
 		r.makeRoom(s)
+		r.CatchingUp() // measures the members' speed
 	}()
 }
 
 func (r *Replica) updateRoom(s space) {
 	w := &r.watcher.room
-	now := rooms{free: s.free, measured: time.Now(), replaced: make(chan struct{})}
+	now := rooms{free: s.free, logLimit: s.logLimit(uint64(r.logs.Size())), measured: time.Now(), replaced: make(chan struct{})}
+	if newest, _ := r.snapshots.Newest(); s.free < uint64(newest.Size)/100*tightPercent {
+		now.own.Text = fmt.Sprintf("%s, and the metadata has %d MiB", s.describe(r.cfg.Dir), newest.Size>>20)
+	}
 	if now.own.Level = s.level(w.level); now.own.Level != link.Enough {
 		now.own.Text = s.describe(r.cfg.Dir)
 		now.refused = explainShortage(r.id, r.cfg.Advertise, now.own.Text)
@@ -326,11 +359,22 @@ func (r *Replica) askEveryRoom(servers []raft.Server, before map[string]neighbou
 	return heard
 }
 
-// makeRoom shortens the log early and replaces old snapshots while the disk fills up.
+// removeKeptTables deletes what is left of received snapshots once the log continues, or if the disk is full.
+func (r *Replica) removeKeptTables() {
+	w := &r.watcher.room
+	last, _ := r.logs.LastIndex()
+	hasGrown := w.seenLog > 0 && last > w.seenLog
+	w.seenLog = last
+	if hasGrown || w.level == link.None {
+		r.snapshots.RemoveKept()
+	}
+}
+
+// makeRoom shortens the log early and replaces old snapshots while the disk fills up, or if that frees much.
 func (r *Replica) makeRoom(s space) {
 	w, node := &r.watcher.room, r.raftNode()
 	thrifty := s.free < 3*s.reserve() || r.logs.Size() > int64(s.total/logShare)
-	keep := r.cfg.TrailingLogs
+	keep := min(r.cfg.TrailingLogs, r.countEntries(r.usefulLogSize()))
 	if thrifty {
 		keep = min(keep, thriftyLogs)
 	}
@@ -340,7 +384,7 @@ func (r *Replica) makeRoom(s space) {
 			r.cfg.Logger.Warn("the log cannot be truncated early", "error", err)
 		}
 	}
-	if !thrifty || time.Now().Before(w.snapshot) {
+	if time.Now().Before(w.snapshot) {
 		return
 	}
 	if w.level == link.None {
@@ -349,7 +393,9 @@ func (r *Replica) makeRoom(s space) {
 	last, _ := r.logs.LastIndex()
 	newest, _ := r.snapshots.Newest()
 	fresh := last > newest.Index+thriftyLogs
-	if !fresh && (w.level == link.Enough || time.Since(w.snapshot) < idleSnapshots) {
+	isShort := w.level != link.Enough && time.Since(w.snapshot) >= idleSnapshots
+	isDue := thrifty && (fresh || isShort)
+	if !isDue && !r.hasLeftovers(keep) {
 		return
 	}
 	began := time.Now()

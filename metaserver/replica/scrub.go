@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/ashlar/ashlar/internal/metadamage"
-	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
 )
@@ -25,8 +21,8 @@ type scrub struct {
 	// running is held during an attempt, and for ever after Close. It guards failed.
 	running sync.Mutex
 	failed  time.Time
-	// sent is set when a snapshot was sent. Its receiver refuses a damaged one, and raft would send it for ever.
-	sent atomic.Bool
+	// refused is set when a snapshot could not be read, or its receiver has refused it.
+	refused atomic.Bool
 
 	mu sync.Mutex
 	// through is the last entry to delete, or 0. cause is nil if the entries are only suspected.
@@ -69,7 +65,7 @@ func (r *Replica) excuseDamage(index uint64, cause error) bool {
 func (r *Replica) watchDamage() {
 	s := &r.watcher.scrub
 	through, _ := s.pending()
-	if through == 0 && !s.sent.Load() || !r.joined.Load() || !s.running.TryLock() {
+	if through == 0 && !s.refused.Load() || !r.joined.Load() || !s.running.TryLock() {
 		return
 	}
 	go func() {
@@ -107,7 +103,7 @@ func (r *Replica) compactPastDamage() error {
 
 // checkSentSnapshot replaces the newest snapshot if it is damaged. If the new one is damaged too, so is the table.
 func (r *Replica) checkSentSnapshot() error {
-	if !r.watcher.scrub.sent.Swap(false) {
+	if !r.watcher.scrub.refused.Swap(false) {
 		return nil
 	}
 	old, cause := r.snapshots.CheckNewest()
@@ -127,11 +123,11 @@ func (r *Replica) checkSentSnapshot() error {
 	return err
 }
 
-// checkCheckpoint reads all of a snapshot's table, and writes nothing.
+// checkTables reads all table files in dir.
+func (r *Replica) checkTables(dir string) error { return table.CheckFiles(dir, r.cfg.Key, r.ended) }
+
+// checkCheckpoint opens a snapshot's table, and writes nothing.
 func (r *Replica) checkCheckpoint(dir string, stateIndex uint64) error {
-	if err := table.CheckFiles(dir, r.cfg.Key, r.ended); err != nil {
-		return err
-	}
 	t, err := table.OpenPebble(table.PebbleConfig{Dir: dir, Key: r.cfg.Key, ReadOnly: true, CacheBytes: checkCacheBytes})
 	if err != nil {
 		return err
@@ -145,33 +141,3 @@ func (r *Replica) checkCheckpoint(dir string, stateIndex uint64) error {
 
 // checkCacheBytes is small, because checkCheckpoint reads one row.
 const checkCacheBytes = 4 << 20
-
-// scrubbedSnapshots notes when raft has read a snapshot to its end, or has failed to. It opens one for each attempt to
-// reach a member that is down, and that must cost nothing.
-type scrubbedSnapshots struct {
-	*snapshots.Store
-	sent *atomic.Bool
-}
-
-func (s scrubbedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, stream, err := s.Store.Open(id)
-	if err != nil {
-		return nil, nil, err
-	}
-	return meta, &scrubbedStream{stream, meta.Size, s.sent}, nil
-}
-
-type scrubbedStream struct {
-	io.ReadCloser
-	left int64
-	sent *atomic.Bool
-}
-
-func (s *scrubbedStream) Read(p []byte) (int, error) {
-	n, err := s.ReadCloser.Read(p)
-	s.left -= int64(n)
-	if err != nil || s.left <= 0 {
-		s.sent.Store(true)
-	}
-	return n, err
-}

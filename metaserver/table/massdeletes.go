@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -26,9 +27,13 @@ const (
 // tombstones.
 type massDeletes struct {
 	dead *deadRows
+	disk *disk
 	gap  time.Duration
 	life context.Context
 	end  context.CancelFunc
+	// deleted counts the deleted rows of all tables, for collecting, which runs watchGarbage.
+	deleted    atomic.Uint64
+	collecting sync.WaitGroup
 
 	mu sync.Mutex
 	// bursts holds the current bursts of deletes, keyed by table and bucket.
@@ -45,9 +50,12 @@ type burst struct {
 	latest      time.Time
 }
 
-func newMassDeletes(dead *deadRows) *massDeletes {
-	d := &massDeletes{dead: dead, gap: burstGap, bursts: map[string]*burst{}}
+func newMassDeletes(dead *deadRows, disk *disk) *massDeletes {
+	d := &massDeletes{dead: dead, disk: disk, gap: burstGap, bursts: map[string]*burst{}}
 	d.life, d.end = context.WithCancel(context.Background())
+	if !dead.stopped {
+		d.collecting.Go(func() { d.watchGarbage(garbagePause) })
+	}
 	return d
 }
 
@@ -57,6 +65,9 @@ func (d *massDeletes) noteWrite(sorted []state.Mutation) {
 	defer d.mu.Unlock()
 	var now time.Time
 	for _, m := range sorted {
+		if m.Delete {
+			d.deleted.Add(1)
+		}
 		if !m.Delete || !state.IsListed(m.Key) {
 			continue
 		}
@@ -148,4 +159,5 @@ func (d *massDeletes) stop() {
 	d.end()
 	d.mu.Unlock()
 	d.running.Wait()
+	d.collecting.Wait()
 }

@@ -108,7 +108,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	}
 	guard.runs.Store(true)
 	p.dead = &deadRows{db: p.db, health: p.health, stopped: cfg.ReadOnly}
-	p.deletes = newMassDeletes(p.dead)
+	p.deletes = newMassDeletes(p.dead, guard)
 	if err := p.health.failure(); err != nil {
 		_ = p.Close()
 		return nil, openError(cfg.Dir, err)

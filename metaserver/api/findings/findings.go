@@ -28,6 +28,7 @@ import (
 	"github.com/ashlar/ashlar/internal/readonly"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/metaserver/internal/peerflags"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -71,6 +72,10 @@ type Facts struct {
 	// server id, the free space of metaservers that have too little for the Raft log.
 	Refused     string
 	WithoutRoom map[string]string
+	// TightRoom describes, by server id, the free space of metaservers that have little for the size of the metadata.
+	TightRoom map[string]string
+	// CatchingUp are the metaservers that are far behind the leader.
+	CatchingUp []catchup.Progress
 	// BackupEvery is the responding server's metadata backup interval, or 0 if backups are disabled. Led is how long
 	// the server has been the leader, or 0 if it is not.
 	BackupEvery, Led time.Duration
@@ -198,6 +203,8 @@ func List(f Facts) []*pb.Finding {
 	j.judgeRefusedZones()
 	j.judgeQuorum()
 	j.judgeMembers()
+	j.judgeCatchingUp()
+	j.judgeMetadataSize()
 	j.judgeSyncs()
 	j.judgeRoom()
 	j.judgeScrub()

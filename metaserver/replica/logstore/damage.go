@@ -14,10 +14,13 @@ import (
 
 // FindDamage reads the log backwards, and returns the last entry that cannot be read, with the reason; 0 and nil if
 // there is none. The store stays usable. Nothing may be written meanwhile.
-func (s *Store) FindDamage() (index uint64, err error) {
+func (s *Store) FindDamage() (index uint64, err error) { return s.FindDamageFrom(0) }
+
+// FindDamageFrom is FindDamage without the entries before from.
+func (s *Store) FindDamageFrom(from uint64) (index uint64, err error) {
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()
-	for index = last; index >= max(first, 1); index-- {
+	for index = last; index >= max(first, from, 1); index-- {
 		if err := s.readStored(index, &raft.Log{}); err != nil {
 			return index, err
 		}

@@ -180,6 +180,21 @@ func (s *Store) noteAppended(logs []*raft.Log) {
 // DeleteRange deletes entries at the beginning, to compact the log, or at the end, because
 // they conflict with the leader's.
 func (s *Store) DeleteRange(low, high uint64) error {
+	first, _ := s.FirstIndex()
+	last, _ := s.LastIndex()
+	isCompaction := low <= first && high < last
+	for end := first + maxCompaction; isCompaction && end < high; end += maxCompaction {
+		if err := s.deleteAtOnce(low, end); err != nil {
+			return err
+		}
+	}
+	return s.deleteAtOnce(low, high)
+}
+
+// maxCompaction bounds the entries that a compaction deletes in one write, so that appends go on while a long log leaves.
+const maxCompaction = 16384
+
+func (s *Store) deleteAtOnce(low, high uint64) error {
 	defer s.beginWrite()()
 	if err := s.checkHealthy(); err != nil {
 		return err

@@ -43,6 +43,15 @@ type guarded struct {
 	cfg Config
 }
 
+// freeSize returns the bytes of the pages that hold nothing.
+func (g guarded) freeSize() int64 {
+	database, ok := g.disk.(interface{ Stats() bbolt.Stats })
+	if !ok {
+		return 0
+	}
+	return int64(database.Stats().FreeAlloc)
+}
+
 // writeWithRoom calls write, and retries once if the disk was full and MakeRoom frees some space. A failed fsync or
 // deletion is not retried. After other failures a retry is safe: bbolt has changed nothing, and a segmented log resumes
 // where it stopped.

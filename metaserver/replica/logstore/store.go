@@ -280,14 +280,17 @@ func (s *Store) Close() error {
 	}
 }
 
-// Size returns the length of all files in bytes. The file of the database never shrinks,
-// because the space of old entries is used again.
+// Size returns the length of all files in bytes, without the free pages of the database. Its file never shrinks,
+// because those are used again.
 func (s *Store) Size() (size int64) {
 	if info, err := os.Stat(s.cfg.Path); err == nil {
 		size = info.Size()
 	}
 	if s.segments != nil {
 		size += s.segments.Size()
+	}
+	if database, ok := s.sums.disk.(guarded); ok {
+		size -= min(size, database.freeSize())
 	}
 	return size
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -310,5 +311,24 @@ func TestTheFileIsLocked(t *testing.T) {
 	if s, err := Open(Config{Path: path}); err == nil {
 		_ = s.Close()
 		t.Fatal("two processes share a log")
+	}
+}
+
+func TestALongLogIsCompactedInSteps(t *testing.T) {
+	const last = 2*maxCompaction + 100
+	s, err := Open(checkedConfig(t.TempDir(), true))
+	must(t, err)
+	defer s.Close()
+	for page := range slices.Chunk(entries(1, last, 1), 1000) {
+		mustStore(t, s, page)
+	}
+	before, writes := s.Size(), 0
+	s.InjectFault(func() error { writes++; return nil })
+	must(t, s.DeleteRange(1, last-10))
+	if bounds(s) != [2]uint64{last - 9, last} || writes != 3 {
+		t.Errorf("the log is %v after %d writes", bounds(s), writes)
+	}
+	if s.segments == nil && s.Size() > before*2/3 {
+		t.Errorf("%d of %d bytes count", s.Size(), before)
 	}
 }

@@ -37,7 +37,14 @@ func (s *Store) RemoveDamaged() error {
 	return nil
 }
 
-// CheckNewest calls Config.Check for the newest snapshot, if there is one, and returns its id.
+func (s *Store) checkTables(dir string) error {
+	if s.cfg.CheckTables == nil {
+		return nil
+	}
+	return s.cfg.CheckTables(dir)
+}
+
+// CheckNewest calls Config.CheckTables and Config.Check for the newest snapshot, if there is one, and returns its id.
 func (s *Store) CheckNewest() (id string, err error) {
 	s.mu.Lock()
 	one, ok := s.Newest()
@@ -50,6 +57,9 @@ func (s *Store) CheckNewest() (id string, err error) {
 	size, err := s.filesOf(one).Size()
 	if err == nil && size != one.Size {
 		err = fmt.Errorf("it has %d bytes instead of %d", size, one.Size)
+	}
+	if err == nil {
+		err = s.checkTables(one.CheckpointDir())
 	}
 	if err == nil && s.cfg.Check != nil {
 		err = s.cfg.Check(one.CheckpointDir(), one.StateIndex)

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -29,9 +30,11 @@ type Sink struct {
 	// unpacked returns the error of unpacking them.
 	pipe     *io.PipeWriter
 	unpacked chan error
-	adopted  bool
-	ended    bool
-	err      error
+	// tables has the ids of a stream's tables by their names, if it can be resumed (resume.go).
+	tables  map[string]string
+	adopted bool
+	ended   bool
+	err     error
 }
 
 // ID returns the id that the snapshot has after Close.
@@ -40,7 +43,7 @@ func (k *Sink) ID() string { return k.one.ID }
 func (k *Sink) checkpointDir() string { return filepath.Join(k.dir, "checkpoint") }
 
 func (k *Sink) files() bundle.Folder {
-	return bundle.Folder{Dir: k.checkpointDir(), Key: k.store.cfg.Key}
+	return bundle.Folder{Dir: k.checkpointDir(), Key: k.store.cfg.Key, Verified: k.keepTable}
 }
 
 // AddCheckpoint moves a checkpoint into the snapshot. It must be on the same file system.
@@ -62,7 +65,7 @@ func (k *Sink) Write(p []byte) (int, error) {
 		r, w := io.Pipe()
 		k.pipe, k.unpacked = w, make(chan error, 1)
 		go func() {
-			err := k.unpack(r)
+			err := k.unpack(bufio.NewReader(r))
 			_ = r.CloseWithError(err)
 			k.unpacked <- err
 		}()
@@ -70,7 +73,11 @@ func (k *Sink) Write(p []byte) (int, error) {
 	return k.pipe.Write(p)
 }
 
-func (k *Sink) unpack(r io.Reader) error {
+func (k *Sink) unpack(r *bufio.Reader) (err error) {
+	k.tables, err = readTableList(r)
+	if err != nil {
+		return err
+	}
 	h, err := k.files().Unpack(r, func(h bundle.Header) error {
 		if h.Cluster != k.one.Cluster {
 			return protocol.Errorf(protocol.WrongCluster, "the snapshot belongs to another cluster, %s", h.Cluster)
@@ -78,7 +85,7 @@ func (k *Sink) unpack(r io.Reader) error {
 		if h.Index != k.one.Index || h.Term != k.one.Term {
 			return protocol.Errorf(protocol.Corrupt, "snapshot of entry %d, term %d, announced as %d, term %d", h.Index, h.Term, k.one.Index, k.one.Term)
 		}
-		return nil
+		return k.removeOtherKept()
 	})
 	k.one.StateIndex, k.one.StateTerm = h.StateIndex, h.StateTerm
 	k.one.setLevel(h.Level)
@@ -86,7 +93,7 @@ func (k *Sink) unpack(r io.Reader) error {
 }
 
 // Close makes the snapshot durable and adds it to the store. If that fails, it leaves
-// nothing.
+// nothing but the kept tables.
 func (k *Sink) Close() error {
 	if k.ended {
 		return k.err
@@ -108,9 +115,8 @@ func (k *Sink) finish() (err error) {
 	} else if !k.adopted {
 		return protocol.Errorf(protocol.Corrupt, "the snapshot has no metadata table")
 	}
-	// The stream's hashes do not cover what has happened to the files on the sender's disk.
-	if check := k.store.cfg.Check; check != nil && !k.adopted {
-		if err := check(k.checkpointDir(), k.one.StateIndex); err != nil {
+	if !k.adopted {
+		if err := k.completeReceived(); err != nil {
 			return fmt.Errorf("the received snapshot is refused: %w", err)
 		}
 	}
@@ -126,7 +132,23 @@ func (k *Sink) finish() (err error) {
 	return nil
 }
 
-// Cancel deletes the unfinished snapshot. After Close it changes nothing.
+// completeReceived adds the kept tables and checks the result. The stream's hashes do not cover what has happened to the
+// files on the sender's disk.
+func (k *Sink) completeReceived() error {
+	if err := k.store.checkTables(k.checkpointDir()); err != nil {
+		return err
+	}
+	if err := k.linkKept(); err != nil || k.store.cfg.Check == nil {
+		return err
+	}
+	err := k.store.cfg.Check(k.checkpointDir(), k.one.StateIndex)
+	if err != nil {
+		k.store.RemoveKept() // one of them may be the cause
+	}
+	return err
+}
+
+// Cancel deletes the unfinished snapshot, except for the kept tables. After Close it changes nothing.
 func (k *Sink) Cancel() error {
 	if k.ended {
 		return nil

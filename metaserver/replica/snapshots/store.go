@@ -22,7 +22,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Keep is how many snapshots stay on disk.
+// Keep is how many snapshots stay on disk. The older one can rebuild a table whose damaged file the newer one shares.
 const Keep = 2
 
 // scratchPrefix begins the name of every unfinished folder.
@@ -52,6 +52,8 @@ type Config struct {
 	// Check verifies a checkpoint, which must have applied the entry stateIndex last. A received snapshot is added only
 	// if it passes. It may be nil.
 	Check func(dir string, stateIndex uint64) error
+	// CheckTables verifies the table files in a folder, which may be only a part of a checkpoint. It may be nil.
+	CheckTables func(dir string) error
 }
 
 // Store is raft's SnapshotStore over checkpoints. It is safe for concurrent use.
@@ -60,6 +62,8 @@ type Store struct {
 	// newest is a copy of known[0]. It needs no lock, because mu is held during I/O.
 	newest  atomic.Pointer[Snapshot]
 	damaged []damaged // oldest first
+	// hasKept is set if keptFolder may exist.
+	hasKept atomic.Bool
 
 	mu      sync.Mutex
 	known   []Snapshot // newest first
@@ -88,6 +92,10 @@ func Open(cfg Config) (*Store, error) {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
+		if e.Name() == keptFolder {
+			s.hasKept.Store(!cfg.ReadOnly)
+			continue
+		}
 		if strings.HasPrefix(e.Name(), scratchPrefix) && !cfg.ReadOnly {
 			// This may be an old snapshot that removeOld renamed. Make the rename durable before deleting its files.
 			if err := durablefile.SyncDir(dir); err != nil {
@@ -171,27 +179,18 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	return out, nil
 }
 
-// Open returns a snapshot as a stream, and keeps it on disk until the reader is closed.
+// Open returns a snapshot as a *Stream, and keeps it on disk until the reader is closed.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.known {
 		if one.ID == id {
 			s.readers[id]++
-			return one.meta(), s.stream(one), nil
+			r, w := io.Pipe()
+			return one.meta(), &Stream{store: s, one: one, reader: r, writer: w}, nil
 		}
 	}
 	return nil, nil, protocol.Errorf(protocol.NotFound, "no snapshot %q", id)
-}
-
-func (s *Store) stream(one Snapshot) io.ReadCloser {
-	r, w := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		w.CloseWithError(s.filesOf(one).Pack(w, one.header()))
-	}()
-	return &streaming{PipeReader: r, done: done, end: func() { s.release(one.ID) }}
 }
 
 // filesOf skips files that other programs may have added to the checkpoint folder, but only if the remaining files add
@@ -211,23 +210,6 @@ func (s *Store) release(id string) {
 		delete(s.readers, id)
 	}
 	s.removeOld()
-}
-
-// streaming is the reading end of a stream. Its Close waits until the writing end has
-// stopped.
-type streaming struct {
-	*io.PipeReader
-	done chan struct{}
-	once sync.Once
-	end  func()
-}
-
-// Close stops the stream; it is idempotent.
-func (r *streaming) Close() error {
-	err := r.PipeReader.Close()
-	<-r.done
-	r.once.Do(r.end)
-	return err
 }
 
 // ScratchPath returns an unused path for an unfinished folder.

@@ -14,7 +14,7 @@ const (
 	maxSkipped = 1 << 20
 )
 
-// skipDamage gives places to the unreadable entries at s.end, so that the later ones can be found. next is as in load.
+// skipDamage gives places to the unreadable entries at s.end, so that the later ones can be found. next is as in open.
 func (l *Log) skipDamage(s *segment, content []byte, next uint64) error {
 	index, rest := s.last()+1, content[s.end:]
 	size, following := s.findLater(index, rest, 0)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,7 +22,9 @@ const (
 	segmentBytes = 8 << 20
 	// growBytes is how many zeros are written after the entries when a file becomes longer.
 	growBytes = 1 << 20
-	suffix    = ".log"
+	// eagerSegments is how many of the newest segments Open reads in any case.
+	eagerSegments = 8
+	suffix        = ".log"
 	// unfinished is the name suffix of a segment file that is still being created.
 	unfinished = ".new"
 	// oldestMark is the name suffix of the marker file that names the oldest live segment.
@@ -41,6 +44,7 @@ type Config struct {
 	// ReadOnly makes Open ignore what it would delete or repair. Such a log must not be written.
 	ReadOnly bool
 	// AllowDamage makes Open accept damaged entries, if it can tell where the log ends. Reading one is Corrupt.
+	// Old segments are then read only at their first use, so that a long log opens quickly.
 	AllowDamage bool
 
 	// With these fields, tests make small files.
@@ -82,11 +86,17 @@ func Open(cfg Config) (*Log, error) {
 		if i+1 < len(found) {
 			next = found[i+1]
 		}
-		s, err := l.load(first, next)
+		s, err := l.open(first, next)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
 		l.segments = append(l.segments, s)
+		if cfg.AllowDamage && i < len(found)-eagerSegments {
+			continue
+		}
+		if err := s.load(); err != nil {
+			return nil, errors.Join(err, l.Close())
+		}
 	}
 	if len(found) > 0 {
 		l.first = found[0]
@@ -198,11 +208,8 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 	if first, last := l.bounds(); index == 0 || index < first || index > last {
 		return raft.ErrLogNotFound
 	}
-	i := len(l.segments) - 1
-	for l.segments[i].first > index {
-		i--
-	}
-	return l.segments[i].read(index, out)
+	after := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].first > index })
+	return l.segments[after-1].read(index, out)
 }
 
 // StoreLog appends one entry durably.
@@ -285,7 +292,7 @@ func (l *Log) clear() error {
 // marker file that names the oldest live segment, so that no new file is needed on a full disk.
 func (l *Log) deleteBefore(index uint64) error {
 	n := 0
-	for n < len(l.segments)-1 && l.segments[n].last() < index {
+	for n < len(l.segments)-1 && l.segments[n+1].first <= index {
 		n++
 	}
 	mark := filepath.Join(l.cfg.Dir, markOf(l.segments[n].first))
@@ -323,6 +330,9 @@ func (l *Log) deleteFrom(index uint64) error {
 		n--
 	}
 	s := l.segments[n-1]
+	if err := s.load(); err != nil {
+		return err
+	}
 	if n < len(l.segments) {
 		if err := l.cfg.SetNewest(s.first); err != nil {
 			return err

@@ -462,3 +462,31 @@ func TestTruncationWithinAnEntryIsNoticed(t *testing.T) {
 		}
 	}
 }
+
+func TestOldSegmentsAreReadAtTheirFirstUse(t *testing.T) {
+	w := newWorld(t)
+	const last = 8 * eagerSegments
+	for i := range uint64(last) {
+		w.store([]*raft.Log{{Index: i + 1, Term: 1, Data: make([]byte, 2<<10)}})
+	}
+	cfg := w.log.cfg
+	cfg.AllowDamage, cfg.Newest = true, w.newest
+	err := errors.Join(w.log.Close(), os.WriteFile(filepath.Join(w.dir, nameOf(1)), []byte("no header"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w.log, err = Open(cfg); err != nil {
+		t.Fatal(err)
+	}
+	var l raft.Log
+	if err := w.log.GetLog(1, &l); protocol.KindOf(err) != protocol.Corrupt {
+		t.Errorf("a damaged segment: %v", err)
+	}
+	if err := errors.Join(w.log.DeleteRange(1, 4), w.log.GetLog(5, &l), w.log.DeleteRange(20, last)); err != nil || l.Index != 5 {
+		t.Fatal(l.Index, err)
+	}
+	w.store([]*raft.Log{{Index: 20, Term: 2}})
+	if first, last := w.log.bounds(); first != 5 || last != 20 {
+		t.Errorf("the log has %d to %d", first, last)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -22,6 +23,8 @@ type segment struct {
 	// size bytes, with zeros from end on.
 	places    []int64
 	end, size int64
+	// load reads the file at its first call, and sets salt, places and end.
+	load func() error
 }
 
 func nameOf(first uint64) string { return fmt.Sprintf("%020d"+suffix, first) }
@@ -34,7 +37,7 @@ func (s *segment) last() uint64 { return s.first + uint64(len(s.places)) - 1 }
 // create makes an empty segment durably.
 func (l *Log) create(first uint64) (*segment, error) {
 	salt := rand.Uint32()
-	s := &segment{path: filepath.Join(l.cfg.Dir, nameOf(first)), salt: salt, first: first}
+	s := &segment{path: filepath.Join(l.cfg.Dir, nameOf(first)), salt: salt, first: first, load: func() error { return nil }}
 	return s, l.replace(s, encodeHeader(salt, first))
 }
 
@@ -68,9 +71,9 @@ func (l *Log) replace(s *segment, content []byte) error {
 	return err
 }
 
-// load opens the segment that starts at log index first. next is the first index of the following segment, or 0 for the
+// open opens the segment that starts at log index first. next is the first index of the following segment, or 0 for the
 // newest segment, which may end in a torn write.
-func (l *Log) load(first, next uint64) (_ *segment, err error) {
+func (l *Log) open(first, next uint64) (_ *segment, err error) {
 	s := &segment{path: filepath.Join(l.cfg.Dir, nameOf(first)), first: first}
 	mode := os.O_RDWR
 	if l.cfg.ReadOnly {
@@ -79,22 +82,28 @@ func (l *Log) load(first, next uint64) (_ *segment, err error) {
 	if s.file, err = os.OpenFile(s.path, mode, 0); err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, s.file.Close())
-		}
-	}()
-	content, err := os.ReadFile(s.path)
+	info, err := s.file.Stat()
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, s.file.Close())
 	}
-	salt, ok := decodeHeader(content, first)
+	s.size = info.Size()
+	s.load = sync.OnceValue(func() error { return l.findEntries(s, next) })
+	return s, nil
+}
+
+// findEntries reads a segment's file. next is as in open.
+func (l *Log) findEntries(s *segment, next uint64) error {
+	content := make([]byte, s.size)
+	if _, err := s.file.ReadAt(content, 0); err != nil {
+		return err
+	}
+	salt, ok := decodeHeader(content, s.first)
 	if !ok {
-		return nil, s.corrupt("its header is not one that this version can read")
+		return s.corrupt("its header is not one that this version can read")
 	}
-	s.salt, s.end, s.size = salt, headerSize, int64(len(content))
+	s.salt, s.end = salt, headerSize
 	var entry raft.Log
-	durable := first - 1
+	durable := s.first - 1
 	for {
 		rest := content[s.end:]
 		before, ok := decodeEntry(rest, salt, &entry)
@@ -108,24 +117,24 @@ func (l *Log) load(first, next uint64) (_ *segment, err error) {
 			break
 		}
 		if err := l.skipDamage(s, content, next); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if next != 0 {
-		return s, nil
+		return nil
 	}
 	// No crash leaves a file of such a size.
 	isTruncated := s.size < l.cfg.growBytes || s.size%alignment != 0
 	if rest := content[s.end:]; isTruncated && (len(rest) < frameSize || !isZero(rest)) {
-		return nil, s.corrupt("it has only %d bytes: its end is lost", s.size)
+		return s.corrupt("it has only %d bytes: its end is lost", s.size)
 	}
 	if isZero(content[s.end:]) {
-		return s, l.renewLastAppend(s, content, durable)
+		return l.renewLastAppend(s, content, durable)
 	}
 	if l.cfg.ReadOnly {
-		return s, nil
+		return nil
 	}
-	return s, l.replace(s, content[:s.end])
+	return l.replace(s, content[:s.end])
 }
 
 // renewLastAppend rewrites and fsyncs the entries after index durable. If the process ended before their fsync, or if
@@ -179,6 +188,9 @@ func (l *Log) append(s *segment, logs []*raft.Log) error {
 
 // read reads the entry at index, which the segment has.
 func (s *segment) read(index uint64, out *raft.Log) error {
+	if err := s.load(); err != nil {
+		return err
+	}
 	i, end := index-s.first, s.end
 	if i+1 < uint64(len(s.places)) {
 		end = s.places[i+1]

@@ -1,0 +1,66 @@
+package table
+
+import (
+	"math"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+const (
+	// garbagePause is the interval between two looks at the deleted rows.
+	garbagePause = 3 * time.Second
+	// The table is compacted when deleted rows take 1/garbageShare of it, and at least leastGarbage bytes.
+	garbageShare, leastGarbage = 4, 4 << 20
+	// largeRow is about the size of a row with the content of a small object.
+	largeRow = 4 << 10
+	// compactionStep is how many bytes of the last level one compaction rewrites, so that others can run in between.
+	compactionStep = 256 << 20
+)
+
+// watchGarbage frees the space of deleted rows once the deletes have ended. Pebble would keep it until later writes
+// cause compactions. The estimate comes from the table's files, so a restart loses nothing, and the rows may be anywhere.
+func (d *massDeletes) watchGarbage(pause time.Duration) {
+	var seen, flushed uint64
+	tried := uint64(math.MaxUint64) // the estimate before the last attempt; one that has freed nothing is not repeated
+	for isDue := true; sleep.For(d.life, pause); {
+		if deleted := d.deleted.Load(); deleted != seen {
+			seen, isDue, tried = deleted, true, math.MaxUint64
+			continue
+		}
+		if !isDue || d.dead.health.failure() != nil || d.disk.checkMergeFits(leastGarbage) != nil {
+			continue
+		}
+		m := d.dead.db.Metrics()
+		garbage := m.Table.Garbage.PointDeletionsBytesEstimate
+		worthwhile := max(uint64(m.Total().TablesSize)/garbageShare, leastGarbage)
+		switch {
+		case (seen-flushed)*largeRow >= worthwhile: // Pebble counts only the deletes in files
+			flushed = seen
+			_, _ = d.dead.db.AsyncFlush()
+		case m.Flush.NumInProgress > 0 || !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0:
+		case garbage >= worthwhile && garbage < tried:
+			tried = garbage
+			d.compactAll()
+		default:
+			isDue = false
+		}
+	}
+}
+
+// compactAll moves all rows to the last level. It rewrites only the files that overlap those of another level.
+func (d *massDeletes) compactAll() {
+	levels, err := d.dead.db.SSTables()
+	if err != nil {
+		return
+	}
+	lower, size := []byte{0}, uint64(0)
+	for _, file := range levels[len(levels)-1] {
+		size += file.Size
+		if size >= compactionStep && d.life.Err() == nil {
+			d.dead.compact(d.life, lower, file.Largest.UserKey)
+			lower, size = file.Largest.UserKey, 0
+		}
+	}
+	d.dead.compact(d.life, lower, []byte{0xff, 0xff})
+}

@@ -1,0 +1,61 @@
+package table
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/metaserver/state"
+)
+
+const garbageRows, garbageRowSize = 6000, 3000
+
+// writeUnlisted sets the chosen rows of a table that no client lists, or deletes them if size is 0.
+func writeUnlisted(t *testing.T, p *Pebble, size int, isChosen func(row int) bool) {
+	var batch []state.Mutation
+	for i := range garbageRows {
+		if isChosen(i) {
+			batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "\x01%08d", i), Value: draw.Bytes(size), Delete: size == 0})
+		}
+	}
+	if err := p.Write(batch); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fillUnlisted(t *testing.T, fs vfs.FS) *Pebble {
+	p := openForDeletes(t, PebbleConfig{Dir: "db", FS: fs})
+	writeUnlisted(t, p, garbageRowSize, func(int) bool { return true })
+	p.deletes.compactAll()
+	return p
+}
+
+func awaitHalfSize(t *testing.T, p *Pebble) {
+	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond) })
+	wait.Until(t, "the table has shrunk", func() bool { return p.db.Metrics().Total().TablesSize < garbageRows*garbageRowSize/2 })
+}
+
+func TestScatteredDeletesFreeTheirSpace(t *testing.T) {
+	p := fillUnlisted(t, vfs.NewMem())
+	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
+	awaitHalfSize(t, p)
+}
+
+func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
+	fs := vfs.NewMem()
+	p := fillUnlisted(t, fs)
+	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
+	if err := p.Close(); err != nil {
+		t.Fatal(err)
+	}
+	p, err := OpenPebble(PebbleConfig{Dir: "db", FS: fs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	awaitHalfSize(t, p)
+}
