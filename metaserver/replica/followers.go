@@ -151,8 +151,8 @@ func (r *Replica) describeKept() (link.Kept, error) {
 	files, size, err := r.snapshots.ListKept()
 	kept := link.Kept{Files: files, Space: math.MaxUint64}
 	if s, err := r.cfg.space(r.cfg.Dir); err == nil && s.total > 0 {
-		// A snapshot may use the reserve, because it may be what frees the space.
-		kept.Space = size + s.free - min(s.free, s.reserve()/noneShare)
+		// A snapshot may use all but the space for commands in flight, because it may be what frees the space.
+		kept.Space = size + s.free - min(s.free, s.ballastSize()/workingShare)
 	}
 	return kept, err
 }

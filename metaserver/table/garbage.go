@@ -16,6 +16,8 @@ const (
 	largeRow = 4 << 10
 	// compactionStep is how many bytes of the last level one compaction rewrites, so that others can run in between.
 	compactionStep = 256 << 20
+	// stepSpace is the free space that a step needs, unless the table is smaller. Snapshots pin the files that it replaces.
+	stepSpace = 4 * compactionStep
 )
 
 // watchGarbage frees the space of deleted rows once the deletes have ended. Pebble would keep it until later writes
@@ -28,7 +30,7 @@ func (d *massDeletes) watchGarbage(pause time.Duration) {
 			seen, isDue, tried = deleted, true, math.MaxUint64
 			continue
 		}
-		if !isDue || d.dead.health.failure() != nil || d.disk.checkMergeFits(leastGarbage) != nil {
+		if !isDue || d.dead.health.failure() != nil || !d.hasSpace() {
 			continue
 		}
 		m := d.dead.db.Metrics()
@@ -48,7 +50,13 @@ func (d *massDeletes) watchGarbage(pause time.Duration) {
 	}
 }
 
-// compactAll moves all rows to the last level. It rewrites only the files that overlap those of another level.
+func (d *massDeletes) hasSpace() bool {
+	size := d.dead.db.Metrics().Total().TablesSize
+	return d.disk.checkMergeFits(int(min(max(size, leastGarbage), stepSpace))) == nil
+}
+
+// compactAll moves all rows to the last level, as long as there is space. It rewrites only the files that overlap
+// those of another level.
 func (d *massDeletes) compactAll() {
 	levels, err := d.dead.db.SSTables()
 	if err != nil {
@@ -57,9 +65,13 @@ func (d *massDeletes) compactAll() {
 	lower, size := []byte{0}, uint64(0)
 	for _, file := range levels[len(levels)-1] {
 		size += file.Size
-		if size >= compactionStep && d.life.Err() == nil {
-			d.dead.compact(d.life, lower, file.Largest.UserKey)
-			lower, size = file.Largest.UserKey, 0
+		if size < compactionStep {
+			continue
+		}
+		d.dead.compact(d.life, lower, file.Largest.UserKey)
+		lower, size = file.Largest.UserKey, 0
+		if d.life.Err() != nil || !d.hasSpace() {
+			return
 		}
 	}
 	d.dead.compact(d.life, lower, []byte{0xff, 0xff})

@@ -118,8 +118,14 @@ func (s *Store) ListKept() (ids []string, size uint64, err error) {
 	return ids, size, err
 }
 
-// RemoveKept deletes those tables. It costs nothing if there are none. A transfer that is in progress then fails.
+// RemoveKept deletes those tables, unless a transfer is in progress. It costs nothing if there are none.
 func (s *Store) RemoveKept() {
+	if s.receiving.Load() == 0 {
+		s.removeKept()
+	}
+}
+
+func (s *Store) removeKept() {
 	if s.hasKept.Swap(false) && os.RemoveAll(s.keptDir()) != nil {
 		s.hasKept.Store(true)
 	}

@@ -206,6 +206,16 @@ func TestASnapshotWithoutAKeptTableIsRefused(t *testing.T) {
 	}
 }
 
+func TestKeptTablesStayDuringATransfer(t *testing.T) {
+	from, to := newLeader(t, "a", 1), openStore(t, t.TempDir())
+	from.snapshotState(t, 10)
+	to.checkReceives(t, from, "leader", 1)
+	k := to.create(t, 10, 2)
+	_, err := k.Write(from.resume(t, "leader", to))
+	to.RemoveKept()
+	must(t, errors.Join(err, k.Close()))
+}
+
 func TestATruncatedSnapshotIsNotResumed(t *testing.T) {
 	from := newLeader(t, "a", 1)
 	_, r, err := from.Store.Open(from.snapshotState(t, 10))

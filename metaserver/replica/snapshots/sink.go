@@ -62,6 +62,7 @@ func (k *Sink) Write(p []byte) (int, error) {
 		if err := os.Mkdir(k.checkpointDir(), 0o700); err != nil {
 			return 0, err
 		}
+		k.store.receiving.Add(1)
 		r, w := io.Pipe()
 		k.pipe, k.unpacked = w, make(chan error, 1)
 		go func() {
@@ -108,6 +109,7 @@ func (k *Sink) Close() error {
 
 func (k *Sink) finish() (err error) {
 	if k.pipe != nil {
+		defer k.store.receiving.Add(-1)
 		_ = k.pipe.Close()
 		if err := <-k.unpacked; err != nil {
 			return err
@@ -143,7 +145,7 @@ func (k *Sink) completeReceived() error {
 	}
 	err := k.store.cfg.Check(k.checkpointDir(), k.one.StateIndex)
 	if err != nil {
-		k.store.RemoveKept() // one of them may be the cause
+		k.store.removeKept() // one of them may be the cause
 	}
 	return err
 }
@@ -157,6 +159,7 @@ func (k *Sink) Cancel() error {
 	if k.pipe != nil {
 		_ = k.pipe.CloseWithError(k.err)
 		<-k.unpacked
+		k.store.receiving.Add(-1)
 	}
 	return errors.Join(os.RemoveAll(k.dir))
 }

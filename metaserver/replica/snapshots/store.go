@@ -64,6 +64,8 @@ type Store struct {
 	damaged []damaged // oldest first
 	// hasKept is set if keptFolder may exist.
 	hasKept atomic.Bool
+	// receiving counts the sinks that have begun a stream and not ended.
+	receiving atomic.Int32
 
 	mu      sync.Mutex
 	known   []Snapshot // newest first
