@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/syncfs"
 )
 
 const (
@@ -154,7 +155,7 @@ func (r *real) SyncAll() error {
 	return syncFileSystem(r.dir)
 }
 
-func (r *real) SyncAllTells() bool { return syncTells(r.dir) }
+func (r *real) SyncAllTells() bool { return syncfs.IsReliable(r.dir) }
 
 func (r *real) Space() (Space, error) {
 	return spaceOf(r.dir)

@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/syncfs"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -74,7 +75,7 @@ func openFolder(dir, fstab string) (Target, error) {
 	if f.top, err = f.root.Open("."); err != nil {
 		return nil, errors.Join(f.explain(".", err), f.root.Close())
 	}
-	f.hasSyncfs = supportsSyncfs(f.top)
+	f.hasSyncfs = syncfs.IsReliable(f.top)
 	return f, nil
 }
 

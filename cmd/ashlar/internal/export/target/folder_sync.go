@@ -9,6 +9,8 @@ import (
 	"path"
 	"runtime"
 	"syscall"
+
+	"github.com/ashlar/ashlar/internal/syncfs"
 )
 
 // maxDirtyFolders bounds the folders that wait for an fsync.
@@ -58,7 +60,7 @@ func (f *folder) Sync(context.Context) error {
 	defer f.syncing.Unlock()
 	var err error
 	if f.syncDirty(); f.hasSyncfs {
-		err = syncfs(f.top)
+		err = syncfs.Sync(f.top)
 	}
 	// On exFAT, macOS and Windows, only these calls flush the drive's write cache.
 	if err = cmp.Or(err, f.syncFolder(".", (*os.File).Sync)); err == nil && f.lock != nil {

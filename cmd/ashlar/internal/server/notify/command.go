@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"mime"
@@ -31,6 +32,15 @@ func isServerVariable(pair string) bool {
 	return strings.HasPrefix(pair, "ASHLAR_") || strings.HasPrefix(pair, "MINIO_") || strings.HasPrefix(pair, "NOTIFY_SOCKET=")
 }
 
+// formatMail leaves From and To to the mail program, which knows the addresses. Some receivers bounce a mail without Date
+// or Message-ID, and not every mail program adds them.
+func formatMail(m message) string {
+	return "Date: " + time.Now().Format(time.RFC1123Z) + "\n" +
+		"Message-ID: <" + rand.Text() + "@ashlar.invalid>\n" +
+		"Subject: " + mime.QEncoding.Encode("utf-8", m.Title) + "\n" +
+		"MIME-Version: 1.0\nContent-Type: " + plainText + "\nContent-Transfer-Encoding: 8bit\n\n" + m.Text
+}
+
 func (c command) send(ctx context.Context, m message) error {
 	encoded, err := json.Marshal(m)
 	if err != nil {
@@ -39,8 +49,7 @@ func (c command) send(ctx context.Context, m message) error {
 	cmd := exec.CommandContext(ctx, c[0], c[1:]...)
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), isServerVariable),
 		"ASHLAR_MESSAGE_TITLE="+m.Title, "ASHLAR_MESSAGE_TEXT="+m.Text, "ASHLAR_MESSAGE_JSON="+string(encoded))
-	cmd.Stdin = strings.NewReader("Subject: " + mime.QEncoding.Encode("utf-8", m.Title) +
-		"\nMIME-Version: 1.0\nContent-Type: " + plainText + "\nContent-Transfer-Encoding: 8bit\n\n" + m.Text)
+	cmd.Stdin = strings.NewReader(formatMail(m))
 	output := argv.Head{Limit: maxLine}
 	cmd.Stderr, cmd.WaitDelay = &output, outputTimeout
 	cancelWithChildren(cmd)

@@ -9,8 +9,10 @@ import (
 	"net/mail"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func TestACommandGetsAMailAndNoSecrets(t *testing.T) {
@@ -25,8 +27,17 @@ func TestACommandGetsAMailAndNoSecrets(t *testing.T) {
 	got, err := mail.ReadMessage(bytes.NewReader(content))
 	must(t, err)
 	body, _ := io.ReadAll(got.Body)
-	if len(got.Header) != 4 || got.Header.Get("Subject") != m.Title || string(body) != m.Text+m.Text {
+	if len(got.Header) != 6 || got.Header.Get("Subject") != m.Title || string(body) != m.Text+m.Text {
 		t.Errorf("%s", content)
+	}
+	date, err := got.Header.Date()
+	if err != nil || time.Since(date).Abs() > time.Hour {
+		t.Errorf("the date is %v: %v", date, err)
+	}
+	// A message id has the syntax of an address.
+	id := got.Header.Get("Message-ID")
+	if _, err := mail.ParseAddress(id); err != nil || strings.Contains(formatMail(m), id) {
+		t.Errorf("the id %q must be valid and unique: %v", id, err)
 	}
 }
 
