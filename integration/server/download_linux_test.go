@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -42,7 +43,10 @@ func TestADownloadSurvivesADeleteOnAFullDisk(t *testing.T) {
 			if code := send(http.MethodPut, "film", film) + send(http.MethodPut, "other", randomBytes(otherSize)); code != "" {
 				t.Fatal(code)
 			}
-			must(t, os.WriteFile(filepath.Join(folder, ".other-program"), make([]byte, free()-left), 0o600))
+			err = os.WriteFile(filepath.Join(folder, ".other-program"), make([]byte, free()-left), 0o600)
+			if !errors.Is(err, unix.ENOSPC) {
+				must(t, err)
+			}
 			wait.Until(t, "the store is full", func() bool { return send(http.MethodPut, "small", nil) == "InsufficientStorage" })
 
 			download, err := gateway.Send(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/docs/film"})
