@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -12,7 +13,8 @@ import (
 )
 
 // ProbeNode sends one health check to the blockserver at an address from Status, and returns the time of its clock, exact
-// to a second or two. The error is Unavailable if this client cannot connect to it.
+// to a second or two. The error is Unavailable if this client cannot connect to it. The request and the response are
+// padded, so the check also fails on a link that loses large packets.
 func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, error) {
 	ctx, end, err := c.beginCall(ctx)
 	if err != nil {
@@ -22,6 +24,7 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
+	req.Header.Set("Ashlar-Padding", strings.Repeat("0", 10<<10))
 	if err := c.nodes.Do(ctx, address, "/healthz", req, resp); err != nil {
 		return time.Time{}, err
 	}

@@ -20,7 +20,8 @@ const healthOperation = "CheckHealth"
 // probes. So these paths respond as they do in MinIO.
 const healthPrefix = "/minio/health/"
 
-// A health check can ask for more in a header. Unlike a new path, it does not fail on an earlier release.
+// A health check can ask for more in a header. Unlike a new path, it does not fail on an earlier release. The Helm
+// chart repeats the header with another value. That cancels the check, except on release 0.6, which reads only the first.
 const checkHeader, redundancyCheck = "X-Ashlar-Check", "redundancy"
 
 // MinIO's clients read these headers of the checks cluster and cluster/read, whatever their status.
@@ -37,6 +38,8 @@ const (
 	// probeTimeout bounds one request for the cluster's status. It is short, so that a request stuck since an outage
 	// does not hide the recovery.
 	probeTimeout = 2 * time.Second
+	// probePadding exceeds a jumbo frame. Small requests also pass a link that loses the packets of real ones.
+	probePadding = 10 << 10
 )
 
 // healthChecks has the condition that each path checks. nil means a liveness check: the gateway only has to respond.
@@ -84,7 +87,7 @@ func (q *request) checkHealth() error {
 	var err error
 	if healthChecks[path] != nil {
 		err = q.checkCluster(path)
-		if err == nil && cfg.CheckRedundancy != nil && q.http.Header.Get(checkHeader) == redundancyCheck {
+		if err == nil && cfg.CheckRedundancy != nil && slices.Equal(q.http.Header.Values(checkHeader), []string{redundancyCheck}) {
 			err = cfg.CheckRedundancy(q.ctx())
 		}
 	}
@@ -104,7 +107,9 @@ func (q *request) checkHealth() error {
 }
 
 func (q *request) checkCluster(path string) error {
-	status, err := q.gateway.prober.awaitStatus(q.ctx(), q.gateway.client)
+	ctx, cancel := context.WithTimeout(q.ctx(), healthTimeout)
+	defer cancel()
+	status, err := q.gateway.prober.awaitStatus(ctx, q.gateway.client)
 	if err != nil {
 		return err
 	}
@@ -119,7 +124,7 @@ func (q *request) checkCluster(path string) error {
 	if !healthChecks[path](status) {
 		return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
 	}
-	return q.gateway.selfCheck.findFault(status, q.gateway.probeNode)
+	return q.gateway.selfCheck.findFault(ctx, status, q.gateway.probeNode)
 }
 
 // prober lets all health checks share one request to the cluster. They bypass admission control, so their number has no
@@ -136,13 +141,11 @@ type probe struct {
 	err    error
 }
 
-// awaitStatus returns the status of the cluster, or fails after healthTimeout. c is nil while there is no client.
+// awaitStatus returns the status of the cluster, or fails when ctx is done. c is nil while there is no client.
 func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
 	if c == nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
 	}
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
 	shared := p.join(c)
 	select {
 	case <-shared.done:
@@ -163,12 +166,12 @@ func (p *prober) join(c *client.Client) *probe {
 	if p.running != nil {
 		return p.running
 	}
-	started := &probe{done: make(chan struct{})}
+	started := &probe{done: make(chan struct{}), status: &pb.ClusterStatus{}}
 	p.running = started
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 		defer cancel()
-		started.status, started.err = c.Status(ctx)
+		started.err = c.Ask(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, probePadding)}, started.status)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.running = nil

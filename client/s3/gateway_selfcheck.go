@@ -2,10 +2,7 @@ package s3
 
 import (
 	"context"
-	"errors"
 	"maps"
-	"net"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,7 +10,6 @@ import (
 
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sigv4"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -24,9 +20,10 @@ const (
 	surveyNodes    = 2
 	// surveyEvery is the shortest time between two surveys of the same blockservers.
 	surveyEvery = 2 * time.Second
-	// surveyWait is how long a survey may delay health checks. After that, they use the one before.
-	surveyWait = 150 * time.Millisecond
-	// surveyTimeout bounds one probe. It is long enough to tell a failed dial from a slow response.
+	// surveyWait is how long a survey may delay health checks, if an earlier one has passed within passMemory. That
+	// memory keeps a busy moment from failing all gateways at once.
+	surveyWait, passMemory = 150 * time.Millisecond, 12 * time.Second
+	// surveyTimeout bounds one probe.
 	surveyTimeout = rpc.DialTimeout + time.Second
 	// skewMemory is how long a request that was refused for its time counts against the gateway's clock.
 	skewMemory = 5 * time.Minute
@@ -35,12 +32,14 @@ const (
 )
 
 // selfCheck finds the faults of this gateway that the cluster's status does not show: a wrong clock, and a network that
-// leads to no blockserver. It sends requests only while health checks arrive.
+// carries no blocks. It sends requests only while health checks arrive.
 type selfCheck struct {
 	// skewed is when a request was refused for its time; nil if a signed request has succeeded since.
 	skewed atomic.Pointer[time.Time]
 	// signed is when a signed request last succeeded, exact to a second.
 	signed atomic.Pointer[time.Time]
+	// passed is when half of the machines of a survey had last responded.
+	passed atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// newest may still run, and finished does not.
@@ -56,8 +55,11 @@ type survey struct {
 	machines map[string][]string
 	began    time.Time
 	done     chan struct{}
+	// passed is closed when half of the machines have responded. A gateway that reaches only its own machine must fail,
+	// and the others must not fail because of that machine.
+	passed chan struct{}
 
-	unreachable, sameTime, otherTime int
+	sameTime, otherTime int
 }
 
 func (g *Gateway) probeNode(ctx context.Context, address string) (time.Duration, error) {
@@ -77,15 +79,27 @@ func (c *selfCheck) noteRequest(s *Served) {
 
 func isWithin(t *time.Time, age time.Duration) bool { return t != nil && time.Since(*t) < age }
 
-// findFault returns an error if this gateway cannot serve, although the cluster can.
-func (c *selfCheck) findFault(status *pb.ClusterStatus, probe probeFunc) error {
-	s := c.awaitSurvey(chooseMachines(status), probe)
-	if s == nil {
+// findFault returns an error unless this gateway has evidence that it can serve what the cluster can.
+func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, probe probeFunc) error {
+	machines := chooseMachines(status)
+	if len(machines) == 0 {
 		return nil
 	}
-	if s.unreachable > 0 && s.unreachable == len(s.machines) {
+	newest := c.joinSurvey(machines, probe)
+	if !isWithin(c.passed.Load(), passMemory) {
+		select {
+		case <-newest.passed:
+		case <-newest.done:
+		case <-ctx.Done():
+		}
+	}
+	if !isWithin(c.passed.Load(), passMemory) {
 		return refuse("ServiceUnavailable",
-			"this gateway cannot connect to the blockservers, although the leader can; check the firewall, routes and DNS of its machine")
+			"this gateway cannot exchange data with most blockservers, although the leader reaches them; check the firewall, MTU, routes and DNS of its machine")
+	}
+	s := c.awaitSurvey(newest)
+	if !s.isOf(machines) {
+		return nil
 	}
 	// The clients must disagree too. Otherwise wrong clocks of blockservers would fail all gateways at once.
 	if s.otherTime >= max(s.sameTime, 1) && isWithin(c.skewed.Load(), skewMemory) {
@@ -109,31 +123,28 @@ func chooseMachines(status *pb.ClusterStatus) map[string][]string {
 	return machines
 }
 
-// awaitSurvey starts a survey if one is due. It returns the last finished one, or nil if that was of other machines.
-func (c *selfCheck) awaitSurvey(machines map[string][]string, probe probeFunc) *survey {
-	s := c.joinSurvey(machines, probe)
+// awaitSurvey waits a moment for s, and returns the last finished survey, or nil.
+func (c *selfCheck) awaitSurvey(s *survey) *survey {
 	select {
 	case <-s.done:
 	case <-time.After(surveyWait - time.Since(s.began)):
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.finished.isOf(machines) {
-		return nil
-	}
 	return c.finished
 }
 
+// joinSurvey returns the newest survey, and starts one if that is due.
 func (c *selfCheck) joinSurvey(machines map[string][]string, probe probeFunc) *survey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.newest != c.finished || c.newest.isOf(machines) && time.Since(c.newest.began) < surveyEvery {
 		return c.newest
 	}
-	s := &survey{machines: machines, began: time.Now(), done: make(chan struct{})}
+	s := &survey{machines: machines, began: time.Now(), done: make(chan struct{}), passed: make(chan struct{})}
 	c.newest = s
 	go func() {
-		s.run(probe)
+		c.runSurvey(s, probe)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.finished = s
@@ -146,35 +157,29 @@ func (s *survey) isOf(machines map[string][]string) bool {
 	return s != nil && maps.EqualFunc(s.machines, machines, slices.Equal)
 }
 
-func (s *survey) run(probe probeFunc) {
+func (c *selfCheck) runSurvey(s *survey, probe probeFunc) {
 	var mu sync.Mutex
 	var probes sync.WaitGroup
 	for _, addresses := range s.machines {
 		probes.Go(func() {
 			ahead, err := probeAny(addresses, probe)
+			if err != nil {
+				return
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			switch {
-			case protocol.KindOf(err) == protocol.Unavailable && !isSlowHandshake(err):
-				s.unreachable++
-			case err != nil: // it may only be busy
-			case ahead.Abs() > sigv4.MaxSkew:
+			if ahead.Abs() > sigv4.MaxSkew {
 				s.otherTime++
-			default:
+			} else {
 				s.sameTime++
+			}
+			if s.sameTime+s.otherTime == (len(s.machines)+1)/2 {
+				c.passed.Store(new(time.Now()))
+				close(s.passed)
 			}
 		})
 	}
 	probes.Wait()
-}
-
-// isSlowHandshake reports whether a blockserver has accepted the connection, and then not responded in time. Under load,
-// that happens to all gateways at once.
-func isSlowHandshake(err error) bool {
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return false
-	}
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 func probeAny(addresses []string, probe probeFunc) (ahead time.Duration, err error) {

@@ -3,12 +3,12 @@ package s3
 import (
 	"context"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -45,11 +45,10 @@ func TestSelfCheck(t *testing.T) {
 		{"ahead", nil, ""},
 		{"same ahead", []Served{skewed, {}}, "clock"},
 		{"same ahead", []Served{skewed, signed}, ""},
-		{"closed1 closed2", nil, "cannot connect"},
+		{"closed1 closed2", nil, "cannot exchange"},
 		{"closed same", nil, ""},
-		{"slow1 slow2", nil, ""},
-		{"handshake1 handshake2", nil, ""},
-		{"dropped1 dropped2", nil, "cannot connect"},
+		{"same1 same2 stalled", nil, ""},
+		{"same stalled1 stalled2", nil, "cannot exchange"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			probe := func(ctx context.Context, address string) (time.Duration, error) {
@@ -60,11 +59,7 @@ func TestSelfCheck(t *testing.T) {
 					return -time.Hour, nil
 				case "closed":
 					return 0, protocol.Errorf(protocol.Unavailable, "refused")
-				case "handshake":
-					return 0, &protocol.Error{Kind: protocol.Unavailable, Err: context.DeadlineExceeded}
-				case "dropped":
-					return 0, &protocol.Error{Kind: protocol.Unavailable, Err: &net.OpError{Op: "dial", Err: context.DeadlineExceeded}}
-				case "slow":
+				case "stalled":
 					<-ctx.Done()
 					return 0, protocol.Errorf(protocol.UnknownOutcome, "no response")
 				}
@@ -80,12 +75,45 @@ func TestSelfCheck(t *testing.T) {
 			}
 			for range 2 {
 				began := time.Now()
-				err := check.findFault(status, probe)
-				if (err == nil) != (c.fault == "") || !strings.Contains(fmt.Sprint(err), c.fault) || time.Since(began) > surveyWait {
+				ctx, cancel := context.WithTimeout(t.Context(), healthTimeout)
+				err := check.findFault(ctx, status, probe)
+				cancel()
+				isLate := err == nil && time.Since(began) > surveyWait
+				if (err == nil) != (c.fault == "") || !strings.Contains(fmt.Sprint(err), c.fault) || isLate {
 					t.Errorf("%q after %d requests: %v after %v, want %q", c.hosts, len(c.requests), err, time.Since(began), c.fault)
 				}
 				time.Sleep(2 * surveyTimeout)
 			}
 		})
 	}
+}
+
+// TestOnlyARecentSurveyIsEvidence: a busy moment fails no check, but a lasting fault does, however rare the checks are.
+func TestOnlyARecentSurveyIsEvidence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var check selfCheck
+		status := &pb.ClusterStatus{Nodes: []*pb.BlockNode{{Address: "host:1", Reachable: true}}}
+		for i, step := range []struct {
+			pause, latency time.Duration
+			passes         bool
+		}{
+			{0, 2 * surveyWait, true},
+			{passMemory / 2, time.Hour, true},
+			{passMemory / 2, time.Hour, false},
+			{time.Hour, 0, true},
+			{time.Hour, time.Hour, false},
+		} {
+			time.Sleep(step.pause)
+			ctx, cancel := context.WithTimeout(t.Context(), healthTimeout)
+			err := check.findFault(ctx, status, func(ctx context.Context, _ string) (time.Duration, error) {
+				sleep.For(ctx, step.latency)
+				return 0, ctx.Err()
+			})
+			cancel()
+			if (err == nil) != step.passes {
+				t.Errorf("step %d: %v", i, err)
+			}
+		}
+		time.Sleep(surveyTimeout)
+	})
 }
