@@ -42,6 +42,7 @@ drill: {schedule: "0 5 * * 0", secret: recovery}
 jobResources: {requests: {memory: 256Mi}}
 scratchVolume: {emptyDir: {sizeLimit: 1Gi}}
 stopDelaySeconds: 0
+stopWaitSeconds: 0
 rescueImage: busybox
 `
 )

@@ -9,6 +9,6 @@
 // restricted Pod Security Standard. A client writes and reads through the Service all the time, and a ledger checks
 // that nothing acknowledged is lost.
 //
-// The tests need root and the programs of `.ci/tools full`. The replacement of all nodes and the daily operation are in
-// the full tier, and the others in the release tier.
+// The tests need root and the programs of `.ci/tools full`. The replacement of all nodes, the daily operation, a
+// rollout beside a pod that is down, and failed disks are in the full tier, and the others in the release tier.
 package kubernetes

@@ -49,7 +49,8 @@ func TestLoseTheQuorum(t *testing.T) {
 	old := s.findVolumes()
 	s.run("kubectl cordon node1")
 	s.loseVolume(1)
-	s.loseVolume(2)
+	// This pod still works, and would wait for the other one.
+	s.follow("delete pvc", "delete pod", "delete pod --grace-period 1")
 	s.run("kubectl uncordon node1")
 	s.awaitNewVolume(1, old[1])
 	s.awaitNewVolume(2, old[2])
@@ -82,7 +83,7 @@ func TestRestoreABackup(t *testing.T) {
 		_, err := output(s.node.onNode(s.ctx, "mv /mnt/"+volume+"/meta /mnt/"+volume+"/lost+found"))
 		check(t, err)
 	}
-	s.run("kubectl delete pod store-ashlar-0 store-ashlar-1")
+	s.run("kubectl delete pod --grace-period 10 store-ashlar-0 store-ashlar-1")
 
 	var printed string
 	s.await("the blockservers", func() (err error) {

@@ -29,8 +29,9 @@ func TestReplaceAllNodes(t *testing.T) {
 		s.replaceAll(1, func() {
 			s.expectFilling(2)
 			t.Log("all pods restart at once")
-			s.run("kubectl delete pods --all")
+			s.follow("--grace-period")
 			s.expectFilling(2)
+			s.expectEvictionToWait(1, s.pod(2))
 			setRepair("resume")
 		})
 	})
@@ -62,22 +63,23 @@ func (s *store) replaceAll(disks int, afterFirst func()) {
 	}
 }
 
-// expectFilling checks that a pod that serves already is not ready, that the others serve, and that none may be evicted.
+// expectFilling checks that a pod that lacks its copies gets traffic like the others.
 func (s *store) expectFilling(ordinal int) {
 	s.t.Helper()
-	s.awaitOutput("kubectl exec "+s.pod(ordinal)+" -- ashlar health", "")
-	s.run("kubectl wait pdb/store-ashlar --for jsonpath={.status.currentHealthy}=2 --timeout 1h")
+	s.awaitNoRedundancy(ordinal)
+	s.awaitEndpoints(3)
 	s.client.awaitWrite()
 	s.client.verify()
-	if ready := s.get("pod/"+s.pod(ordinal), ".status.containerStatuses[0].ready"); ready != "false" {
-		s.t.Fatalf("the new pod is ready:\n%s", s.run(s.ashlar("status")))
-	}
-	s.refuseEviction()
 }
 
-// refuseEviction checks that the disruption budget protects the first pod.
-func (s *store) refuseEviction() {
+// expectEvictionToWait checks that an evicted pod waits for one that lacks its redundancy, and that no other is evicted.
+func (s *store) expectEvictionToWait(ordinal int, lacking string) {
 	s.t.Helper()
-	s.refuse(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "store-ashlar-0"}}' |
-		kubectl create --raw /api/v1/namespaces/`+s.namespace+`/pods/store-ashlar-0/eviction --filename -`, "disruption budget")
+	evict := func(pod string) string {
+		return `echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "` + pod + `"}}' |
+			kubectl create --raw /api/v1/namespaces/` + s.namespace + `/pods/` + pod + `/eviction --filename -`
+	}
+	s.awaitOutput(evict(s.pod(ordinal)), "")
+	s.expectWaiting(ordinal, lacking+`\S* lacks`)
+	s.refuse(evict(lacking), "disruption budget")
 }

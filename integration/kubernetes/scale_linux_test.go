@@ -47,7 +47,7 @@ func TestScaleWithoutHooks(t *testing.T) {
 	for _, pod := range []string{s.pod(1), s.pod(2)} {
 		s.awaitOutput("kubectl logs "+pod, "(?s)second cluster.*has its copies and its vote")
 	}
-	s.refuseEviction()
+	s.expectEvictionToWait(0, s.pod(1))
 	s.follow("replicas=COUNT", "COUNT", "3")
 	for _, pod := range []string{s.pod(1), s.pod(2)} {
 		s.run("kubectl delete pod " + pod)
@@ -57,8 +57,10 @@ func TestScaleWithoutHooks(t *testing.T) {
 
 	// Argo CD also changes the list of peers, as Helm does without hooks.
 	for _, change := range []string{scale, "helm upgrade store " + chart + " --reuse-values --no-hooks --force-conflicts --set replicas="} {
-		s.run(change + "1; kubectl wait --for delete pod/store-ashlar-1 pod/store-ashlar-2 --timeout 1h")
-		s.run("kubectl delete pod store-ashlar-0")
+		// One of the two pods may keep the quorum until the first pod stops too.
+		s.run(change + "1")
+		s.awaitOutput("kubectl get pods --selector apps.kubernetes.io/pod-index --output name | wc -l", "^[12]$")
+		s.run("kubectl delete pod store-ashlar-0; kubectl wait --for delete pod/store-ashlar-1 pod/store-ashlar-2 --timeout 1h")
 		s.awaitOutput(s.ashlar("doctor || true"), "quorum")
 		s.run(change + "3")
 		s.awaitWell()

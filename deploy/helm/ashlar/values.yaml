@@ -116,11 +116,15 @@ scratchVolume: {}
 # How long a pod still serves after Kubernetes has begun to take it out of the Service. It needs Kubernetes 1.30.
 stopDelaySeconds: 5
 
+# How long a pod that is restarted or evicted keeps running while another pod is down, or lacks a volume, its copies or
+# its vote. With 0, such a pod is not ready instead: it gets no traffic, and holds back evictions, but no rollout.
+stopWaitSeconds: 604800
+
 # required: no two pods on one Kubernetes node. preferred: they may share one, and then fail together.
 antiAffinity: required
 topologyKey: kubernetes.io/hostname
 
-# Lets a drain of Kubernetes nodes evict one pod at a time, and none while a new volume lacks its copies or its vote.
+# Lets a drain of Kubernetes nodes evict one pod at a time. While a new volume lacks its copies or its vote, that pod waits.
 podDisruptionBudget: true
 
 resources:

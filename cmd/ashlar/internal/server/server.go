@@ -31,6 +31,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -60,6 +61,8 @@ type Config struct {
 	// S3Listen is the gateway's address, or "" for the default.
 	S3Listen string
 	Console  ConsoleConfig
+	// StopWait is how long the server may keep serving after a signal, for the sake of the other machines (stop.go).
+	StopWait time.Duration
 	// Setup is the declarative configuration that is applied to the cluster at every startup.
 	Setup *apply.Setup
 	// Provisioner may be nil. If set, it provides the initial access key.
@@ -113,6 +116,8 @@ type Started struct {
 func Run(ctx context.Context, cfg Config) error {
 	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, installation: cfg.Machine.Installation()}
 	s.cfg.Machine.ShareLogin = s.shareLogin
+	ctx, stop := s.delayStop(ctx)
+	defer stop()
 	cfg.Notifier.RecordStart(ctx)
 	err := RunUntilStopped(ctx, s.logger, StopTimeout, s.serve)
 	cfg.Notifier.RecordStop()
@@ -139,6 +144,12 @@ type runningServer struct {
 	// Findings come from installation until opened is set, which is machine for other goroutines.
 	installation *installation.Installation
 	opened       atomic.Pointer[machine.Machine]
+	// isStopping is set while the server delays its stop.
+	isStopping atomic.Bool
+}
+
+func (s *runningServer) s3Address() string {
+	return cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+ports.S3)))
 }
 
 // serve runs the storage servers and the gateway. On shutdown it stops the gateway first, because its requests need the
@@ -149,7 +160,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	if err := s.checkListen(ctx); err != nil {
 		return err
 	}
-	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+ports.S3)))
+	address := s.s3Address()
 	if err := s.awaitClock(ctx, address); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -185,6 +196,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.gateway.cfg.AllDisksHang = s.machine.Disks().AllHang
 	s.gateway.cfg.S3.CheckRedundancy, s.gateway.cfg.S3.CheckMaintenance = s.machine.CheckRedundancy, s.machine.CheckMaintenance
 	s.gateway.cfg.Obstacle = s.obstacle
+	s.gateway.cfg.IsStopping = s.isStopping.Load
 	if err := s.openConsole(); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@
 {{- $name := include "ashlar.name" . }}
 {{- $disks := until (int .Values.disks.count) }}
 {{- $stopDelay := int (ternary .Values.stopDelaySeconds 5 (hasKey .Values "stopDelaySeconds")) }}
+{{- $stopWait := int (ternary .Values.stopWaitSeconds 604800 (hasKey .Values "stopWaitSeconds")) }}
 {{- /* The API server rewrites sizes, so the values are compared with an annotation. */}}
 {{- $claims := printf "count=%d size=%s storageClass=%s" (len $disks) .Values.disks.size .Values.disks.storageClass }}
 {{- $before := dig "metadata" "annotations" "ashlar/disks" $claims (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
@@ -19,7 +20,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-pods
-  # No pod is ready without a quorum, so they start together. Updates still go one pod at a time.
+  # No pod is ready without a quorum, so they start together. An update replaces one pod at a time, but ignores that pods
+  # with lower numbers are down. So the server itself delays its stop.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -40,7 +42,7 @@ spec:
         {{- end }}
     spec:
       {{- include "ashlar.podFields" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add 30 $stopDelay }}
+      terminationGracePeriodSeconds: {{ add 30 $stopDelay $stopWait }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" .Values.topologyKey "labelSelector" (dict "matchLabels" (include "ashlar.selector" . | fromYaml)) }}
@@ -149,7 +151,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: PEERS
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: peers}}
-            # It is no flag, because release 0.5 would refuse that.
+            # These two are no flags, because earlier releases would refuse them.
+            - {name: ASHLAR_SERVER_STOP_WAIT, value: {{ $stopWait }}s}
             {{- $service := printf "%s.%s" $name .Release.Namespace }}
             - name: ASHLAR_SERVER_HTTPS_HOSTS
               value: {{ $name }},{{ $service }},{{ $service }}.svc,{{ $service }}.svc.{{ .Values.clusterDomain }}
@@ -174,16 +177,25 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 150
+            terminationGracePeriodSeconds: {{ add 30 $stopDelay }}
           livenessProbe:
             httpGet: {path: /minio/health/live, port: s3}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ add 30 $stopDelay }}
           {{- end }}
-          # With this header, a pod with a new volume is not ready until it has its copies and its vote. Until then, the
-          # disruption budget allows no other eviction. Release 0.5 ignores the header.
+          # A pod is ready if it can serve. Only where servers do not delay their stop, it also needs its copies and its
+          # vote, so that the disruption budget holds back evictions. That includes release 0.6, which reads only the first header.
           readinessProbe:
-            httpGet: {path: /minio/health/ready, port: s3, httpHeaders: [{name: X-Ashlar-Check, value: redundancy}]}
+            httpGet:
+              path: /minio/health/ready
+              port: s3
+              httpHeaders:
+                - {name: X-Ashlar-Check, value: redundancy}
+                {{- if $stopWait }}
+                - {name: X-Ashlar-Check, value: read}
+                {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -72,6 +73,7 @@ type serverFlags struct {
 	metadataDirs  []string
 	metadataCache string
 	raftLog       string
+	stopWait      time.Duration
 
 	clusterSecretFile, recoveryKeyFile string
 	// minio is set by `ashlar minio`.
@@ -101,6 +103,8 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.IntVar(&f.cfg.BasePort, "base-port", ports.DefaultBase,
 		"lowest `port`; the others are up to 163 above it, S3 is 80 above it and the console 90")
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
+	flags.DurationVar(&f.stopWait, "stop-wait", 0,
+		"after a signal, keep serving for up to this `time` while another machine is down or lacks its copies; all need the same S3 port")
 	flags.StringVar(&f.setup.KeyFile, "key-file", "",
 		"`file` with the first access key, which is then not printed; or set "+apply.AccessKeyVariable+" and "+apply.SecretKeyVariable)
 	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to create, unless they exist")
@@ -191,7 +195,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),
-		S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a, Notifier: notifier,
+		S3Listen: f.s3Listen, Console: f.console, StopWait: f.stopWait, Setup: setup, Logins: a, Notifier: notifier,
 		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
 		Announce: func(s server.Started) error {
 			if f.minio != nil {

@@ -21,13 +21,17 @@ const openTimeout = 30 * time.Second
 // below Kubernetes' probe timeout of one second.
 const readinessTimeout = 600 * time.Millisecond
 
+// StoppingHeader tells other machines that this one has got a signal, and only waits for them.
+const StoppingHeader = "X-Ashlar-Stopping"
+
 // front is the HTTP server's handler. It forwards to the S3 gateway, and responds by itself until the gateway has
 // started.
 type front struct {
 	// refuse writes an S3 error response while the gateway is not available.
 	refuse func(http.ResponseWriter, *http.Request, error)
-	// allDisksHang and obstacle may be nil.
+	// allDisksHang, isStopping and obstacle may be nil.
 	allDisksHang func() bool
+	isStopping   func() bool
 	obstacle     func() *protocol.Obstacle
 	// settled is closed when gateway is set, or never will be.
 	settled chan struct{}
@@ -39,6 +43,9 @@ type front struct {
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.running.RLock()
 	defer f.running.RUnlock()
+	if f.isStopping != nil && f.isStopping() && isReadinessCheck(r) {
+		w.Header().Set(StoppingHeader, "true")
+	}
 	if f.allDisksHang != nil && isReadinessCheck(r) && f.allDisksHang() {
 		f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
 			Why: "no disk of this machine responds", Next: "check their connections and the kernel's log",

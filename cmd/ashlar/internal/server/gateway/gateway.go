@@ -77,6 +77,8 @@ type Config struct {
 	// AllDisksHang, unless it is nil, fails the readiness checks while it returns true. They read only metadata, which
 	// may be cached.
 	AllDisksHang func() bool
+	// IsStopping, unless it is nil, adds StoppingHeader to the responses of readiness checks while it returns true.
+	IsStopping func() bool
 	// Obstacle may be nil, or return nil. Otherwise it tells clients why Connect has not returned.
 	Obstacle func() *protocol.Obstacle
 	// Certificate is nil if clients connect without TLS.
@@ -99,7 +101,10 @@ type Config struct {
 // also while it waits for the cluster.
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	cfg.S3.MaxMemory, cfg.S3.Connections = cfg.Limits.Memory, min(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
-	handler := &front{refuse: s3.Refuser(cfg.S3), allDisksHang: cfg.AllDisksHang, obstacle: cfg.Obstacle, settled: make(chan struct{})}
+	handler := &front{
+		refuse: s3.Refuser(cfg.S3), allDisksHang: cfg.AllDisksHang, isStopping: cfg.IsStopping, obstacle: cfg.Obstacle,
+		settled: make(chan struct{}),
+	}
 	cfg.InProcess.attach(handler, listener)
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(nil)

@@ -78,6 +78,27 @@ func TestAFailedOrForgottenDiskHoldsBackEvictions(t *testing.T) {
 	expectHeldBack(t, m, "waits for its copies")
 }
 
+func TestTheOnlyMachineHoldsNothingBack(t *testing.T) {
+	m, status := openPeer(t)
+	m.noteTrouble(part{m.disks.Record().Disks[1].ID, roleBlock}, protocol.Errorf(protocol.Disk, "it is unplugged"))
+	m.noteOtherNodes(status)
+	expectHeldBack(t, m, "has failed")
+	status.Nodes = status.Nodes[1:]
+	m.noteOtherNodes(status)
+	expectHeldBack(t, m, "")
+}
+
+func TestAStopWaitsForNoDrainedMachine(t *testing.T) {
+	m, status := openPeer(t)
+	status.Nodes[0].Address = "b:7420"
+	status.Nodes = append(status.Nodes, &pb.BlockNode{Node: 2, Zone: "c", Address: "c:7420", State: pb.NodeState_NODE_STATE_DRAINED},
+		&pb.BlockNode{Node: 3, Zone: "b", Address: "b:7421"})
+	m.noteOtherNodes(status)
+	if got := strings.Join(m.ListOtherHosts(), " "); got != "b" {
+		t.Errorf("the other hosts are %q", got)
+	}
+}
+
 func TestAMachineThatItsOnlyPeerDoesNotKnowHoldsBackEvictions(t *testing.T) {
 	m, _ := openPeer(t)
 	for peers, why := range map[string]string{"": "", "127.0.0.1": "", "127.0.0.2": "second cluster", "127.0.0.2 127.0.0.3": ""} {

@@ -86,8 +86,9 @@ type Machine struct {
 	troubles map[part]error
 	// readOnly has the disks that were read-only at their last check, and the servers that run read-only (readonly.go).
 	readOnly map[part]bool
-	// others is from the last status of the cluster.
-	others otherMachines
+	// others and otherHosts are from the last status of the cluster.
+	others     otherMachines
+	otherHosts []string
 	// filling is from the last round of reconciliation.
 	filling filling
 

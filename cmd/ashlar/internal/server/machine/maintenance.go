@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -22,9 +23,7 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	}
 	shared := m.maintenance.DoChan("", func() (any, error) {
 		time.Sleep(maintenancePause)
-		ctx, cancel := context.WithTimeout(m.metaservers.life, askTimeout)
-		defer cancel()
-		return nil, m.askMayStop(ctx)
+		return nil, m.AskMayStop(m.metaservers.life)
 	})
 	select {
 	case result := <-shared:
@@ -34,7 +33,10 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	}
 }
 
-func (m *Machine) askMayStop(ctx context.Context) error {
+// AskMayStop fails unless the leader says that the quorum and the blocks can do without this machine now.
+func (m *Machine) AskMayStop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	status, err := m.readLeaderStatus(ctx)
 	if err != nil {
 		return err
@@ -55,6 +57,28 @@ func (m *Machine) askMayStop(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// ListOtherHosts returns the hosts of the other machines that are not drained, as of the last status of the cluster.
+func (m *Machine) ListOtherHosts() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.otherHosts
+}
+
+// noteOtherNodes runs in every round of reconciliation, also while the store serves only reads.
+func (m *Machine) noteOtherNodes(status *pb.ClusterStatus) {
+	var hosts []string
+	for _, n := range status.GetNodes() {
+		if !m.isHere(n) && n.GetState() != pb.NodeState_NODE_STATE_DRAINED {
+			hosts = append(hosts, hostport.Host(n.GetAddress()))
+		}
+	}
+	slices.Sort(hosts)
+	isAlone := m.isAlone(status)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.otherHosts, m.filling.isAlone = slices.Compact(hosts), isAlone
 }
 
 // hasQuorumWithout reports whether a majority of the voters responds, apart from those on these disks.

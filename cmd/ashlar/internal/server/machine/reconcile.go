@@ -36,6 +36,7 @@ func (m *Machine) keepUp(ctx context.Context) {
 		status, err := m.readStatus(ctx)
 		if err == nil {
 			m.noteOtherMachines(status)
+			m.noteOtherNodes(status)
 		}
 		started := err == nil && m.servesOnlyReads() // then nothing can be changed
 		if started {

@@ -1,0 +1,126 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+// An orchestrator may stop a machine although the cluster needs it: Kubernetes restarts a pod while another one is down,
+// and evicts one while another gets its copies. So with Config.StopWait, a signalled server keeps serving until the other
+// machines pass their check for redundancy. It asks them and not the leader, because only they know their own disks.
+
+const (
+	// neighborTimeout bounds the health check of another machine, and neighborPause is the time between two rounds.
+	neighborTimeout, neighborPause = 5 * time.Second, time.Second
+	// aloneTimeout ends the wait if all other machines are down or stopping, because then the whole cluster is being stopped.
+	aloneTimeout = 20 * time.Second
+)
+
+// neighbor is what another machine has responded to the check for redundancy.
+type neighbor struct {
+	host                                string
+	responds, hasRedundancy, isStopping bool
+}
+
+func (n neighbor) keepsRunning() bool { return n.responds && !n.isStopping }
+
+// delayStop returns a context that ends after ctx, as soon as this machine may stop.
+func (s *runningServer) delayStop(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.cfg.StopWait <= 0 {
+		return context.WithCancel(ctx)
+	}
+	delayed, stop := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		defer stop()
+		s.isStopping.Store(true)
+		if m := s.opened.Load(); m != nil {
+			s.awaitOtherMachines(delayed, m)
+		}
+	})
+	return delayed, stop
+}
+
+func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machine) {
+	deadline, lastRunning, logged := time.Now().Add(s.cfg.StopWait), time.Now(), ""
+	_, port, _ := net.SplitHostPort(s.s3Address()) // With an invalid address, the server has ended already.
+	for {
+		others := askNeighbors(ctx, m.ListOtherHosts(), port)
+		if slices.ContainsFunc(others, neighbor.keepsRunning) {
+			lastRunning = time.Now()
+		}
+		why := findStopObstacle(others, m.Host(), m.CheckRedundancy(ctx) == nil, func() bool { return m.AskMayStop(ctx) == nil })
+		switch {
+		case why == "" || time.Since(lastRunning) > aloneTimeout:
+			return
+		case time.Now().After(deadline):
+			s.logger.Error("--stop-wait is over, so this server stops although the cluster may need it", "why", why)
+			return
+		case why != logged:
+			s.logger.Warn("this server delays its stop and keeps serving; `ashlar doctor` says what the other machine needs", "why", why)
+			logged = why
+		}
+		if !sleep.For(ctx, neighborPause) {
+			return
+		}
+	}
+}
+
+// findStopObstacle returns why the machine at host must not stop now, or "". If it lacks its own redundancy too, mayStop
+// decides. Otherwise two machines with failed disks could not be restarted to replace them.
+func findStopObstacle(others []neighbor, host string, hasRedundancy bool, mayStop func() bool) string {
+	var lacking, earlier string
+	for _, n := range others {
+		switch {
+		case !n.responds:
+			return n.host + " does not respond"
+		case !n.hasRedundancy:
+			lacking = cmp.Or(lacking, n.host)
+		case n.isStopping && n.host < host:
+			earlier = n.host
+		}
+	}
+	switch {
+	case lacking != "" && (hasRedundancy || !mayStop()):
+		return lacking + " lacks a disk, its copies or its vote, or cannot serve"
+	case earlier != "" && hasRedundancy:
+		return earlier + " stops first"
+	}
+	return ""
+}
+
+func askNeighbors(ctx context.Context, hosts []string, port string) []neighbor {
+	ctx, cancel := context.WithTimeout(ctx, neighborTimeout)
+	defer cancel()
+	others := make([]neighbor, len(hosts))
+	var asking sync.WaitGroup
+	for i, host := range hosts {
+		asking.Go(func() { others[i] = askNeighbor(ctx, host, port) })
+	}
+	asking.Wait()
+	return others
+}
+
+func askNeighbor(ctx context.Context, host, port string) neighbor {
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, port)+"/minio/health/ready", nil)
+	if err != nil {
+		return neighbor{host: host}
+	}
+	q.Host = "127.0.0.1" // A name below --domain would be taken for a bucket.
+	q.Header.Set("X-Ashlar-Check", "redundancy")
+	// The default transport would follow HTTP_PROXY.
+	r, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(q)
+	if err != nil {
+		return neighbor{host: host}
+	}
+	_ = r.Body.Close()
+	return neighbor{host: host, responds: true, hasRedundancy: r.StatusCode == http.StatusOK, isStopping: r.Header.Get(gateway.StoppingHeader) != ""}
+}
