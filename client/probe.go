@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -24,7 +23,7 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
-	req.Header.Set("Ashlar-Padding", strings.Repeat("0", 10<<10))
+	rpc.Pad(req)
 	if err := c.nodes.Do(ctx, address, "/healthz", req, resp); err != nil {
 		return time.Time{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const healthOperation = "CheckHealth"
@@ -38,8 +39,6 @@ const (
 	// probeTimeout bounds one request for the cluster's status. It is short, so that a request stuck since an outage
 	// does not hide the recovery.
 	probeTimeout = 2 * time.Second
-	// probePadding exceeds a jumbo frame. Small requests also pass a link that loses the packets of real ones.
-	probePadding = 10 << 10
 )
 
 // healthChecks has the condition that each path checks. nil means a liveness check: the gateway only has to respond.
@@ -171,7 +170,9 @@ func (p *prober) join(c *client.Client) *probe {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 		defer cancel()
-		started.err = c.Ask(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, probePadding)}, started.status)
+		// A small request would also pass a link that loses large packets.
+		padded := &pb.ClusterStatusRequest{Padding: make([]byte, rpc.ProbeSize)}
+		started.err = c.Ask(ctx, protocol.PathClusterStatus, padded, started.status)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.running = nil
