@@ -20,7 +20,7 @@ var flagGroups = map[string][]flagGroup{
 	"ashlar server": {
 		{"Network", []string{"listen", "advertise", "base-port"}},
 		{"First key and buckets", []string{"key-file", "buckets", "code", "setup"}},
-		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone"}},
+		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone", "stop-wait"}},
 		{"S3", []string{"s3-listen", "s3-url", "domain", "region", "allow-public", "minio-access", "cors-origins", "no-signature-v2", "keep-uploads"}},
 		{"Websites", []string{"website-listen", "website-url", "website-domain", "website-exclude"}},
 		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "https-hosts", "allow-http", "trusted-proxies"}},
