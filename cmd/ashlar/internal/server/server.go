@@ -144,8 +144,8 @@ type runningServer struct {
 	// Findings come from installation until opened is set, which is machine for other goroutines.
 	installation *installation.Installation
 	opened       atomic.Pointer[machine.Machine]
-	// isStopping is set while the server delays its stop.
-	isStopping atomic.Bool
+	// stopPhase is a string once the server has got a signal (stop.go).
+	stopPhase atomic.Value
 }
 
 func (s *runningServer) s3Address() string {
@@ -196,7 +196,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.gateway.cfg.AllDisksHang = s.machine.Disks().AllHang
 	s.gateway.cfg.S3.CheckRedundancy, s.gateway.cfg.S3.CheckMaintenance = s.machine.CheckRedundancy, s.machine.CheckMaintenance
 	s.gateway.cfg.Obstacle = s.obstacle
-	s.gateway.cfg.IsStopping = s.isStopping.Load
+	s.gateway.cfg.StopPhase = s.readStopPhase
 	if err := s.openConsole(); err != nil {
 		return err
 	}

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -17,9 +17,15 @@ import (
 // An orchestrator may stop a machine although the cluster needs it: Kubernetes restarts a pod while another one is down,
 // and evicts one while another gets its copies. So with Config.StopWait, a signalled server keeps serving until the other
 // machines pass their check for redundancy. It asks them and not the leader, because only they know their own disks.
+//
+// A server that finds no obstacle announces that it leaves, and then asks again. So of two servers that try at once, at
+// least one sees the announcement of the other, and withdraws its own.
+
+// The values of gateway.StoppingHeader.
+const phaseWaiting, phaseLeaving = "waiting", "leaving"
 
 const (
-	// neighborTimeout bounds the health check of another machine, and neighborPause is the time between two rounds.
+	// neighborTimeout bounds the health check of another machine, and neighborPause is the least time between two rounds.
 	neighborTimeout, neighborPause = 5 * time.Second, time.Second
 	// aloneTimeout ends the wait if all other machines are down or stopping, because then the whole cluster is being stopped.
 	aloneTimeout = 20 * time.Second
@@ -27,11 +33,16 @@ const (
 
 // neighbor is what another machine has responded to the check for redundancy.
 type neighbor struct {
-	host                                string
-	responds, hasRedundancy, isStopping bool
+	host, stopPhase         string
+	responds, hasRedundancy bool
 }
 
-func (n neighbor) keepsRunning() bool { return n.responds && !n.isStopping }
+func (n neighbor) keepsRunning() bool { return n.responds && n.stopPhase == "" }
+
+func (s *runningServer) readStopPhase() string {
+	phase, _ := s.stopPhase.Load().(string)
+	return phase
+}
 
 // delayStop returns a context that ends after ctx, as soon as this machine may stop.
 func (s *runningServer) delayStop(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -41,7 +52,7 @@ func (s *runningServer) delayStop(ctx context.Context) (context.Context, context
 	delayed, stop := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
 		defer stop()
-		s.isStopping.Store(true)
+		s.stopPhase.Store(phaseWaiting)
 		if m := s.opened.Load(); m != nil {
 			s.awaitOtherMachines(delayed, m)
 		}
@@ -57,8 +68,11 @@ func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machi
 		if slices.ContainsFunc(others, neighbor.keepsRunning) {
 			lastRunning = time.Now()
 		}
-		why := findStopObstacle(others, m.Host(), m.CheckRedundancy(ctx) == nil, func() bool { return m.AskMayStop(ctx) == nil })
+		why := findStopObstacle(others, m.CheckRedundancy(ctx) == nil, func() bool { return m.AskMayStop(ctx) == nil })
 		switch {
+		case why == "" && s.readStopPhase() != phaseLeaving:
+			s.stopPhase.Store(phaseLeaving)
+			continue
 		case why == "" || time.Since(lastRunning) > aloneTimeout:
 			return
 		case time.Now().After(deadline):
@@ -68,33 +82,33 @@ func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machi
 			s.logger.Warn("this server delays its stop and keeps serving; `ashlar doctor` says what the other machine needs", "why", why)
 			logged = why
 		}
-		if !sleep.For(ctx, neighborPause) {
+		s.stopPhase.Store(phaseWaiting)
+		// The random part lets one go first, if two have withdrawn.
+		if !sleep.For(ctx, neighborPause+rand.N(neighborPause)) {
 			return
 		}
 	}
 }
 
-// findStopObstacle returns why the machine at host must not stop now, or "". If it lacks its own redundancy too, mayStop
-// decides. Otherwise two machines with failed disks could not be restarted to replace them.
-func findStopObstacle(others []neighbor, host string, hasRedundancy bool, mayStop func() bool) string {
-	var lacking, earlier string
+// findStopObstacle returns why this machine must not stop now, or "". If it lacks its own redundancy too, mayStop decides.
+// Otherwise two machines with failed disks could not be restarted to replace them.
+func findStopObstacle(others []neighbor, hasRedundancy bool, mayStop func() bool) string {
 	for _, n := range others {
 		switch {
 		case !n.responds:
 			return n.host + " does not respond"
-		case !n.hasRedundancy:
-			lacking = cmp.Or(lacking, n.host)
-		case n.isStopping && n.host < host:
-			earlier = n.host
+		case n.stopPhase == phaseLeaving:
+			return n.host + " stops first"
 		}
 	}
-	switch {
-	case lacking != "" && (hasRedundancy || !mayStop()):
-		return lacking + " lacks a disk, its copies or its vote, or cannot serve"
-	case earlier != "" && hasRedundancy:
-		return earlier + " stops first"
+	lacking := slices.IndexFunc(others, func(n neighbor) bool { return !n.hasRedundancy })
+	if lacking < 0 {
+		return ""
 	}
-	return ""
+	if !hasRedundancy && mayStop() {
+		return ""
+	}
+	return others[lacking].host + " lacks a disk, its copies or its vote, or cannot serve"
 }
 
 func askNeighbors(ctx context.Context, hosts []string, port string) []neighbor {
@@ -122,5 +136,5 @@ func askNeighbor(ctx context.Context, host, port string) neighbor {
 		return neighbor{host: host}
 	}
 	_ = r.Body.Close()
-	return neighbor{host: host, responds: true, hasRedundancy: r.StatusCode == http.StatusOK, isStopping: r.Header.Get(gateway.StoppingHeader) != ""}
+	return neighbor{host: host, responds: true, hasRedundancy: r.StatusCode == http.StatusOK, stopPhase: r.Header.Get(gateway.StoppingHeader)}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func TestStopObstacles(t *testing.T) {
-	// The machine b stops. Another one has - if it is down, ! if it lacks its redundancy, and . if it is stopping.
+	// Another machine has - if it is down, ! if it lacks its redundancy, . if it waits to stop, and > if it leaves.
 	for _, c := range []struct {
 		others                 string
 		hasRedundancy, mayStop bool
@@ -21,17 +21,20 @@ func TestStopObstacles(t *testing.T) {
 		{"a c!.", true, true, "c lacks"},
 		{"a! c!", false, true, ""},
 		{"a! c!", false, false, "a lacks"},
-		{"a. c", true, true, "a stops first"},
-		{"a c.", true, true, ""},
-		{"a. c", false, false, ""}, // a waits for b
+		{"a> c", true, true, "a stops first"},
+		{"a c>", true, true, "c stops first"},
+		{"a c!>", false, true, "c stops first"},
+		{"a. c.", true, true, ""},
+		{"a. c", false, false, ""}, // a waits for this machine
 	} {
 		var others []neighbor
 		for word := range strings.FieldsSeq(c.others) {
 			others = append(others, neighbor{
-				host: word[:1], responds: !strings.Contains(word, "-"), hasRedundancy: !strings.ContainsAny(word, "-!"), isStopping: strings.Contains(word, "."),
+				host: word[:1], responds: !strings.Contains(word, "-"), hasRedundancy: !strings.ContainsAny(word, "-!"),
+				stopPhase: map[byte]string{'.': phaseWaiting, '>': phaseLeaving}[word[len(word)-1]],
 			})
 		}
-		got := findStopObstacle(others, "b", c.hasRedundancy, func() bool { return c.mayStop })
+		got := findStopObstacle(others, c.hasRedundancy, func() bool { return c.mayStop })
 		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}

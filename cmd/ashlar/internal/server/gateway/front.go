@@ -21,7 +21,7 @@ const openTimeout = 30 * time.Second
 // below Kubernetes' probe timeout of one second.
 const readinessTimeout = 600 * time.Millisecond
 
-// StoppingHeader tells other machines that this one has got a signal, and only waits for them.
+// StoppingHeader tells other machines that this one has got a signal, and whether it waits for them or leaves.
 const StoppingHeader = "X-Ashlar-Stopping"
 
 // front is the HTTP server's handler. It forwards to the S3 gateway, and responds by itself until the gateway has
@@ -29,9 +29,9 @@ const StoppingHeader = "X-Ashlar-Stopping"
 type front struct {
 	// refuse writes an S3 error response while the gateway is not available.
 	refuse func(http.ResponseWriter, *http.Request, error)
-	// allDisksHang, isStopping and obstacle may be nil.
+	// allDisksHang, stopPhase and obstacle may be nil.
 	allDisksHang func() bool
-	isStopping   func() bool
+	stopPhase    func() string
 	obstacle     func() *protocol.Obstacle
 	// settled is closed when gateway is set, or never will be.
 	settled chan struct{}
@@ -43,8 +43,8 @@ type front struct {
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.running.RLock()
 	defer f.running.RUnlock()
-	if f.isStopping != nil && f.isStopping() && isReadinessCheck(r) {
-		w.Header().Set(StoppingHeader, "true")
+	if f.stopPhase != nil && f.stopPhase() != "" && isReadinessCheck(r) {
+		w.Header().Set(StoppingHeader, f.stopPhase())
 	}
 	if f.allDisksHang != nil && isReadinessCheck(r) && f.allDisksHang() {
 		f.refuse(w, r, protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{

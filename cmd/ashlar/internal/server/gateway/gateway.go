@@ -77,8 +77,8 @@ type Config struct {
 	// AllDisksHang, unless it is nil, fails the readiness checks while it returns true. They read only metadata, which
 	// may be cached.
 	AllDisksHang func() bool
-	// IsStopping, unless it is nil, adds StoppingHeader to the responses of readiness checks while it returns true.
-	IsStopping func() bool
+	// StopPhase may be nil, or return "". Otherwise it gives the responses of readiness checks their StoppingHeader.
+	StopPhase func() string
 	// Obstacle may be nil, or return nil. Otherwise it tells clients why Connect has not returned.
 	Obstacle func() *protocol.Obstacle
 	// Certificate is nil if clients connect without TLS.
@@ -102,7 +102,7 @@ type Config struct {
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	cfg.S3.MaxMemory, cfg.S3.Connections = cfg.Limits.Memory, min(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
 	handler := &front{
-		refuse: s3.Refuser(cfg.S3), allDisksHang: cfg.AllDisksHang, isStopping: cfg.IsStopping, obstacle: cfg.Obstacle,
+		refuse: s3.Refuser(cfg.S3), allDisksHang: cfg.AllDisksHang, stopPhase: cfg.StopPhase, obstacle: cfg.Obstacle,
 		settled: make(chan struct{}),
 	}
 	cfg.InProcess.attach(handler, listener)
