@@ -79,6 +79,7 @@ func TestRunningAndChangesAreNoticed(t *testing.T) {
 		const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 		for _, target := range []string{"files/a?tagging", "files?tagging", "minio/admin/v3/set-user-status?accessKey=alice&status=disabled"} {
 			server.Restart()
+			server.Await("minio/admin/v3/user-info?accessKey=alice")
 			server.Do(http.MethodPut, target, []byte(tags))
 			server.Stop()
 			after := must(open(t, server.Folders...).Fingerprint(t.Context()))

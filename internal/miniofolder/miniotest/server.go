@@ -124,8 +124,13 @@ func (s *Server) Restart() {
 	p.Dir, p.Stdout, p.Stderr = s.home, s.t.Output(), s.t.Output()
 	check(s.t, p.Start())
 	s.process = p
-	wait.Until(s.t, "MinIO is ready", func() bool {
-		_, _, err := s.client().try(http.MethodGet, "minio/admin/v3/list-canned-policies", nil)
+	s.Await("minio/admin/v3/list-canned-policies")
+}
+
+// Await waits until a GET of target succeeds. After a start, MinIO responds before it has loaded its users.
+func (s *Server) Await(target string) {
+	wait.Until(s.t, "MinIO serves "+target, func() bool {
+		_, _, err := s.client().try(http.MethodGet, target, nil)
 		return err == nil
 	})
 }
