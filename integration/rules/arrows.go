@@ -190,7 +190,7 @@ var rooms = []room{
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/internal/gc"}},
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
-	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/..."}},
+	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/internal/catchup"}},
 	{
 		"metaserver/dispatch", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
@@ -201,7 +201,7 @@ var rooms = []room{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
 			"metaserver/internal/gc", "metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
-			"metaserver/internal/peerflags",
+			"metaserver/internal/catchup", "metaserver/internal/peerflags",
 		},
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
@@ -211,6 +211,7 @@ var rooms = []room{
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
 	{"metaserver/internal/reservation", []string{"protocol"}},
 	{"metaserver/internal/gc", []string{"protocol/pb"}},
+	{"metaserver/internal/catchup", nil},
 	{"metaserver/internal/suffrage", nil},
 	{
 		"metaserver/internal/credentials",
