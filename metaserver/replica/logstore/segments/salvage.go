@@ -41,5 +41,5 @@ func (s segment) readFirst(out *raft.Log) (err error) {
 		return err
 	}
 	defer s.file.Close()
-	return s.read(s.first, out)
+	return s.readLoaded(s.first, out)
 }

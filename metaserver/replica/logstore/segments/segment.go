@@ -191,6 +191,11 @@ func (s *segment) read(index uint64, out *raft.Log) error {
 	if err := s.load(); err != nil {
 		return err
 	}
+	return s.readLoaded(index, out)
+}
+
+// readLoaded is read for a segment whose places are known.
+func (s *segment) readLoaded(index uint64, out *raft.Log) error {
 	i, end := index-s.first, s.end
 	if i+1 < uint64(len(s.places)) {
 		end = s.places[i+1]
