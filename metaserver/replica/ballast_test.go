@@ -76,8 +76,11 @@ func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
 	wait.Until(t, "there is ballast", isBallastWhole)
 	other := filepath.Join(m.dir, "..", "other")
 	holdOnAFullDisk := func() error {
+		// A member that sees its disk fill up takes a snapshot, whose writes would use the ballast.
+		m.watcher.room.measuring.Lock()
+		fillDisk(t, other)
+		m.watcher.room.measuring.Unlock()
 		wait.Until(t, "it sees the full disk", func() bool {
-			fillDisk(t, other) // again, because a snapshot that began while the disk filled up may free space
 			free, _, _ := m.DiskRoom()
 			return free < 1<<19
 		})
