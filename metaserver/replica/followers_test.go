@@ -283,6 +283,8 @@ func TestSpaceReturnsAfterALargeDelete(t *testing.T) {
 func TestALongLogLeavesWithoutFurtherWrites(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1, func(cfg *Config) { cfg.LogInSegments, cfg.smallLog = false, 100<<10 })
-	g.fill(200)
+	for i := range 3 * thriftyLogs { // one at a time, so that each is an entry
+		g.put(fmt.Sprint(i), string(draw.Bytes(objectSize)))
+	}
 	wait.Until(t, "the log is shortened", func() bool { return g.leader().Status().FirstLog > 1 })
 }

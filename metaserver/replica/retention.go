@@ -112,7 +112,7 @@ func (r *Replica) hasLeftovers(trailing uint64) bool {
 	first, _ := r.logs.FirstIndex()
 	applied, _ := r.progress.read()
 	through := r.limitCompaction(applied - min(applied, trailing))
-	if through-min(through, first) > r.countEntries(r.cfg.smallLog) {
+	if first > 0 && through-min(through, first) > r.countEntries(r.cfg.smallLog) {
 		return true
 	}
 	if w.cleared.Equal(w.changed) {

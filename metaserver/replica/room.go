@@ -374,7 +374,7 @@ func (r *Replica) removeKeptTables() {
 func (r *Replica) makeRoom(s space) {
 	w, node := &r.watcher.room, r.raftNode()
 	thrifty := s.free < 3*s.reserve() || r.logs.Size() > int64(s.total/logShare)
-	keep := min(r.cfg.TrailingLogs, r.countEntries(r.usefulLogSize()))
+	keep := min(r.cfg.TrailingLogs, max(r.countEntries(r.usefulLogSize()), thriftyLogs))
 	if thrifty {
 		keep = min(keep, thriftyLogs)
 	}
