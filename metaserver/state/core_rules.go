@@ -197,8 +197,6 @@ const (
 	NextSnapshotPins
 	// MoveLeavesPinned: a move does not take over the references of a source that a snapshot needs.
 	MoveLeavesPinned
-	// CopyOwnsInline: the copy of a small object gets its own row of content, which outlives the source.
-	CopyOwnsInline
 	// SnapshotIsReadable: a snapshot of an earlier version is made only while the bucket can be read at it.
 	SnapshotIsReadable
 	// ShadowKeepsSpan: an object that becomes noncurrent or is undeleted leaves a record of when it was current.
@@ -316,6 +314,8 @@ const (
 	// DropNeedsSealed: a stripe encoded during an upload does not justify deleting a block's copies until the stripe is
 	// verified and sealed.
 	DropNeedsSealed
+	// CopyOwnsInline: the copy of a small object gets its own row of content, which outlives the source.
+	CopyOwnsInline
 
 	ruleEnd
 )

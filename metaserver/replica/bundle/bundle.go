@@ -144,7 +144,7 @@ func (d Folder) listFiles() ([]file, error) {
 		if d.OnlyPebble && !pebbleName.MatchString(e.Name()) {
 			continue
 		}
-		if d.Omit != nil && d.Omit(e.Name()) {
+		if d.Resume != nil && d.Resume.Omitted[e.Name()] {
 			continue
 		}
 		info, err := e.Info()

@@ -16,8 +16,14 @@ type Folder struct {
 	Key *atrest.Key
 	// OnlyPebble makes Size and Pack ignore all names that Pebble does not use.
 	OnlyPebble bool
-	// Omit names the files that Size and Pack leave out. It may be nil.
-	Omit func(name string) bool
+	// Resume is nil unless the receiver keeps files for a later transfer.
+	Resume *Resume
+}
+
+// Resume lets a transfer go on where an earlier one has ended.
+type Resume struct {
+	// Omitted has the names of the files that Size and Pack leave out.
+	Omitted map[string]bool
 	// Verified is called by Unpack for each file that is complete, verified and synced. It may move the file, and may be nil.
 	Verified func(name string) error
 }

@@ -36,8 +36,8 @@ func (d Folder) Unpack(r io.Reader, check Check) (Header, error) {
 	previous := ""
 	for range h.files {
 		previous, err = in.readFile(root, previous)
-		if err == nil && d.Verified != nil {
-			err = d.Verified(previous)
+		if err == nil && d.Resume != nil && d.Resume.Verified != nil {
+			err = d.Resume.Verified(previous)
 		}
 		if err != nil {
 			return Header{}, err

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -73,7 +74,7 @@ func (r *Stream) Resume(member string, kept []string) (size int64, err error) {
 		tables++
 		omitted[e.Name()] = isKept[id]
 	}
-	files.Omit = func(name string) bool { return omitted[name] }
+	files.Resume = &bundle.Resume{Omitted: omitted}
 	r.files = &files
 	r.list = append(binary.BigEndian.AppendUint32([]byte(listMagic), tables), list...)
 	size, err = files.Size()

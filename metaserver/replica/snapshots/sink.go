@@ -43,7 +43,7 @@ func (k *Sink) ID() string { return k.one.ID }
 func (k *Sink) checkpointDir() string { return filepath.Join(k.dir, "checkpoint") }
 
 func (k *Sink) files() bundle.Folder {
-	return bundle.Folder{Dir: k.checkpointDir(), Key: k.store.cfg.Key, Verified: k.keepTable}
+	return bundle.Folder{Dir: k.checkpointDir(), Key: k.store.cfg.Key, Resume: &bundle.Resume{Verified: k.keepTable}}
 }
 
 // AddCheckpoint moves a checkpoint into the snapshot. It must be on the same file system.
