@@ -79,11 +79,20 @@ func (j *joined) awaitServing() {
 // wantRefused starts the gateway, which must end with this message.
 func (j *joined) wantRefused(flags, says string) {
 	j.t.Helper()
+	if out := j.readRefusal(flags); !strings.Contains(out, says) {
+		j.t.Fatalf("with the flags %q, the gateway must fail with %q: %s", flags, says, out)
+	}
+}
+
+// readRefusal starts the gateway, which must fail, and returns what it has printed.
+func (j *joined) readRefusal(flags string) string {
+	j.t.Helper()
 	line := strings.NewReplacer("DIR", "web", "HOST", j.hosts["web"].Address).Replace(j.line) + flags
 	out, err := j.command(j.hosts["web"].EnterCommand(), line).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), says) {
-		j.t.Fatalf("%s must fail with %q: %v: %s", line, says, err, out)
+	if err == nil {
+		j.t.Fatalf("%s must fail: %s", line, out)
 	}
+	return string(out)
 }
 
 // expire replaces the gateway's certificate by one that ended a year ago.
@@ -135,9 +144,10 @@ func TestGatewayJoins(t *testing.T) {
 
 	j.must("ashlar certificate replace-authority --log-in-again")
 	j.wantRefused("", "ashlar token create --role gateway")
-	// A little later, the metaserver no longer presents a chain that leads to the old CA. curl then exits with 60.
-	j.awaitSuccess("curl -s --noproxy '*' --cacert ca.pem https://" + j.hosts["meta1"].Address + ":7430/readyz && exit 1; [ $? = 60 ]")
-	j.wantRefused("", "has replaced its CA; start the gateway with --join and a --token")
+	// A little later, the metaserver no longer presents a chain that leads to the old CA.
+	wait.Until(t, "the gateway refuses the metaserver's certificate", func() bool {
+		return strings.Contains(j.readRefusal(""), "has replaced its CA; start the gateway with --join and a --token")
+	})
 	j.must("ashlar login " + j.hosts["meta1"].Address + ":7430 --dir meta1; ashlar certificate ca >ca.pem")
 	j.start("web", j.line+j.tokenFlag("gateway"))
 	j.awaitServing()
