@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,8 +21,9 @@ const (
 	relayedPause = 30 * time.Second
 	// maxChecks bounds the checks that run at once, so that a dead rack causes few handshakes.
 	maxChecks = 16
-	// headStart is how long a check tries only the direct path, and then only the present relay.
-	headStart = 250 * time.Millisecond
+	// headStart is how long a check tries only the direct path. After maxHeadStart, it tries all relays.
+	headStart    = 250 * time.Millisecond
+	maxHeadStart = 2 * time.Second
 	// directGrace is how much longer than a relay the direct path may take, and still be chosen.
 	directGrace = time.Second
 )
@@ -131,40 +133,55 @@ func (d *destination) startCheck(c *Client, pause time.Duration) {
 // choosePath returns a relay only if the direct path fails after that relay has worked. So a server that was frozen or
 // has restarted is still called directly. If no path works, the present one stays: the server may only be overloaded.
 func (d *destination) choosePath(c *Client) (via string) {
-	ctx, relays := d.relays.life, d.relays.find(d.addr)
-	if len(relays) == 0 || c.probe(ctx, d.addr, "", headStart) == nil {
+	paths := d.listPaths()
+	if len(paths) == 1 {
 		return ""
 	}
 	begun := time.Now()
-	via = cmp.Or(d.findRelay(c, relays), d.path.Load().via)
-	if via == "" || c.probe(ctx, d.addr, "", time.Since(begun)+directGrace) == nil {
+	via = d.findWorkingPath(c, paths)
+	if via == "" || c.probe(d.relays.life, d.addr, "", time.Since(begun)+directGrace) == nil {
 		return ""
 	}
 	return via
 }
 
-// findRelay returns the first relay through which a probe succeeds, or "".
-func (d *destination) findRelay(c *Client, relays []string) string {
-	ctx, cancel := context.WithCancel(d.relays.life)
-	defer cancel()
-	present, results := d.path.Load().via, make(chan string, len(relays))
-	for _, via := range relays {
-		go func() {
-			if present != "" && via != present {
-				sleep.For(ctx, headStart)
-			}
-			if via == d.addr || c.probe(ctx, d.addr, via, DialTimeout) != nil {
-				via = ""
-			}
-			results <- via
-		}()
-	}
-	for range relays {
-		if via := <-results; via != "" {
-			return via
+// listPaths returns "" for the direct path, then the present relay, and then the other relays.
+func (d *destination) listPaths() []string {
+	paths, present := []string{""}, d.path.Load().via
+	for _, via := range d.relays.find(d.addr) {
+		switch via {
+		case d.addr:
+		case present:
+			paths = slices.Insert(paths, 1, via)
+		default:
+			paths = append(paths, via)
 		}
 	}
-	return ""
+	return paths
+}
+
+// findWorkingPath returns the first path on which a probe succeeds, or else the present one. The probes begin at growing
+// intervals: each relay costs three TLS handshakes, and the usual cause of slow calls is that the servers lack CPU time.
+func (d *destination) findWorkingPath(c *Client, paths []string) (via string) {
+	ctx, cancel := context.WithCancel(d.relays.life)
+	defer cancel()
+	type result struct {
+		via   string
+		works bool
+	}
+	results := make(chan result, len(paths))
+	for i, via := range paths {
+		go func() {
+			isDue := sleep.For(ctx, min(time.Duration(i*i)*headStart, maxHeadStart))
+			results <- result{via, isDue && c.probe(ctx, d.addr, via, DialTimeout) == nil}
+		}()
+	}
+	for range paths {
+		if r := <-results; r.works {
+			return r.via
+		}
+	}
+	return d.path.Load().via
 }
 
 func (d *destination) setPath(via string) {

@@ -164,6 +164,29 @@ func TestAServerThatWorksIsNotRelayed(t *testing.T) {
 	}
 }
 
+// An overloaded server must not get a second handshake because the first is slow.
+func TestASlowProbeIsNotRepeated(t *testing.T) {
+	b := newRelayBed(t, true)
+	cfg := b.newClient(t).cfg
+	var direct atomic.Int32
+	relaying, noteRelaying := context.WithCancel(t.Context())
+	defer noteRelaying()
+	cfg.WrapConn = func(c net.Conn) net.Conn {
+		if c.RemoteAddr().String() == b.leader {
+			direct.Add(1)
+			<-relaying.Done()
+			return c
+		}
+		noteRelaying()
+		return &lossyConn{TCPConn: c.(*net.TCPConn), largest: &b.largest, isStuck: true}
+	}
+	d := cfg.Relays.destinationOf(b.leader)
+	d.setPath(b.listFollowers("")[0])
+	if via := d.choosePath(newTestClient(t, cfg)); via != "" || direct.Load() != 1 {
+		t.Errorf("calls go through %q, after %d direct probes", via, direct.Load())
+	}
+}
+
 func TestThePathStaysIfNoneWorks(t *testing.T) {
 	t.Parallel()
 	b := newRelayBed(t, true)
