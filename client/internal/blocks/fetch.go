@@ -79,6 +79,7 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 	defer hedge.Stop()
 	var causes []error
 	lost := true
+	isStalled := false // whether the timer's next tick means that all requests have stalled
 	for pending > 0 {
 		select {
 		case g := <-results:
@@ -98,8 +99,12 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 				next(race)
 			}
 		case <-hedge.C:
-			if len(line) > 0 && f.pace.takeHedge() {
+			if len(line) > 0 && (isStalled || f.pace.takeHedge()) {
 				next(race)
+			}
+			if delay, isKnown := f.pace.stallDelay(size); isKnown {
+				isStalled = true
+				hedge.Reset(delay)
 			}
 		}
 	}

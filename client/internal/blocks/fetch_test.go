@@ -119,6 +119,31 @@ func TestHedge(t *testing.T) {
 	})
 }
 
+func TestAStalledFetchAsksEveryCopyWithoutABudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, plain := newWorld(t, 3), []byte("the block")
+		for range paceSamples {
+			w.fleet.pace.recordDuration(time.Millisecond)
+		}
+		w.fleet.pace.budget = 0
+		hold := make(chan struct{})
+		defer close(hold)
+		for _, n := range w.nodes[:2] {
+			n.setGet(func(*fasthttp.RequestCtx) error {
+				<-hold
+				return nil
+			})
+		}
+		w.nodes[2].setGet(respondWith(plain, false))
+		ref, begun := w.refTo(plain), time.Now()
+		ref.Copies[2].Trusted = false
+		got, err := w.fleet.Fetch(t.Context(), ref)
+		if took := time.Since(begun); err != nil || !bytes.Equal(got, plain) || took != minHedgeDelay+2*maxHedgeDelay {
+			t.Errorf("%q, %v after %v", got, err, took)
+		}
+	})
+}
+
 // TestLosersOfARace: a node that loses a race, or whose caller gives up, does not count as failing.
 // One that was overtaken is asked last until it responds. It fails if it never does.
 func TestLosersOfARace(t *testing.T) {

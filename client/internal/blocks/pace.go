@@ -18,6 +18,8 @@ const (
 	// hedgeBurst.
 	hedgeShare = 5
 	hedgeBurst = 1000
+	// stallFactor is how many times as long as the 95th percentile a fetch must take to count as stalled.
+	stallFactor = 8
 )
 
 // pace decides when a slow read is hedged with a request to a second node: after twice the 95th percentile of recent
@@ -53,6 +55,15 @@ func (p *pace) hedgeDelay() time.Duration {
 		return firstHedgeDelay
 	}
 	return min(max(2*p.p95, minHedgeDelay), maxHedgeDelay)
+}
+
+// stallDelay returns how long to wait before asking one more copy, whatever the budget says. A link that loses packets
+// makes just enough progress to cause no timeout, and it may lead to several copies. The samples may be those of small
+// blocks, so each MiB adds a second.
+func (p *pace) stallDelay(size int) (delay time.Duration, isKnown bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(stallFactor*p.p95, maxHedgeDelay) + time.Duration(size>>20)*time.Second, p.p95 > 0
 }
 
 // takeHedge reports whether the budget allows a hedged request, and takes that request out of the budget. The first
