@@ -76,8 +76,8 @@ type Config struct {
 	// Now is the wall clock, which is only informational. nil means the system clock.
 	Now func() time.Time
 
-	// HeartbeatTimeout and ElectionTimeout are 1 s by default, and LeaderLeaseTimeout is half of HeartbeatTimeout. They
-	// affect only timing, never safety.
+	// HeartbeatTimeout is 1 s by default, and the default of the other two. They affect only timing, never safety: no
+	// read relies on the lease, so a busy leader need not give up before its followers would.
 	HeartbeatTimeout, ElectionTimeout, LeaderLeaseTimeout time.Duration
 	// Pace is the base interval of a member's periodic checks and retries; the default is HeartbeatTimeout. With long
 	// timeouts and a short Pace, a member acts quickly, but begins no election by itself, unless it is the only voter.
@@ -164,7 +164,7 @@ func (cfg Config) withDefaultLimits() Config {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.HeartbeatTimeout = cmp.Or(cfg.HeartbeatTimeout, time.Second)
 	cfg.ElectionTimeout = cmp.Or(cfg.ElectionTimeout, cfg.HeartbeatTimeout)
-	cfg.LeaderLeaseTimeout = cmp.Or(cfg.LeaderLeaseTimeout, cfg.HeartbeatTimeout/2)
+	cfg.LeaderLeaseTimeout = cmp.Or(cfg.LeaderLeaseTimeout, cfg.HeartbeatTimeout)
 	cfg.Pace = cmp.Or(cfg.Pace, cfg.HeartbeatTimeout)
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, 50*time.Millisecond)
 	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)

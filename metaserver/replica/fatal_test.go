@@ -143,6 +143,29 @@ func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 	g.checkSameState()
 }
 
+func TestALongWriteOnSlowDisksKeepsTheLeader(t *testing.T) {
+	t.Parallel()
+	const timeout = time.Second
+	g := newGroup(t, 3, func(cfg *Config) {
+		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = timeout, timeout, timeout
+	})
+	l := g.leader()
+	for _, m := range append(g.others(l), l) {
+		m.logs.InjectFault(slowDisk{timeout * maxStallFactor / outlierFactor}.Write)
+	}
+	wait.Until(t, "the leader knows that its disk is slow", func() bool {
+		g.put("key", "usual")
+		l = g.leader()
+		return l.stallLimit() == maxStallFactor*timeout
+	})
+	before := *l.lead.now.Load()
+	l.logs.InjectFault(slowDisk{2 * stallFactor * timeout}.Write)
+	_, err := l.Propose(t.Context(), putCommand("key", "outlier"))
+	if after := *l.lead.now.Load(); err != nil || after != before {
+		t.Errorf("leadership was %+v, and is %+v: %v", before, after, err)
+	}
+}
+
 // The disk may begin to hang under the applier, while nothing writes to the log.
 func TestAStalledApplierGivesLeadershipUp(t *testing.T) {
 	t.Parallel()

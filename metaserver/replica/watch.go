@@ -46,9 +46,18 @@ type watcher struct {
 	handovers handovers
 }
 
-// A write of the log may take stallFactor times ElectionTimeout. If it takes longer, this
-// member closes its connections.
-const stallFactor = 2
+// A write of the log may take stallFactor times ElectionTimeout. If it takes longer, this member closes its connections.
+// A busy hard disk has such writes now and then, and so have those of the other members. So a write may also take
+// outlierFactor times as long as the last ones, up to maxStallFactor times ElectionTimeout.
+const (
+	stallFactor    = 2
+	maxStallFactor = 8
+	outlierFactor  = 10
+)
+
+func (r *Replica) stallLimit() time.Duration {
+	return min(max(outlierFactor*r.logs.SyncTime(), stallFactor*r.cfg.ElectionTimeout), maxStallFactor*r.cfg.ElectionTimeout)
+}
 
 func (r *Replica) watch() {
 	r.probeDisk()
@@ -91,7 +100,7 @@ func (r *Replica) probeDisk() {
 // watchDisk closes the port while a write of the log takes too long. Otherwise raft would
 // go on sending heartbeats, and a leader that cannot write would stay leader.
 func (r *Replica) watchDisk() {
-	w, stalled := &r.watcher, r.logs.Stalled() > stallFactor*r.cfg.ElectionTimeout
+	w, stalled := &r.watcher, r.logs.Stalled() > r.stallLimit()
 	switch {
 	case stalled && w.unmute == nil:
 		w.unmute = r.layer.Mute()

@@ -28,7 +28,7 @@ import (
 const askCallBack = 1
 
 // stepTimeout bounds each step of CheckBothWays: a handshake, or an echo. Load does not use it up, because a leader keeps
-// its lease only while a round trip takes a sixth of that.
+// its lease only while a round trip takes a third of that.
 const stepTimeout = 3 * time.Second
 
 // CheckBothWays returns an error unless new connections work between this member and member id: one from here that
