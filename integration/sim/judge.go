@@ -195,6 +195,15 @@ func (f *facts) targetsOf(i int, row *record.Block) (nodes []uint32, full bool) 
 	s := f.cluster.Settings
 	placing := state.Placing{Layout: f.table, Nodes: f.members, Away: f.cluster.Away, Redundancy: s.Redundancy, ByZones: s.QuorumZones > 0}
 	nodes = placing.WantedNodes(f.w.blocks[i].hash[:], row)
+	if len(nodes) < int(f.redundancyOf(row)) && len(nodes) < placing.CountPlaceable() {
+		// Target nodes outside the partition depend on the feature level, which only the slower ReadPlacing sets.
+		whole, err := state.ReadPlacing(f.w.log.truth.table)
+		if err != nil {
+			f.w.fail("state", "%v", err)
+			return nil, false
+		}
+		nodes = whole.WantedNodes(f.w.blocks[i].hash[:], row)
+	}
 	return nodes, len(nodes) == int(f.redundancyOf(row))
 }
 

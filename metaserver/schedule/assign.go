@@ -77,13 +77,13 @@ func (p *planner) avoidFullNodes(s *stripe, to []uint32, onlyOrdered bool) {
 				!p.makesPieces(spare) || p.isFull(spare) || slices.Contains(to, spare) || copyOn(b, spare) != nil ||
 				!p.isPieceLost(&p.obs, s.Pieces[at]) && !p.keepsSpread(seat{s, at}, spare, to) || !p.keepsZoneSurvival(seat{s, at}, spare)
 		})
-		if p.isPieceLost(&p.obs, s.Pieces[at]) {
-			slices.SortStableFunc(spares, func(x, y uint32) int {
-				return compareFalseFirst(!p.keepsSpread(seat{s, at}, x, to), !p.keepsSpread(seat{s, at}, y, to))
-			})
+		best := slices.IndexFunc(spares, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) })
+		if best < 0 {
+			tried := spares[:min(len(spares), maxFallbacks)]
+			best = slices.IndexFunc(tried, func(spare uint32) bool { return p.keepsSpread(seat{s, at}, spare, to) })
 		}
 		if len(spares) > 0 {
-			to[at] = spares[max(slices.IndexFunc(spares, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) }), 0)]
+			to[at] = spares[max(best, 0)]
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (p *planningState) isPieceLost(obs *Observation, piece *record.Piece) bool 
 }
 
 // sparesFor returns the fallback nodes for a shard while one of its possible targets is full: the partition's spare
-// nodes for a lost shard, and any node for a draining one. Other shards gain nothing from a fallback.
+// nodes, and then any node that is up. Only a lost or draining shard gains from a fallback.
 func (p *planningState) sparesFor(obs *Observation, s seat) []uint32 {
 	isFull := func(node uint32) bool {
 		n := obs.node(node)
@@ -107,7 +107,7 @@ func (p *planningState) sparesFor(obs *Observation, s seat) []uint32 {
 	}
 	wanted := p.placing.WantedForStripe(s.code, s.Partition)
 	nodes := p.placing.StripeNodes(s.code, s.Partition)
-	if !isLost {
+	if p.allowsSubstitutes() {
 		nodes = append(nodes, p.listUpNodes(s.hashAt(s.at))...)
 	}
 	return slices.DeleteFunc(nodes, func(node uint32) bool {

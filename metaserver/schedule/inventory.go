@@ -194,9 +194,9 @@ func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) 
 
 // orderCopyElsewhere orders a copy on the first other node that can take one.
 func (w *walker) orderCopyElsewhere(h protocol.Hash, b *record.Block) {
-	for _, id := range w.placing.PartitionNodes(h[:], b) {
+	for _, id := range w.listRepairNodes(&w.obs, h, b) {
 		n := w.obs.node(id)
-		if n == nil || !n.Reachable || n.Full || n.Missing || !w.isMember(id) || w.isAway(id) || copyOn(b, id) != nil {
+		if n == nil || !n.Reachable || n.Full || n.Missing {
 			continue
 		}
 		if w.obs.isInFlight(h, id) {

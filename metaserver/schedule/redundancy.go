@@ -146,17 +146,15 @@ func (p *planner) hasCopySlot() bool {
 	return false
 }
 
-// candidates returns the nodes that may get a copy of the block, best first: the eligible nodes of its partition that
-// have no copy. The list is rotated by the number of failed attempts, so that a retry uses another node. Full nodes
-// come last, but are included because they reserve some space for repairs.
+// candidates returns the nodes that may get a copy of the block, best first. The list is rotated by the number of
+// failed attempts, so that a retry uses another node. Full nodes come last, but are included because they reserve
+// some space for repairs.
 func (p *planner) candidates(b *record.Block, w state.DueWork) []uint32 {
 	var roomy, scarce []uint32
-	for _, node := range p.placing.PartitionNodes(w.Hash[:], b) {
-		switch {
-		case !p.isMember(node) || p.isAway(node) || copyOn(b, node) != nil:
-		case p.isFull(node):
+	for _, node := range p.listRepairNodes(&p.obs, w.Hash, b) {
+		if p.isFull(node) {
 			scarce = append(scarce, node)
-		default:
+		} else {
 			roomy = append(roomy, node)
 		}
 	}

@@ -79,6 +79,7 @@ import (
 //	7  a member that does not support it is refused, as at every level
 //	   the rows of metaservers have their flags that decide access, and the cluster keeps the resulting rules (access_rules.go)
 //	   the content of a small object has a row of its own (object_inline.go)
+//	   a partition that has run out of spares gets other target nodes (layout_fallback.go)
 const FeatureLevel = 7
 
 // Level returns the current feature level; 0 before Bootstrap.

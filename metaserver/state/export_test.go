@@ -23,6 +23,9 @@ func KeyWorkDue(class, lane uint32, hash []byte) []byte {
 	return keyWorkDue(work{class, lane}, hash)
 }
 
+// RankFallback lets the twin break ties as the state machine does.
+var RankFallback = rankFallback
+
 // TableSessions is the first byte of the keys of sessions.
 const TableSessions = tableSessions
 

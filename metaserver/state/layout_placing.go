@@ -53,7 +53,7 @@ func LayoutRow(r Reader) (*record.Layout, error) {
 
 // WantedNodes returns a block's target nodes: the first redundancy nodes of its partition, skipping those listed in
 // away. It returns fewer if the partition runs out of nodes. The partition is looked up in the table for this
-// replication factor.
+// replication factor. Placing.WantedFor also considers zones, and nodes outside the partition.
 func WantedNodes(l *record.Layout, away []uint32, redundancy uint32, hash []byte) []uint32 {
 	table, width := packedTableFor(l, redundancy)
 	out := make([]uint32, 0, min(int(redundancy), width))
@@ -94,10 +94,13 @@ func (p *Placing) WantedNodes(hash []byte, b *record.Block) []uint32 {
 
 // WantedFor returns the nodes where a block belongs if it has this many copies.
 func (p *Placing) WantedFor(hash []byte, redundancy uint32) []uint32 {
+	var wanted []uint32
 	if p.ByZones && len(p.Away) > 0 {
-		return p.wantedAcrossZones(hash, redundancy)
+		wanted = p.wantedAcrossZones(hash, redundancy)
+	} else {
+		wanted = WantedNodes(p.Layout, p.Away, redundancy, hash)
 	}
-	return WantedNodes(p.Layout, p.Away, redundancy, hash)
+	return p.addFallbacks(wanted, uint32(PartitionOf(hash)), int(redundancy))
 }
 
 // PartitionNodes returns all nodes of a block's partition: first the target nodes, then the spares.

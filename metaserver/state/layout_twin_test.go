@@ -1,10 +1,12 @@
 package state_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,7 +42,7 @@ func (w *twin) isAway(node uint32) bool {
 	return w.isMember(node) && (n.away || n.state == draining || n.state == drained)
 }
 
-// wantedNodes returns the first R nodes in the hash's partition that are not away.
+// wantedNodes returns the first R nodes in the hash's partition that are not away. From level 7 on, others follow.
 func (w *twin) wantedNodes(hash string) (out []uint32) {
 	redundancy := w.redundancyOf(w.blocks[hash])
 	for _, newZone := range []bool{true, false} {
@@ -52,7 +54,31 @@ func (w *twin) wantedNodes(hash string) (out []uint32) {
 			}
 		}
 	}
+	for w.level >= 7 && len(out) < redundancy {
+		others := w.listFallbacks(hash, out)
+		if len(others) == 0 {
+			break
+		}
+		out = append(out, others[0])
+	}
 	return out
+}
+
+// listFallbacks lists the nodes that could be added to wanted, best first.
+func (w *twin) listFallbacks(hash string, wanted []uint32) (others []uint32) {
+	inZone := map[string]int{}
+	for node, n := range w.nodes {
+		if slices.Contains(wanted, node) {
+			inZone[n.zone]++
+		} else if w.isMember(node) && isPlaced(n.state) && !n.away {
+			others = append(others, node)
+		}
+	}
+	rank := func(node uint32) uint64 { return state.RankFallback(uint32(state.PartitionOf([]byte(hash))), node) }
+	slices.SortFunc(others, func(x, y uint32) int {
+		return cmp.Or(inZone[w.nodes[x].zone]-inZone[w.nodes[y].zone], cmp.Compare(rank(y), rank(x)))
+	})
+	return others
 }
 
 // wantedMark returns the mark that a live block should have: 0 if it is on the wanted

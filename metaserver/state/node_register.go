@@ -183,6 +183,9 @@ func (a *applier) updatePlacement(id uint32, n *record.Node, moved bool) {
 			a.recomputeLayout(LayoutZone, id, previous)
 			a.startSweep(SweepLayout, 0)
 		})
+	case moved && !joins && a.mayUseFallbacks():
+		// The layout stays, but the target nodes outside a partition depend on the zones.
+		a.startSweep(SweepLayout, 0)
 	}
 }
 

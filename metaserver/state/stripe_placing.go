@@ -23,10 +23,15 @@ func (p *Placing) StripeNodes(code protocol.Code, partition uint32) []uint32 {
 }
 
 // WantedForStripe returns the nodes where the shards of a stripe belong. Each node that is away is replaced by a spare
-// from the zone with the fewest shards. There are fewer than k+m if the spares are not enough.
+// from the zone with the fewest shards. If the spares are not enough, other nodes follow (layout_fallback.go). There
+// are fewer than k+m if those run out too.
 func (p *Placing) WantedForStripe(code protocol.Code, partition uint32) (wanted []uint32) {
+	nodes := p.StripeNodes(code, partition)
+	if len(nodes) == 0 {
+		return nil
+	}
 	var spares []uint32
-	for at, node := range p.StripeNodes(code, partition) {
+	for at, node := range nodes {
 		switch {
 		case slices.Contains(p.Away, node):
 		case at < code.Pieces():
@@ -43,7 +48,7 @@ func (p *Placing) WantedForStripe(code protocol.Code, partition uint32) (wanted 
 		wanted = append(wanted, best)
 		spares = slices.DeleteFunc(spares, func(node uint32) bool { return node == best })
 	}
-	return wanted
+	return p.addFallbacks(wanted, partition, code.Pieces())
 }
 
 // FreeNodes returns the placement targets of a stripe that store none of its shards yet.

@@ -109,6 +109,9 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	}
 	if wider {
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)
+	}
+	gainsTargets := before.FeatureLevel < fallbackLevel && a.mayUseFallbacks()
+	if wider || gainsTargets {
 		a.startSweep(SweepLayout, 0)
 	}
 	if recounted {

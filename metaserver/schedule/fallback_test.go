@@ -1,0 +1,128 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// failDiskInEachMachine fails nodes 1 to 3 of three machines with two disks each, and lets repair run after each.
+func failDiskInEachMachine(t *testing.T, level uint32) (*stripeBed, []string) {
+	b := &stripeBed{bed: newBed(t, 6, func(s *record.Settings) { s.FeatureLevel = level })}
+	var zones []*pb.NodeChange
+	for n := range uint32(6) {
+		zones = append(zones, &pb.NodeChange{Node: n + 1, Kind: pb.NodeChange_ZONE, Zone: fmt.Sprint("zone", n%3)})
+	}
+	b.applyChanges(zones)
+	texts := b.commitBlocks(30)
+	for n := range uint32(3) {
+		b.setAway(true, n+1)
+		b.pass(0)
+	}
+	return b, texts
+}
+
+// countLacking counts the blocks that lack a copy on one of the nodes.
+func (b *stripeBed) countLacking(texts []string, nodes ...uint32) (count int) {
+	for _, text := range texts {
+		if slices.ContainsFunc(nodes, func(node uint32) bool { return !hasCopyOn(b.blockRow(text), node) }) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestCopiesGoBeyondTheSpares(t *testing.T) {
+	b, texts := failDiskInEachMachine(t, 7)
+	for i := range 20 {
+		text := fmt.Sprint("written to a quorum", i)
+		b.commitBlock(text, 4, 5)
+		texts = append(texts, text)
+	}
+	b.pass(0)
+	if n := b.countLacking(texts, 4, 5, 6); n > 0 {
+		t.Fatalf("%d of %d blocks lack a copy", n, len(texts))
+	}
+	b.setAway(false, 1, 2, 3)
+	b.pass(0)
+	b.wantInPlace(texts)
+}
+
+func TestUpgradeRepairsBeyondTheSpares(t *testing.T) {
+	b, texts := failDiskInEachMachine(t, 6)
+	if !slices.ContainsFunc(texts, func(text string) bool { return b.standing(text).Short }) {
+		t.Fatal("at level 6, the target nodes differ from those of release 0.6")
+	}
+	b.changeSettings(func(s *record.Settings) { s.FeatureLevel = 7 })
+	b.pass(0)
+	if n := b.countLacking(texts, 4, 5, 6); n > 0 {
+		t.Errorf("%d of %d blocks lack a copy", n, len(texts))
+	}
+}
+
+func TestShardsGoBeyondTheSpares(t *testing.T) {
+	const nodes = 13
+	b := newStripeBedAt(t, 7, nodes)
+	texts := b.commitBlocks(4)
+	b.pass(2 * codeAfterMs)
+	var away []uint32
+	for range nodes - fourThree.Pieces() {
+		node := uint32(b.nodeOfPiece(texts[0]))
+		away = append(away, node)
+		b.setAway(true, node)
+		b.pass(0)
+		_, s := b.stripeOf(texts[0])
+		for at, piece := range s.Pieces {
+			if piece.Node == 0 || slices.Contains(away, piece.Node) {
+				t.Fatalf("without the nodes %v, shard %d is on node %d", away, at, piece.Node)
+			}
+		}
+	}
+	tables, err := state.StripeTables(b.table)
+	b.require(err)
+	if slices.Contains(tables[0].Table, 0) {
+		t.Error("clients cannot write the stripes of some partitions")
+	}
+	b.setAway(false, away...)
+	b.pass(0)
+	b.wantCoded(texts...)
+}
+
+func TestCopyGoesBeyondTheSparesThatAreFullOrSilent(t *testing.T) {
+	b := newStripeBedAt(t, 6, 7)
+	var nodes []protocol.NodeID
+	for _, node := range b.partitionNodes("a") {
+		nodes = append(nodes, protocol.NodeID(node))
+	}
+	b.commitBlock("a", nodes[:2]...)
+	b.down[nodes[2]], b.down[nodes[3]] = true, true
+	b.full = map[protocol.NodeID]bool{nodes[4]: true}
+	b.pass(0)
+	b.wantCopies(3, "a")
+	if hasCopyOn(b.blockRow("a"), uint32(nodes[4])) {
+		t.Error("the full node has got the copy")
+	}
+}
+
+func TestShardGoesBeyondTheSparesThatAreFull(t *testing.T) {
+	b := newStripeBedAt(t, 6, 11)
+	text := b.commitBlocks(4)[0]
+	b.pass(2 * codeAfterMs)
+	placing, err := state.ReadPlacing(b.table)
+	b.require(err)
+	_, s := b.stripeOf(text)
+	b.full = map[protocol.NodeID]bool{}
+	for _, node := range placing.StripeNodes(fourThree, s.Partition) {
+		b.full[protocol.NodeID(node)] = true
+	}
+	b.setAway(true, uint32(b.nodeOfPiece(text)))
+	b.pass(0)
+	if node := b.nodeOfPiece(text); node == 0 || b.full[node] {
+		t.Errorf("the shard is on node %d", node)
+	}
+}
