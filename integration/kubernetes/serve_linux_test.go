@@ -37,21 +37,25 @@ func TestAFailedDiskInEachPod(t *testing.T) {
 	s := install(t, tier.Full, "disks: {count: 2}")
 	s.run(s.ashlar("node settings --down-after 10s --away-after 10s"))
 	for ordinal, volume := range s.findVolumes()[3:] {
-		// A block must not lose all three copies.
-		s.awaitOutput(s.ashlar("status"), `(?m)^at risk +0 `)
+		// The server may write meanwhile, and notices the loss by its marker.
 		_, err := output(s.node.onNode(s.ctx, "cd /mnt/"+volume+"; find . -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t lost+found {} +"))
 		check(t, err)
 		s.awaitNoRedundancy(ordinal)
 		s.awaitOutput(s.ashlar("node list"), fmt.Sprintf(`(?s)(away.*){%d}`, ordinal+1))
+		s.awaitOutput(s.ashlar("status"), `(?m)^at risk +0 `)
 	}
 	s.expectLastingService()
 	s.awaitEndpoints(3)
+	s.expectNoCrash()
 
+	t.Log("the volumes can be replaced")
 	for ordinal := range 3 {
+		s.follow("delete pvc", "store-ashlar-2", s.pod(ordinal), "disk0", "disk1")
+		s.awaitOutput("kubectl exec "+s.pod(ordinal)+" -- ashlar doctor || true", "disk forget /disk1")
 		s.follow("disk forget", "store-ashlar-2", s.pod(ordinal), "disk0", "disk1")
 	}
 	s.awaitWell()
-	s.expectNoCrash()
+	s.expectNodes(6)
 	s.client.verify()
 }
 
