@@ -94,7 +94,7 @@ func TestShardsGoBeyondTheSpares(t *testing.T) {
 }
 
 func TestCopyGoesBeyondTheSparesThatAreFullOrSilent(t *testing.T) {
-	b := newStripeBedAt(t, 6, 7)
+	b := &stripeBed{bed: newBed(t, 6, func(s *record.Settings) { s.FeatureLevel = 6 })}
 	var nodes []protocol.NodeID
 	for _, node := range b.partitionNodes("a") {
 		nodes = append(nodes, protocol.NodeID(node))
