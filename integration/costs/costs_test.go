@@ -19,7 +19,9 @@ const largeScale = 10
 // noise is the cost below which a job counts as free. An inventory or a compaction that runs beside a job costs as much.
 var noise = cost{read: 2e6, written: 2e6, cpu: 250 * time.Millisecond}
 
-// mostTries bounds how often a job is measured. Unrelated work only adds to a cost, so the least of the tries counts.
+// mostTries bounds how often a job is measured. Unrelated work only adds to a cost, so the least of the tries counts,
+// for each server by itself. Every second start merges Pebble's newest rows into a level of at most 64 MiB, and
+// metaservers that have started a different number of times take turns at that.
 const mostTries = 3
 
 func TestCosts(t *testing.T) {
@@ -32,14 +34,14 @@ func TestCosts(t *testing.T) {
 			runBoth(t, func() { small.fill(1) }, func() { large.fill(largeScale) })
 			for _, j := range jobs {
 				if !j.needsRoles || small.roles != nil {
-					compare(t, j, func() (ofSmall, ofLarge cost) {
+					compare(t, j, func() (ofSmall, ofLarge serverCosts) {
 						runBoth(t, func() { ofSmall = small.measure(j) }, func() { ofLarge = large.measure(j) })
 						return ofSmall, ofLarge
 					})
 				}
 			}
 			runBoth(t, small.prepareIdling, large.prepareIdling)
-			compare(t, job{name: "an idle minute"}, func() (cost, cost) { return measureIdling(small, large) })
+			compare(t, job{name: "an idle minute"}, func() (serverCosts, serverCosts) { return measureIdling(small, large) })
 		})
 	}
 }
@@ -60,14 +62,17 @@ func runBoth(t *testing.T, steps ...func()) {
 	}
 }
 
-func compare(t *testing.T, j job, measure func() (small, large cost)) {
+func compare(t *testing.T, j job, measure func() (small, large serverCosts)) {
 	begun := time.Now()
-	small, large := measure()
+	ofSmall, ofLarge := measure()
 	tries := 1
-	for ; tries < mostTries && !j.allows(small, large); tries++ {
+	for ; tries < mostTries && !j.allows(ofSmall.sum(), ofLarge.sum()); tries++ {
 		smallAgain, largeAgain := measure()
-		small, large = leastOf(small, smallAgain), leastOf(large, largeAgain)
+		t.Logf("%s was measured again; the larger store's servers had %v, and now %v", j.name, ofLarge, largeAgain)
+		ofSmall.keepLeast(smallAgain)
+		ofLarge.keepLeast(largeAgain)
 	}
+	small, large := ofSmall.sum(), ofLarge.sum()
 	t.Logf("%-31s %v | %v | %d in %.0f s", j.name, small, large, tries, time.Since(begun).Seconds())
 	if !j.allows(small, large) {
 		t.Errorf("%s costs too much in the larger store; the limit is %v", j.name, j.findLimit(small))
@@ -88,7 +93,7 @@ func (j job) findLimit(small cost) cost {
 
 func (j job) allows(small, large cost) bool { return leastOf(large, j.findLimit(small)) == large }
 
-func (s *store) measure(j job) cost {
+func (s *store) measure(j job) serverCosts {
 	work := j.prepare(s)
 	s.awaitQuiet()
 	meter := s.startMeter()
@@ -112,7 +117,7 @@ func (s *store) prepareIdling() {
 	s.backUp()
 }
 
-func measureIdling(small, large *store) (cost, cost) {
+func measureIdling(small, large *store) (serverCosts, serverCosts) {
 	small.awaitQuiet()
 	large.awaitQuiet()
 	ofSmall, ofLarge, begun := small.startMeter(), large.startMeter(), time.Now()

@@ -101,7 +101,7 @@ func (s *manyStore) runStep(name string, step func()) {
 	for _, pid := range s.listPIDs() {
 		peak = max(peak, cluster.PeakMiB(pid))
 	}
-	s.t.Logf("%-31s %6.0f s %v; peak %4d MiB; metadata %6d MB", name, time.Since(begun).Seconds(), meter(), peak, s.measureMetadata()/1e6)
+	s.t.Logf("%-31s %6.0f s %v; peak %4d MiB; metadata %6d MB", name, time.Since(begun).Seconds(), meter().sum(), peak, s.measureMetadata()/1e6)
 	if peak > *manyMemory {
 		s.t.Errorf("a server has needed %d MiB of memory", peak)
 	}

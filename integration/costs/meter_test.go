@@ -24,6 +24,23 @@ func leastOf(a, b cost) cost {
 	return cost{min(a.read, b.read), min(a.written, b.written), min(a.cpu, b.cpu)}
 }
 
+// serverCosts has the cost of each server of a store.
+type serverCosts []cost
+
+func (all serverCosts) sum() (sum cost) {
+	for _, c := range all {
+		sum = cost{sum.read + c.read, sum.written + c.written, sum.cpu + c.cpu}
+	}
+	return sum
+}
+
+// keepLeast lowers each server's cost to that of another try.
+func (all serverCosts) keepLeast(again serverCosts) {
+	for i := range all {
+		all[i] = leastOf(all[i], again[i])
+	}
+}
+
 // clockTick is the unit of CPU time in /proc.
 const clockTick = 10 * time.Millisecond
 
@@ -47,19 +64,17 @@ func (s *store) readCost(pid int) (c cost) {
 
 // startMeter returns a function that tells what the store's servers have used since this call. It counts the servers
 // that have started meanwhile, but not those that have ended.
-func (s *store) startMeter() (read func() cost) {
+func (s *store) startMeter() (read func() serverCosts) {
 	before := map[int]cost{}
 	for _, pid := range s.listPIDs() {
 		before[pid] = s.readCost(pid)
 	}
-	return func() (sum cost) {
+	return func() (all serverCosts) {
 		for _, pid := range s.listPIDs() {
-			now := s.readCost(pid)
-			sum.read += now.read - before[pid].read
-			sum.written += now.written - before[pid].written
-			sum.cpu += now.cpu - before[pid].cpu
+			now, then := s.readCost(pid), before[pid]
+			all = append(all, cost{now.read - then.read, now.written - then.written, now.cpu - then.cpu})
 		}
-		return sum
+		return all
 	}
 }
 
@@ -77,7 +92,7 @@ func (s *store) awaitQuiet() {
 		if time.Since(begun) < quietWindow {
 			return false
 		}
-		used, took := meter(), time.Since(begun)
+		used, took := meter().sum(), time.Since(begun)
 		meter, begun = s.startMeter(), time.Now()
 		return float64(used.read+used.written) < quietBytes*took.Seconds()/quietWindow.Seconds()
 	})
