@@ -1,15 +1,35 @@
 package server
 
 import (
+	"bufio"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/tier"
 )
+
+// readFirstUpdate returns the first line that `ashlar status --watch` prints.
+func readFirstUpdate(m *Machine) string {
+	watch := m.Command("status", "--watch")
+	out, err := watch.StdoutPipe()
+	must(m.t, err)
+	must(m.t, watch.Start())
+	limit := time.AfterFunc(wait.Limit, func() { _ = watch.Process.Kill() })
+	defer limit.Stop()
+	line, err := bufio.NewReader(out).ReadString('\n')
+	_ = watch.Process.Kill()
+	_ = watch.Wait()
+	must(m.t, err)
+	return line
+}
 
 // Each fault lets the small requests of the leader pass, so it finds nothing wrong by itself.
 func TestDoctorSaysThatAllIsWellOnlyBesideServedClients(t *testing.T) {
@@ -21,6 +41,10 @@ func TestDoctorSaysThatAllIsWellOnlyBesideServedClients(t *testing.T) {
 	gateway.launch("--token", c.createToken("gateway"))
 	gateway.AwaitSuccess("doctor")
 	c.operator.AwaitSuccess("doctor")
+	expect(t, c.operator.Run("status", "--stale"), "All is well")
+	if line := readFirstUpdate(c.operator); strings.Contains(line, "WRONG") {
+		t.Error(line)
+	}
 	const large = "meta length > 1400"
 
 	must(t, c.network.Drop(block.host, "ip saddr != "+meta.Address+" "+large))
@@ -28,6 +52,9 @@ func TestDoctorSaysThatAllIsWellOnlyBesideServedClients(t *testing.T) {
 		expect(t, awaitCause(m, "link-blocked", advice.ActionOpenLink).What, block.Address+":7420")
 	}
 	expect(t, c.operator.Run("status"), "WRONG   this machine cannot exchange data")
+	expect(t, c.operator.Run("status", "--stale"), "WRONG   this machine cannot exchange data")
+	expect(t, c.operator.Run("status", "-o", "json"), "link-blocked")
+	expect(t, readFirstUpdate(c.operator), "WRONG: this machine cannot exchange data")
 	awaitMessage(gateway.Machine, "BEGAN link-blocked (critical")
 	must(t, c.network.Heal())
 
@@ -85,4 +112,23 @@ func TestARepairOnAMirrorNamesOnlyTheDamagedDisk(t *testing.T) {
 	for _, text := range []string{readMessages(m), m.AwaitSuccess("doctor")} {
 		expect(t, text, "damaged metadata in "+m.Dir+"/rotten/meta on ")
 	}
+}
+
+// The leader finds nothing wrong, because it does not know the clocks of gateways.
+func TestAGatewayNotifiesOfItsWrongClock(t *testing.T) {
+	c := newSingleRoles(t)
+	clock, err := machines.FindClock(ashlar)
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Skip(err)
+	}
+	must(t, err)
+	gateway := c.addMachine("gateway")
+	c.startMetaserver(c.addMachine("meta"), "meta", "--redundancy", "1", "--quorum", "1")
+	c.startBlockserver(c.addMachine("block"), "--data", "blocks")
+	gateway.line = slices.Concat([]string{"s3", "--listen", gateway.Address, "--join", c.admin()}, notifyIntoFile)
+	gateway.launch("--token", c.createToken("gateway"))
+	gateway.AwaitSuccess("doctor")
+
+	must(t, clock.Shift(gateway.PID(), 20*time.Minute))
+	awaitMessage(gateway.Machine, "BEGAN clock-wrong")
 }

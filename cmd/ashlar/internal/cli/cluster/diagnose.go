@@ -78,9 +78,7 @@ func diagnose[T any](
 		if c.isThorough && !r.IsCurrent && slices.ContainsFunc(r.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
 			r = diagnosis.ReadCluster(ctx, opened, read)
 		}
-		if c.isThorough || !c.app.Screen.JSON {
-			r.ProbeNodes(ctx, opened, true)
-		}
+		r.ProbeNodes(ctx, opened, true)
 	}
 	machines := <-asked
 	if !c.isThorough && !r.IsCurrent {

@@ -67,8 +67,11 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	for {
 		// The page must not keep saying that all is well.
 		asking, cancel := context.WithTimeout(ctx, 2*leaderWait)
-		s, err := readStatus(asking, a, c, f.stale)
+		s, err := report.ReadStatus(asking, c, f.stale)
 		cancel()
+		if err == nil {
+			addDiagnosis(ctx, a, &s, f.stale)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -92,10 +95,22 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	}
 }
 
-func readStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) (report.Status, error) {
-	s, err := report.ReadStatus(ctx, c, stale)
-	report.Complete(s.Found, a.Place())
-	return s, err
+// addDiagnosis completes the findings of a status. The leader cannot know whether clients on this machine are served,
+// so its status also gets the causes that this machine finds. With stale, only good news waits for that.
+func addDiagnosis(ctx context.Context, a *app.App, s *report.Status, stale bool) {
+	critical, warnings := report.CountWrong(s.Found)
+	isStaleBadNews := stale && critical+warnings > 0
+	if !s.IsFromLeader() || isStaleBadNews {
+		report.Complete(s.Found, a.Place())
+		return
+	}
+	readNothing := func(context.Context, *client.Client, bool) (struct{}, error) { return struct{}{}, nil }
+	r, d := diagnose(ctx, checkup{app: a}, readNothing)
+	if !r.IsCurrent && len(d.Causes) == 0 {
+		const what = "the leader has stopped answering this machine, so the cluster could not be checked"
+		d.Others = append(d.Others, advice.LeaderUnreachable.New("", what, advice.Show("look for the cause", "doctor")))
+	}
+	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
 }
 
 // leaderWait is how long status waits for a leader; an election takes less time. After
@@ -103,10 +118,14 @@ func readStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) (
 const leaderWait = diagnosis.LeaderWait
 
 func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bool) error {
-	s, err := readStatus(ctx, a, c, stale)
-	switch {
-	case err != nil:
+	s, err := report.ReadStatus(ctx, c, stale)
+	if err != nil {
 		return err
+	}
+	addDiagnosis(ctx, a, &s, stale)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
 	case a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	}
