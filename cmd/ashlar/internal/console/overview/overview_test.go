@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -87,4 +88,23 @@ func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
 	b := c.Serve(cfg, overview.Section(overview.NewHistory("", overview.NewTraffic("", time.Now()))))
 	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").
 		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'")
+}
+
+func TestHeadlineSaysIfOneDiskHasTheOnlyCopy(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t, ashlartest.WithBlockservers(1))
+	c.SignInOperator().Await("/", "; losing one disk would lose data")
+}
+
+func TestHeadlineNeedsADiagnosisThatHasReachedTheLeader(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	cfg, key := c.Config, c.CreateKey("admin")
+	var missesLeader atomic.Bool
+	cfg.Diagnose = func(context.Context) ([]*pb.Finding, bool) { return nil, !missesLeader.Load() }
+	b := c.Serve(cfg, overview.Section(overview.NewHistory("", overview.NewTraffic("", time.Now()))))
+	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").Expect(200)
+	b.Await("/", "All is well")
+	missesLeader.Store(true)
+	b.Get("/").Expect(200, "The leader did not respond in time").ExpectNo("All is well")
 }
