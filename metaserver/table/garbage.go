@@ -22,9 +22,10 @@ const (
 
 // watchGarbage frees the space of deleted rows once the deletes have ended. Pebble would keep it until later writes
 // cause compactions. The estimate comes from the table's files, so a restart loses nothing, and the rows may be anywhere.
-func (d *massDeletes) watchGarbage(pause time.Duration) {
+// compact is compactAll, except in tests.
+func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 	var seen, flushed uint64
-	tried := uint64(math.MaxUint64) // the estimate before the last attempt; one that has freed nothing is not repeated
+	tried := uint64(math.MaxUint64) // the estimate before the last whole pass; one that has freed nothing is not repeated
 	for isDue := true; sleep.For(d.life, pause); {
 		if deleted := d.deleted.Load(); deleted != seen {
 			seen, isDue, tried = deleted, true, math.MaxUint64
@@ -42,8 +43,9 @@ func (d *massDeletes) watchGarbage(pause time.Duration) {
 			_, _ = d.dead.db.AsyncFlush()
 		case m.Flush.NumInProgress > 0 || !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0:
 		case garbage >= worthwhile && garbage < tried:
-			tried = garbage
-			d.compactAll()
+			if compact() {
+				tried = garbage
+			}
 		default:
 			isDue = false
 		}
@@ -56,11 +58,11 @@ func (d *massDeletes) hasSpace() bool {
 }
 
 // compactAll moves all rows to the last level, as long as there is space. It rewrites only the files that overlap
-// those of another level.
-func (d *massDeletes) compactAll() {
+// those of another level. It reports whether it has reached the last row.
+func (d *massDeletes) compactAll() bool {
 	levels, err := d.dead.db.SSTables()
 	if err != nil {
-		return
+		return false
 	}
 	lower, size := []byte{0}, uint64(0)
 	for _, file := range levels[len(levels)-1] {
@@ -71,8 +73,9 @@ func (d *massDeletes) compactAll() {
 		d.dead.compact(d.life, lower, file.Largest.UserKey)
 		lower, size = file.Largest.UserKey, 0
 		if d.life.Err() != nil || !d.hasSpace() {
-			return
+			return false
 		}
 	}
 	d.dead.compact(d.life, lower, []byte{0xff, 0xff})
+	return true
 }

@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func fillUnlisted(t *testing.T, fs vfs.FS) *Pebble {
 }
 
 func awaitHalfSize(t *testing.T, p *Pebble) {
-	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond) })
+	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond, p.deletes.compactAll) })
 	wait.Until(t, "the table has shrunk", func() bool { return p.db.Metrics().Total().TablesSize < garbageRows*garbageRowSize/2 })
 }
 
@@ -58,4 +59,17 @@ func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
 	}
 	defer p.Close()
 	awaitHalfSize(t, p)
+}
+
+// The space can run out before a pass has reached the deleted rows.
+func TestAnUnfinishedCompactionIsRepeated(t *testing.T) {
+	p := fillUnlisted(t, vfs.NewMem())
+	writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
+	var passes atomic.Int32
+	giveUp := func() bool {
+		passes.Add(1)
+		return false
+	}
+	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond, giveUp) })
+	wait.Until(t, "a second pass", func() bool { return passes.Load() > 1 })
 }

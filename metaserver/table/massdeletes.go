@@ -54,7 +54,7 @@ func newMassDeletes(dead *deadRows, disk *disk) *massDeletes {
 	d := &massDeletes{dead: dead, disk: disk, gap: burstGap, bursts: map[string]*burst{}}
 	d.life, d.end = context.WithCancel(context.Background())
 	if !dead.stopped {
-		d.collecting.Go(func() { d.watchGarbage(garbagePause) })
+		d.collecting.Go(func() { d.watchGarbage(garbagePause, d.compactAll) })
 	}
 	return d
 }
