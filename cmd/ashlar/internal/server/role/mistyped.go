@@ -14,7 +14,7 @@ import (
 func (p *Process) RefuseMistypedFolder(token string) error {
 	parsed, err := join.ParseToken(token)
 	if err != nil || p.cfg.Memory == "" {
-		return nil // it cannot join, or nothing is known of earlier starts
+		return nil // only a token names the cluster, and only the records know earlier starts
 	}
 	find := func() (string, error) { return p.findMemberFolder(parsed), nil }
 	former, _ := hung.Call(new(hung.Guard), disks.Timeout, find)
