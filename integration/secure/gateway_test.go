@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -149,8 +150,32 @@ func TestGatewayJoins(t *testing.T) {
 		return strings.Contains(j.readRefusal(""), "has replaced its CA; start the gateway with --join and a --token")
 	})
 	j.must("ashlar login " + j.hosts["meta1"].Address + ":7430 --dir meta1; ashlar certificate ca >ca.pem")
+	former, err := os.ReadFile(filepath.Join(j.dir, gatewayFile))
+	j.check(err)
 	j.start("web", j.line+j.tokenFlag("gateway"))
 	j.awaitServing()
+	j.kills["web"]()
+
+	// The same works if the last metaserver that the gateway remembers is gone, for example because it was stolen.
+	former = addAdminAddress(t, former, j.hosts["meta1"].Address+":7439")
+	j.check(os.WriteFile(filepath.Join(j.dir, gatewayFile), former, 0o600))
+	j.start("web", j.line+j.tokenFlag("gateway"))
+	j.awaitServing()
+}
+
+// addAdminAddress returns a login file that remembers one more metaserver.
+func addAdminAddress(t *testing.T, login []byte, address string) []byte {
+	for block, rest := pem.Decode(login); block != nil; block, rest = pem.Decode(rest) {
+		var servers join.Servers
+		if json.Unmarshal(block.Bytes, &servers) != nil {
+			continue
+		}
+		servers.Admin = append(servers.Admin, address)
+		block.Bytes, _ = json.Marshal(servers)
+		return append(login, pem.EncodeToMemory(block)...) // The last list counts.
+	}
+	t.Fatal("the login has no list of metaservers")
+	return nil
 }
 
 // TestGatewayRenews: a running gateway renews both certificates.

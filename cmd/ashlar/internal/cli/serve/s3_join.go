@@ -76,8 +76,20 @@ func (l *gatewayLogin) obtain(ctx context.Context) error {
 	if trust.IsRefusedForCA(err) {
 		return l.enroll(ctx, protocol.Errorf(protocol.Unauthorized, "the gateway's certificate is from another cluster, or the cluster has replaced its CA"))
 	}
+	saved, unusable := l.load()
+	if unusable != nil {
+		return err
+	}
+	// err is that of the last address. If that metaserver is gone, only the token shows that the CA was replaced.
+	if token, invalid := join.ParseToken(l.token); invalid == nil && token.Pin != saved.Authority {
+		refusal := l.enroll(ctx, err)
+		if refusal == nil {
+			return nil
+		}
+		l.logger.Debug("cannot join with the token of another CA", "error", refusal)
+	}
 	// A renewal needs a leader, and a cluster without one may still serve reads.
-	if saved, unusable := l.load(); unusable == nil && saved.IsValid(time.Now()) {
+	if saved.IsValid(time.Now()) {
 		l.logger.Debug("goes on with the stored certificate", "error", err)
 		return nil
 	}
