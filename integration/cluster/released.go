@@ -54,3 +54,26 @@ go -C "$1" build -o released ./cmd/ashlar`
 	}
 	return filepath.Join(dir, "released")
 }
+
+// Install kills one server after the other, and starts it with binary. Later commands and new servers use that too.
+func (c *Cluster) Install(ctx context.Context, binary string) error {
+	c.binary = binary
+	for _, m := range append(c.Members(), c.Gateways...) {
+		m.Kill()
+		if err := m.Upgrade(binary); err != nil {
+			return err
+		}
+		if err := c.WaitReady(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FinalizeUpgrade raises the feature level, as soon as the leader has seen the release of every server.
+func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	defer cancel()
+	_, err := c.retry(ctx, "cluster", "upgrade", "finalize")
+	return err
+}

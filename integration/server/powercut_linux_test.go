@@ -5,10 +5,14 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -16,8 +20,10 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/table"
 )
 
 var powerCuts = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power of each store")
@@ -79,27 +85,104 @@ func TestPowerCut(t *testing.T) {
 	if err := machines.MissingDrives(); err != nil {
 		t.Skip(err)
 	}
-	t.Run("one disk", func(t *testing.T) { cutPower(t, 1, false) })
-	t.Run("one encrypted disk", func(t *testing.T) { cutPower(t, 1, true) })
-	t.Run("coded", func(t *testing.T) { cutPower(t, 6, false, "--code", "4+2") })
-	t.Run("coded and encrypted", func(t *testing.T) { cutPower(t, 6, true, "--code", "4+2") })
+	t.Run("one disk", powerCut{disks: 1}.run)
+	t.Run("one encrypted disk", powerCut{disks: 1, isEncrypted: true}.run)
+	t.Run("coded", powerCut{disks: 6, code: "4+2"}.run)
+	t.Run("coded and encrypted", powerCut{disks: 6, code: "4+2", isEncrypted: true}.run)
+	t.Run("upgrade", powerCut{disks: 1, upgrades: true}.run)
+	t.Run("upgrade, encrypted", powerCut{disks: 1, upgrades: true, isEncrypted: true}.run)
+	t.Run("upgrade, overlay", powerCut{disks: 1, upgrades: true, hasOverlay: true}.run)
+	t.Run("upgrade, overlay, encrypted", powerCut{disks: 1, upgrades: true, hasOverlay: true, isEncrypted: true}.run)
 }
 
-func cutPower(t *testing.T, disks int, isEncrypted bool, flags ...string) {
-	line := append([]string{"--buckets", "docs"}, flags...)
+// powerCut describes a store whose power is cut.
+type powerCut struct {
+	disks       int
+	code        string
+	isEncrypted bool
+	// upgrades makes every third start one of the last release, from the first on. The upgrade is finalized before the last cut.
+	upgrades bool
+	// hasOverlay puts an overlay file system on each disk. As on ZFS and btrfs, the journal then has no content.
+	hasOverlay bool
+}
+
+// leastUpgradeCuts is enough to upgrade, go back, upgrade again and finalize.
+const leastUpgradeCuts = 5
+
+// mountOverlay covers the empty folder "lower" of a drive with an overlay that stores everything on that drive.
+func mountOverlay(t *testing.T, dir string) {
+	for _, name := range []string{"lower", "upper", "work"} {
+		must(t, os.MkdirAll(filepath.Join(dir, name), 0o700))
+	}
+	// The options are relative, because a comma in the path would begin another option.
+	mount := exec.Command("mount", "-t", "overlay", "-o", "lowerdir=lower,upperdir=upper,workdir=work", "overlay", "lower")
+	mount.Dir = dir
+	if out, err := mount.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// folderOn returns the server's folder on a drive.
+func (p powerCut) folderOn(d *machines.Drive) string {
+	if p.hasOverlay {
+		return filepath.Join(d.Dir, "lower")
+	}
+	return d.Dir
+}
+
+func (p powerCut) remount(t *testing.T, d *machines.Drive) {
+	if p.hasOverlay {
+		must(t, syscall.Unmount(p.folderOn(d), 0))
+	}
+	must(t, d.Unmount())
+	must(t, d.Mount())
+	if p.hasOverlay {
+		mountOverlay(t, d.Dir)
+	}
+}
+
+// hasTableWithID reports whether an unencrypted folder has a table file of release 0.7 or later.
+func hasTableWithID(t *testing.T, folder string) (found bool) {
+	must(t, filepath.WalkDir(filepath.Join(folder, "meta"), func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".sst" {
+			id, _ := table.ReadFileID(path, nil) // The cut may have torn it.
+			found = found || !id.IsZero()
+		}
+		return err
+	}))
+	return found
+}
+
+func (p powerCut) run(t *testing.T) {
+	line := []string{"--buckets", "docs"}
+	cuts, first := *powerCuts, ashlar
+	if p.upgrades {
+		line = append(line, "--log-level", "debug") // Only the log shows a replay.
+		cuts = max(cuts, leastUpgradeCuts)
+		first = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	}
+	if p.code != "" {
+		line = append(line, "--code", p.code)
+	}
 	var drives []*machines.Drive
-	for range disks {
+	for range p.disks {
 		d, err := machines.NewQuickDrive(filepath.Join(t.TempDir(), "disk"), 2<<30)
 		must(t, err)
 		t.Cleanup(func() { _ = d.Close() })
+		if p.hasOverlay {
+			mountOverlay(t, d.Dir)
+		}
 		drives = append(drives, d)
-		line = append(line, d.Dir)
+		line = append(line, p.folderOn(d))
 	}
-	m := NewMachine(t, ashlar, nil)
-	if isEncrypted {
+	m := NewMachine(t, first, nil)
+	if p.isEncrypted {
 		line = append(line, "--root-key-file", newRootKey(m))
 	}
 	started := m.Start(line...)
+	if p.upgrades {
+		makeRecoveryKey(m)
+	}
 	gateway, random := m.S3(started, started.Key()), chance.New(t)
 	writers := make([]*cutWriter, 6)
 	for i := range writers {
@@ -109,7 +192,15 @@ func cutPower(t *testing.T, disks int, isEncrypted bool, flags ...string) {
 		}
 	}
 	var acknowledged atomic.Int64
-	for cut := range *powerCuts {
+	wasReplayed := false
+	for cut := range cuts {
+		if p.upgrades && cut == cuts-1 {
+			awaitUpgrade(m, "pending")
+			m.AwaitSuccess("cluster", "upgrade", "finalize")
+		}
+		if p.upgrades && cut%3 == 1 {
+			m.Run("cluster", "backup", fmt.Sprint("backup", cut)) // Otherwise so few rows may never reach a table file.
+		}
 		active := writers
 		if cut%2 == 1 {
 			active = writers[:1]
@@ -137,13 +228,26 @@ func cutPower(t *testing.T, disks int, isEncrypted bool, flags ...string) {
 		m.Kill()
 		writing.Wait()
 		for _, d := range drives {
-			must(t, d.Unmount())
-			must(t, d.Mount())
+			p.remount(t, d)
+		}
+		m.SetBinary(ashlar)
+		goesBack := p.upgrades && cut%3 == 2 && cut < cuts-2
+		if goesBack {
+			m.SetBinary(first)
+		}
+		if goesBack && !p.isEncrypted && !hasTableWithID(t, p.folderOn(drives[0])) {
+			t.Fatal("this release must leave a table file for the last one")
 		}
 		gateway = m.S3(m.Start(line...), started.Key())
+		if goesBack && strings.Contains(m.Log(), "journal replayed") {
+			wasReplayed = true
+		}
 		for _, w := range writers {
 			w.verify(t, gateway)
 		}
 	}
-	t.Logf("%d changes were acknowledged through %d cuts\n%s%s", acknowledged.Load(), *powerCuts, m.AwaitSuccess("verify", "--read"), m.Run("status"))
+	if p.upgrades && !wasReplayed {
+		t.Error("the last release must replay a journal of this one")
+	}
+	t.Logf("%d changes were acknowledged through %d cuts\n%s%s", acknowledged.Load(), cuts, m.AwaitSuccess("verify", "--read"), m.Run("status"))
 }

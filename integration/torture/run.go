@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ import (
 type Config struct {
 	// Binary is the ashlar command.
 	Binary string
+	// Previous is the command of an earlier release, or "". With it, the cluster begins on that release, and meets its
+	// fault after an upgrade. Then it goes back, is upgraded again, and is finalized. The clients work all the time.
+	Previous string
 	// Dir gets the data, logs and history of the run.
 	Dir  string
 	Seed uint64
@@ -101,7 +105,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 const historyFile = "history.jsonl"
 
 func (t *run) runAll(ctx context.Context) (err error) {
-	if t.cluster, err = startCluster(ctx, t.cfg.Bed, t.cfg.Binary, t.cfg.Dir); err != nil {
+	if t.cluster, err = startCluster(ctx, t.cfg.Bed, cmp.Or(t.cfg.Previous, t.cfg.Binary), t.cfg.Dir); err != nil {
 		return err
 	}
 	defer t.cluster.Stop()
@@ -158,7 +162,11 @@ func (t *run) runLoad(ctx context.Context, fault Fault) (err error) {
 	direct = t.startDirectReaders(&working, stop)
 	began, tenth := time.Now(), t.cfg.Load/10
 	sleep.For(ctx, tenth)
-	if err := t.injectFault(ctx, fault, 4*tenth); err != nil {
+	inject := t.injectFault
+	if t.cfg.Previous != "" {
+		inject = t.injectDuringUpgrade
+	}
+	if err := inject(ctx, fault, 4*tenth); err != nil {
 		return err
 	}
 	sleep.For(ctx, tenth)
@@ -254,6 +262,38 @@ func (t *run) injectFault(ctx context.Context, f Fault, force time.Duration) err
 		return fmt.Errorf("heal %s: %w", f.Name(), err)
 	}
 	return nil
+}
+
+// injectDuringUpgrade is injectFault for a run with Config.Previous.
+func (t *run) injectDuringUpgrade(ctx context.Context, f Fault, force time.Duration) error {
+	if err := t.install(ctx, t.cfg.Binary); err != nil {
+		return fmt.Errorf("upgrade: %w", err)
+	}
+	if err := t.injectFault(ctx, f, force); err != nil {
+		return err
+	}
+	if err := t.install(ctx, t.cfg.Previous); err != nil {
+		return fmt.Errorf("go back: %w", err)
+	}
+	if err := t.install(ctx, t.cfg.Binary); err != nil {
+		return fmt.Errorf("upgrade again: %w", err)
+	}
+	return t.cluster.FinalizeUpgrade(ctx)
+}
+
+// install lets the clients work with binary for a while. Every server must still run afterwards.
+func (t *run) install(ctx context.Context, binary string) error {
+	if err := t.cluster.Install(ctx, binary); err != nil {
+		return err
+	}
+	for _, g := range t.gateways {
+		if err := g.waitUntilUp(ctx); err != nil {
+			return err
+		}
+	}
+	t.cfg.Log("  all servers run %s", binary)
+	sleep.For(ctx, t.cfg.Load/10)
+	return t.cluster.WaitReady(ctx)
 }
 
 func (t *run) addSurprise(err error) {

@@ -29,6 +29,7 @@ var (
 	through = flag.Bool("torture.through", false, "go on after a run that failed, and fail at the end")
 	codes   = flag.Bool("torture.codes", false, "give the bucket erasure codes that change")
 	folders = flag.String("torture.folders", "", "encrypted, or mixed for every second server; empty means plain")
+	upgrade = flag.Bool("torture.upgrade", false, "begin on the last release; upgrade, go back, upgrade and finalize under load")
 	out     = flag.String("torture.out", "", "folder for what is kept, and for the figures")
 )
 
@@ -101,6 +102,18 @@ func TestMixedFolders(t *testing.T) {
 	runCampaign(t, c)
 }
 
+// TestUpgradeAndBack makes one short run in which the last release gets a snapshot that this one has installed.
+func TestUpgradeAndBack(t *testing.T) {
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
+	previous := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	c := campaignOfFlags(t)
+	c.Beds, c.Named, c.Runs, c.Time, c.Load = beds(t, true)[:1], []string{"install-snapshot"}, 1, 0, shortLoad
+	c.Beds[0].Folders = "mixed"
+	c.Previous = previous
+	runCampaign(t, c)
+}
+
 func runCampaign(t *testing.T, c torture.Campaign) {
 	t.Logf("first seed %d, faults from number %d on, load %v", c.Seed, c.From, c.Load)
 	table, err := c.Run(t.Context())
@@ -131,6 +144,9 @@ func campaignOfFlags(t *testing.T) torture.Campaign {
 	}
 	if c.Seed == 0 {
 		c.Seed = uint64(rand.Uint32())
+	}
+	if *upgrade {
+		c.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	}
 	if *fault != "" {
 		c.Named = []string{*fault}
