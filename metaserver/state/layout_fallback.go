@@ -29,14 +29,17 @@ func (p *Placing) addFallbacks(wanted []uint32, partition uint32, count int) []u
 // findFallback returns another node from a zone with the fewest wanted nodes, or 0 if there is none. Rendezvous hashing
 // breaks ties, so the load spreads, and the choice stays when an unrelated node fails.
 func (p *Placing) findFallback(wanted []uint32, partition uint32) (best uint32) {
-	zones := p.zonesOf(wanted)
+	counts := map[string]int{}
+	for _, zone := range p.zonesOf(wanted) {
+		counts[zone]++
+	}
 	fewest, highest := math.MaxInt, uint64(0)
 	for i, n := range p.Nodes {
 		if !isPlaceable(n) || n.Away {
 			continue
 		}
 		node := uint32(i + 1)
-		inZone, rank := countEqual(zones, n.Zone), rankFallback(partition, node)
+		inZone, rank := counts[n.Zone], rankFallback(partition, node)
 		winsTie := inZone == fewest && rank > highest
 		isBetter := inZone < fewest || winsTie
 		if isBetter && !slices.Contains(wanted, node) {
