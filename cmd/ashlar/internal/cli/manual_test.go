@@ -69,18 +69,26 @@ func TestManualHasTheNginxFile(t *testing.T) {
 // TestManualCommands: the tree of commands accepts every command line of the manual. Nothing is run.
 func TestManualCommands(t *testing.T) {
 	pages := readManual(t)
-	for _, name := range []string{
-		"buckets", "copies", "erasure-coding", "events", "files", "findings", "gateway", "import", "logs", "older-releases", "own-ca", "policies", "recovery",
-		"replication", "servers",
-	} {
-		path := docs + "/" + name + ".md"
+	reference, err := filepath.Glob(docs + "/*.md")
+	if err != nil || len(reference) == 0 {
+		t.Fatalf("%s has no pages: %v", docs, err)
+	}
+	for _, path := range reference {
 		pages[path] = readPage(t, path)
 	}
 	count := 0
+	// Each check builds the tree of commands anew, and many lines occur more than once.
+	accepted := map[string]bool{}
 	for path, text := range pages {
 		for _, c := range findCommands(text) {
 			count++
-			if err := c.check(); err != nil {
+			key := fmt.Sprintf("%#v", c)
+			if accepted[key] {
+				continue
+			}
+			err := c.check()
+			accepted[key] = err == nil
+			if err != nil {
 				t.Errorf("%s: ashlar %s: %v", strings.TrimPrefix(path, "../../../../"), strings.Join(c.args, " "), err)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +28,12 @@ func testRoot() *cobra.Command {
 // checkPage fails unless the page's text is want. With UPDATE=1 it writes the page.
 func checkPage(t *testing.T, page, want string) {
 	t.Helper()
-	path := filepath.Join(docs, page)
+	checkGenerated(t, filepath.Join(docs, page), want)
+}
+
+// checkGenerated is checkPage for a file in any folder.
+func checkGenerated(t *testing.T, path, want string) {
+	t.Helper()
 	if os.Getenv("UPDATE") != "" {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -35,7 +41,7 @@ func checkPage(t *testing.T, page, want string) {
 	}
 	got, err := os.ReadFile(path)
 	if err != nil || string(got) != want {
-		t.Errorf("docs/reference/%s is stale (%v): run UPDATE=1 go test ./cmd/ashlar/internal/cli", page, err)
+		t.Errorf("%s is stale (%v): run UPDATE=1 go test ./cmd/ashlar/internal/cli", filepath.Base(path), err)
 	}
 }
 
@@ -57,38 +63,61 @@ func listAsCode(names []string) string {
 	return "`" + strings.Join(names, "`, `") + "`"
 }
 
+// helpSection captures the title and the lines of a group of commands in `ashlar help all`.
+var helpSection = regexp.MustCompile(`(?m)^(\w.*):\n((?:  \S+ +[A-Z][a-z].*\n)+)`)
+
 func TestCommandReferenceIsFresh(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nThis page has the help text of every command. `ashlar COMMAND --help` prints the same text, and `ashlar help all` lists the commands by topic.\n\n")
+	b.WriteString("# Commands\n\nWith `--help`, a command prints its description, flags and examples. " +
+		"The man pages and the [website of this manual](../../CONTRIBUTING.md#the-manual) have the same text.\n")
 	root := testRoot()
-	b.WriteString("All commands have these flags:\n\n```\n" + root.PersistentFlags().FlagUsages() + "```\n")
-	describeCommand(&b, root)
+	_, help, _ := runCommand(t, nil, "help", allTopic)
+	for _, section := range helpSection.FindAllStringSubmatch(help, -1) {
+		fmt.Fprintf(&b, "\n## %s\n\n", section[1])
+		for line := range strings.Lines(section[2]) {
+			top, err := findCommand(root, strings.Fields(line)[:1])
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, c := range flattenCommands(top) {
+				fmt.Fprintf(&b, "- `%s`: %s\n", c.CommandPath(), c.Short)
+			}
+		}
+	}
+	for _, c := range flattenCommands(root)[1:] {
+		if !strings.Contains(b.String(), "- `"+c.CommandPath()+"`") {
+			t.Errorf("the page lacks %s", c.CommandPath())
+		}
+	}
 	checkPage(t, "cli.md", b.String())
 }
 
-func describeCommand(b *strings.Builder, c *cobra.Command) {
-	if c.HasParent() {
-		fmt.Fprintf(b, "\n## %s\n\n", c.CommandPath())
-		text := c.Long
-		if text == "" {
-			text = c.Short + "."
-		}
-		fmt.Fprintf(b, "%s\n\n```\n%s\n```\n", text, strings.TrimSuffix(c.UseLine(), " [flags]"))
-		if c.Example != "" {
-			fmt.Fprintf(b, "\nFor example:\n\n```\n%s\n```\n", c.Example)
-		}
-		for _, s := range FlagSections(c) {
-			if s.Title != "" {
-				fmt.Fprintf(b, "\n%s:\n", s.Title)
+// TestFlagReferenceIsFresh makes every change of arguments, flags and defaults visible in a review.
+func TestFlagReferenceIsFresh(t *testing.T) {
+	var b strings.Builder
+	for _, c := range flattenCommands(testRoot()) {
+		b.WriteString(strings.TrimSuffix(c.UseLine(), " [flags]"))
+		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Shorthand != "" {
+				fmt.Fprintf(&b, " -%s,", f.Shorthand)
 			}
-			fmt.Fprintf(b, "\n```\n%s```\n", s.Flags.FlagUsages())
-		}
+			fmt.Fprintf(&b, " --%s=%s", f.Name, f.DefValue)
+		})
+		b.WriteString("\n")
 	}
+	checkGenerated(t, "testdata/flags.txt", b.String())
+}
+
+// flattenCommands returns c and all commands below it, except hidden ones and `ashlar help`.
+func flattenCommands(c *cobra.Command) []*cobra.Command {
+	if !c.IsAvailableCommand() {
+		return nil
+	}
+	all := []*cobra.Command{c}
 	for _, sub := range c.Commands() {
-		if sub.Name() != "help" && sub.Name() != "completion" {
-			describeCommand(b, sub)
-		}
+		all = append(all, flattenCommands(sub)...)
 	}
+	return all
 }
 
 func TestSettingsReferenceIsFresh(t *testing.T) {
