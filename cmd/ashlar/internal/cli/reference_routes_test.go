@@ -29,7 +29,7 @@ import (
 func TestRolesReferenceIsFresh(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("# Roles\n\nIn a cluster with [TLS](../operate/tls.md), the certificate of a client or server has a role. This page lists every path of the blockservers and metaservers, and the roles that may use it.\n" +
-		"A path that ends in `/` stands for all paths that begin with it. [HTTP API](http-api.md) says what each path does.\n\n" +
+		"A path that ends in `/` stands for all paths that begin with it. [The list of routes](../../protocol/routes.md) says what each path does.\n\n" +
 		"`any role` is meta, block, admin or client. A request with another role, or without a certificate, gets an error of the kind `unauthorized`. Without TLS, everybody who reaches a port may use all its paths.\n\n" +
 		"## Blockserver\n\n| paths | roles |\n| --- | --- |\n")
 	writeRoles(&b, blockserver.Roles, func(string) []string { return nil })
@@ -85,9 +85,10 @@ func describeRoles(roles trust.Roles) string {
 // TestHTTPReferenceIsFresh generates the rows of requests. Their order, their descriptions and the text between the
 // tables are edited in the page.
 func TestHTTPReferenceIsFresh(t *testing.T) {
+	const page = "../../../../protocol/routes.md"
 	messages := readRouteMessages(t)
 	adminPort := admin.New(admin.Config{Cluster: func() protocol.ID { return protocol.ID{} }, Gatherer: prometheus.NewRegistry()})
-	sections := strings.Split(readPage(t, docs+"/http-api.md"), "\n## ")
+	sections := strings.Split(readPage(t, page), "\n## ")
 	for title, port := range map[string]requestTable{
 		// A blockserver's handlers choose between methods themselves, so its routes have none.
 		"Blockserver": {blockserver.Roles, func(_, written string) string { return written }},
@@ -105,15 +106,15 @@ func TestHTTPReferenceIsFresh(t *testing.T) {
 	} {
 		i := slices.IndexFunc(sections, func(s string) bool { return strings.HasPrefix(s, title+"\n") })
 		if i < 0 {
-			t.Fatalf("http-api.md has no section %q", title)
+			t.Fatalf("routes.md has no section %q", title)
 		}
 		var undescribed []string
 		sections[i], undescribed = port.regenerate(sections[i])
 		if len(undescribed) > 0 {
-			t.Errorf("http-api.md, %s: describe %s; UPDATE=1 adds the rows", title, listAsCode(undescribed))
+			t.Errorf("routes.md, %s: describe %s; UPDATE=1 adds the rows", title, listAsCode(undescribed))
 		}
 	}
-	checkPage(t, "http-api.md", strings.Join(sections, "\n## "))
+	checkGenerated(t, page, strings.Join(sections, "\n## "))
 }
 
 func TestHTTPReferenceFollowsTheRoutes(t *testing.T) {
