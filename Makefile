@@ -23,6 +23,10 @@ DIST    ?= $(CURDIR)/dist
 # Released programs need no C library, and have no path of the machine that built them.
 STATIC  := CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath -tags=pebblegozstd"
 
+# Where the links of `make site` find source files, and the site's own address if it is known.
+REPOSITORY ?= https://$(MODULE)
+SITE_URL   ?=
+
 # A module of its own, so that Ashlar does not depend on what it is compared with.
 PEERS := cmd/ashlar/internal/bench/peers
 
@@ -56,7 +60,7 @@ FULL     := ASHLAR_TIER=full $(GO) test -count=1 -v
 RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
-.PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
+.PHONY: help build install static dist site demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
 	soak scale many powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
@@ -74,6 +78,17 @@ static: ## the command as it is released, for GOOS and GOARCH; it goes to BIN
 
 dist: ## archives, deb, rpm, images, the chart and checksums in dist/, for TARGETS (needs GNU tar, zip; images need buildah)
 	$(STATIC) GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" COMMIT="$(COMMIT)" deploy/package/build "$(DIST)" $(TARGETS)
+
+site: $(BIN)/site-tools/installed ## the manual and the help of all commands as a website in bin/site (needs Python)
+	rm -rf $(BIN)/manual $(BIN)/site
+	$(GO) run ./cmd/ashlar/internal/manual $(BIN)/manual "$(VERSION)" ""
+	$(BIN)/site-tools/bin/python deploy/site/build.py $(BIN)/manual/commands $(BIN)/site "$(REPOSITORY)" "$(or $(COMMIT),main)" "$(SITE_URL)"
+	rm -r $(BIN)/manual
+
+$(BIN)/site-tools/installed: deploy/site/requirements.txt
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-compile --only-binary :all: --requirement $<
+	touch $@
 
 demo: ## the main job end to end: a cluster, real files in, the same files out
 	$(GO) run ./cmd/ashlar demo

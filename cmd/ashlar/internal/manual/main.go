@@ -1,6 +1,5 @@
-// Command manual writes the manual pages and shell completions of the ashlar command, for
-// `make dist`. It is a program of its own, so that it can run on the machine that builds
-// for other systems.
+// Command manual writes the man pages and shell completions of the ashlar command for `make dist`, and its help as
+// Markdown for `make site`. It is a program of its own, so that it can run on the machine that builds for other systems.
 //
 //	manual DIR VERSION DATE
 package main
@@ -38,6 +37,7 @@ func write(root *cobra.Command, dir string, e edition) error {
 	script := filepath.Join(completions, root.Name())
 	return errors.Join(
 		writePages(root, man, e),
+		writeMarkdown(root, filepath.Join(dir, "commands")),
 		root.GenBashCompletionFileV2(script+".bash", true),
 		root.GenZshCompletionFile(script+".zsh"),
 		root.GenFishCompletionFile(script+".fish", true),

@@ -92,12 +92,16 @@ func (p *page) paragraphs(text string) {
 		if i > 0 {
 			p.macro(".PP")
 		}
-		if strings.Contains("\n"+paragraph, "\n ") || strings.Contains(paragraph, "\t") {
+		if hasLayout(paragraph) {
 			p.verbatim(paragraph)
 		} else {
 			p.text(paragraph)
 		}
 	}
+}
+
+func hasLayout(paragraph string) bool {
+	return strings.Contains("\n"+paragraph, "\n ") || strings.Contains(paragraph, "\t")
 }
 
 func (p *page) flag(f *pflag.Flag) {
