@@ -11,7 +11,7 @@ import (
 // offsets are the errors of the wall clocks: an hour and a day, ahead and behind.
 var offsets = []time.Duration{time.Hour, -time.Hour, 24 * time.Hour, -24 * time.Hour}
 
-// clockFaults returns the faults of section F of docs/internals/faults.md: metaservers
+// clockFaults returns the faults of section F of docs/internals/testing.md: metaservers
 // with a wrong wall clock, from one restart to the next. Blockservers have no flag for it.
 func clockFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 	return []Fault{

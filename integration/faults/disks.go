@@ -21,7 +21,7 @@ const stall = 12 * time.Second
 // server dies at this moment and strace does not know all its threads.
 const letGo = 10 * time.Second
 
-// diskFaults returns the faults of sections C to E of docs/internals/faults.md: disks
+// diskFaults returns the faults of sections C to E of docs/internals/testing.md: disks
 // that fail, stall or are full.
 func diskFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 	var all []Fault

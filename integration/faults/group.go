@@ -20,7 +20,7 @@ const manyEntries = 64
 // install a snapshot, as long as the metadata is below 4 MiB.
 const TrailingLogs = "--trailing-logs=16"
 
-// groupFaults returns the faults of section C of docs/internals/faults.md that operators
+// groupFaults returns the faults of section C of docs/internals/testing.md that operators
 // cause: changes to the group of metaservers while it is in use.
 func groupFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 	all := []Fault{

@@ -16,7 +16,7 @@ const (
 	everyAnswer, everyRequest = 5, 3
 )
 
-// linkFaults returns the faults of section B of docs/internals/faults.md that delay data
+// linkFaults returns the faults of section B of docs/internals/testing.md that delay data
 // or depend on the requests in a link. They need servers behind proxies.
 func linkFaults(c *cluster.Cluster) []Fault {
 	if len(c.Members()[0].Proxies) == 0 {

@@ -18,7 +18,7 @@ const (
 	minFlap, maxFlap = 100 * time.Millisecond, 2 * time.Second
 )
 
-// networkFaults returns the faults of section B of docs/internals/faults.md that drop
+// networkFaults returns the faults of section B of docs/internals/testing.md that drop
 // packets. They need servers with their own networks.
 func networkFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 	if c.Network == nil {

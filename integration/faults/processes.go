@@ -48,7 +48,7 @@ func chooseMetaservers(c *cluster.Cluster) victim {
 	return func(context.Context) ([]*cluster.Member, error) { return c.Meta, nil }
 }
 
-// processFaults returns the faults of section A of docs/internals/faults.md: servers
+// processFaults returns the faults of section A of docs/internals/testing.md: servers
 // that are killed, frozen, or cannot open files.
 func processFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 	return []Fault{

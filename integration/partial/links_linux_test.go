@@ -66,7 +66,7 @@ func findLinkScenario(t *testing.T, name string) (Layout, scenario) {
 			}
 		}
 	}
-	t.Fatalf("no network fault has the name %q; docs/internals/faults.md explains the names", name)
+	t.Fatalf("no network fault has the name %q; docs/internals/testing.md explains the names", name)
 	return Layout{}, scenario{}
 }
 

@@ -106,7 +106,7 @@ func putRandomObjects(t *testing.T, c *s3test.Client, size, atOnce int) {
 	must(t, group.Wait())
 }
 
-// TestBytesWrittenReport counts what PUTs with three copies write to three disks. docs/internals/costs.md has its figures.
+// TestBytesWrittenReport counts what PUTs with three copies write to three disks.
 func TestBytesWrittenReport(t *testing.T) {
 	tier.Need(t, tier.Release)
 	for _, log := range []string{"database", "segments"} {

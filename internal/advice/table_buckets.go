@@ -43,7 +43,7 @@ var (
 		remedy: "Repair the receiver before they expire.",
 	})
 	WebhookReads = define(Kind{
-		code: "webhook-reads", severity: note, topic: topicBuckets, page: "reference/events.md",
+		code: "webhook-reads", severity: note, topic: topicBuckets, page: "use/webhooks.md",
 		cause:  "A rule asks for events about reads, which Ashlar does not send.",
 		remedy: "Take `s3:ObjectAccessed` out of the rule.",
 	})

@@ -13,7 +13,7 @@ var (
 		remedy: "Finalize it when you no longer want to go back.",
 	})
 	AdoptionUnfinished = define(Kind{
-		code: "adoption-unfinished", severity: note, topic: topicOperation, page: "reference/older-releases.md",
+		code: "adoption-unfinished", severity: note, topic: topicOperation, page: "operate/upgrade.md",
 		cause:  "The migration of a bucket's S3 settings runs, or was interrupted.",
 		remedy: "Run `ashlar s3 adopt`, or wait for a gateway to do it.",
 	})

@@ -18,17 +18,17 @@ var (
 		remedy: "Start it again, or promote this site.",
 	})
 	ReplicaIncomplete = define(Kind{
-		code: "replica-incomplete", severity: warning, topic: topicSites, page: "reference/replication.md",
+		code: "replica-incomplete", severity: warning, topic: topicSites, page: "operate/second-site.md",
 		cause:  "Some changes have failed, or conflict with changes made here.",
 		remedy: "`ashlar replicate status` names them.",
 	})
 	ReplicaLacks = define(Kind{
-		code: "replica-lacks", severity: warning, topic: topicSites, page: "reference/replication.md",
+		code: "replica-lacks", severity: warning, topic: topicSites, page: "operate/second-site.md",
 		cause:  "The second site lacks something that the replicator should copy.",
 		remedy: "`ashlar replicate status` lists it.",
 	})
 	ReplicaLeavesOut = define(Kind{
-		code: "replica-leaves-out", severity: note, topic: topicSites, page: "reference/replication.md",
+		code: "replica-leaves-out", severity: note, topic: topicSites, page: "operate/second-site.md",
 		cause:  "The source has something that the replicator does not copy.",
 		remedy: "`ashlar replicate status` lists it.",
 	})

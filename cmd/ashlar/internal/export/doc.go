@@ -1,5 +1,5 @@
 // Package export writes and reads a copy of a cluster that consists of ordinary files and a catalog in JSON Lines.
-// docs/reference/export.md describes the format.
+// docs/operate/export.md describes the format.
 //
 // The manifest lists the kept runs and the checksums of the catalogs. Each bucket has one catalog for all runs, whose
 // entries say in which runs they are valid. For each bucket, a run first verifies a share of the files. It then finds

@@ -1,5 +1,5 @@
 // Command table starts Ashlar, MinIO and SeaweedFS on loopback, one after the other. It measures each with the
-// operations of `ashlar bench --s3`, and prints the tables of docs/internals/measure.md.
+// operations of `ashlar bench --s3`, and prints the tables of docs/reference/performance.md.
 //
 // Each round gives every store new folders, and only one store runs at a time. A figure is the median of the rounds.
 // A store that fails does not end the run: its further figures are left out, and the command fails at its end.
