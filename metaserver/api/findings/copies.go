@@ -104,14 +104,14 @@ func (j *judge) whyTooFew() (why string, next steps) {
 	switch {
 	case len(silent) > 0:
 		why = ", because " + names(silent) + " " + doNotRespond(len(silent))
-		if away < len(silent) || !j.hasPlaceForCopies() {
+		if away < len(silent) || !j.hasPlaceForAllBuckets() {
 			next = j.reviveNodes(silent).likely
 		}
 	case len(broken) > 0:
 		why = ", because of failed or missing disks on " + names(broken)
 	case !j.hasPlaceForCopies():
 		why, next = ", because there are too few blockservers", j.moreNodes()
-	case j.lacksNodesForOwnCopies():
+	case j.asksForMoreCopiesThan(int(j.countPlaced())):
 		why, next = ", because buckets ask for more copies than there are blockservers", steps{advice.InsertDisk("add blockservers", "")}
 	case j.lacksNodesForStripes():
 		why, next = ", because there are too few blockservers for their erasure code", moreNodesForCode()
@@ -124,13 +124,12 @@ func awaitWork(text string, flags ...string) steps {
 	return steps{advice.Wait(text), advice.Show("watch the work", append([]string{"resync", "list"}, flags...)...)}
 }
 
-// lacksNodesForOwnCopies reports whether any block requires more replicas than there are nodes. A block that cannot be
+// asksForMoreCopiesThan reports whether any block requires more replicas than there are nodes. A block that cannot be
 // erasure coded requires one more replica than its code has parity shards.
-func (j *judge) lacksNodesForOwnCopies() bool {
-	placed := int(j.countPlaced())
+func (j *judge) asksForMoreCopiesThan(nodes int) bool {
 	asked := j.Status.GetCounters().GetReferencesByRedundancy()
-	return slices.ContainsFunc(asked[min(placed+1, len(asked)):], func(n uint64) bool { return n > 0 }) ||
-		slices.ContainsFunc(j.Codes, func(use *pb.CodeUse) bool { return protocol.Code(use.GetCode()).Parity() >= placed })
+	return slices.ContainsFunc(asked[min(nodes+1, len(asked)):], func(n uint64) bool { return n > 0 }) ||
+		slices.ContainsFunc(j.Codes, func(use *pb.CodeUse) bool { return protocol.Code(use.GetCode()).Parity() >= nodes })
 }
 
 // brokenNodes returns the blockservers that run without one of their disks.

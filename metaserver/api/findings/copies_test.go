@@ -57,6 +57,27 @@ func TestAdviceAfterALoss(t *testing.T) {
 			[]string{"add blockservers"},
 			[]string{"automatically"},
 		},
+		"a bucket needs a node that is away": {
+			func(f *Facts) {
+				lose(f, 4, 0, 0)
+				silence(f, 2)
+				f.Nodes = append(f.Nodes, reachableNode(4))
+				f.Nodes[1].Away = true
+				f.Status.Counters.ReferencesByRedundancy = []uint64{0, 0, 0, 0, 4, 0}
+			},
+			[]string{"start blockserver 2 again"},
+			[]string{"re-replicated"},
+		},
+		"a code needs a node that is silent": {
+			func(f *Facts) {
+				silence(f, 2)
+				f.Nodes = append(f.Nodes, reachableNode(4), reachableNode(5), reachableNode(6))
+				f.Status.Nodes = inZones("aabbcc")
+				f.Codes = []*pb.CodeUse{{Code: uint32(fourTwo)}}
+			},
+			[]string{"start a new one"},
+			[]string{"re-replicated"},
+		},
 		"the layout is automatic": {
 			func(f *Facts) { join(f); f.AutoLayout = true },
 			[]string{"automatically"},

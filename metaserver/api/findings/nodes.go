@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -169,21 +170,29 @@ func isPlaced(s pb.NodeState) bool {
 
 // hasPlaceForCopies reports whether enough blockservers respond to hold all copies of a block. Otherwise missing copies
 // cannot be repaired. Full blockservers count, because they reserve some space for repairs.
-func (j *judge) hasPlaceForCopies() bool {
-	up := uint32(0)
+func (j *judge) hasPlaceForCopies() bool { return j.countUp() >= int(j.Status.GetRedundancy()) }
+
+// hasPlaceForAllBuckets is hasPlaceForCopies, also for the buckets that have their own replication factor or a code.
+func (j *judge) hasPlaceForAllBuckets() bool {
+	up := j.countUp()
+	isTooWide := func(use *pb.CodeUse) bool { return protocol.Code(use.GetCode()).Pieces() > up }
+	return j.hasPlaceForCopies() && !j.asksForMoreCopiesThan(up) && !slices.ContainsFunc(j.Codes, isTooWide)
+}
+
+func (j *judge) countUp() (up int) {
 	for _, n := range j.nodes {
 		if n.GetNode().GetState() == pb.NodeState_NODE_STATE_UP && n.GetNode().GetReachable() {
 			up++
 		}
 	}
-	return up >= j.Status.GetRedundancy()
+	return up
 }
 
 // addSilent adds the finding for a blockserver that does not respond.
 func (j *judge) addSilent(n *pb.NodeInfo) {
 	s := j.describeSilentNode(n)
 	what, evidence := j.describeSilence(s)
-	if n.GetAway() && j.hasPlaceForCopies() {
+	if n.GetAway() && j.hasPlaceForAllBuckets() {
 		what += "; its blocks are re-replicated"
 	}
 	f := j.add(advice.BlockserverSilent, nodeSubject(n.GetNode()), j.chooseRemedy(s).all(), "%s %s", nodeName(n.GetNode()), what)

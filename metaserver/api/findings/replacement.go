@@ -51,11 +51,14 @@ func (j *judge) replaceNode(n *pb.NodeInfo) steps {
 	}
 	// A node that has taken this one's address gets its place in the layout.
 	forget := advice.Run(gone+"continue without it", "disk", "forget", "--node", numberOf(b))
-	if j.hasPlaceForCopies() {
+	if j.hasPlaceForAllBuckets() {
 		return steps{forget, advice.Wait("if " + name + " stays down, its blocks are re-replicated in any case (`ashlar node settings` shows when)").Else()}
 	}
-	return steps{forget, advice.Read(fmt.Sprintf("start a new one: its blocks can only be re-replicated while %s respond",
-		text.Count(j.Status.GetRedundancy(), "blockserver"))).See("docs/recover/machine.md")}
+	why := fmt.Sprintf("its blocks can only be re-replicated while %s respond", text.Count(j.Status.GetRedundancy(), "blockserver"))
+	if j.hasPlaceForCopies() {
+		why = "too few blockservers respond for the replication factor or the erasure code of some buckets"
+	}
+	return steps{forget, advice.Read("start a new one: " + why).See("docs/recover/machine.md")}
 }
 
 func (j *judge) replaceMember(m *pb.MetaMember) steps {
