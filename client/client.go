@@ -119,6 +119,7 @@ type Client struct {
 	cfg     Config
 	rpc     *rpc.Client // to metaservers
 	nodes   *rpc.Client // to blockservers
+	probes  *rpc.Client // to blockservers, never through a relay
 	meta    *meta.Group
 	fleet   *blocks.Fleet
 	codec   *blocks.Codec
@@ -225,7 +226,10 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		c.maxInline = protocol.MaxInlineSize
 	}
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
-	wire.Relays = nil // blocks must not load the metaservers, and have other copies
+	wire.Relays = nil
+	c.probes = rpc.NewClient(wire)
+	wire.Relays = rpc.NewRelays(c.findBlockRelays, cfg.Logger)
+	context.AfterFunc(c.life, wire.Relays.Close)
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
 		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,
@@ -352,6 +356,7 @@ func (c *Client) Close() error {
 	c.fleet.Close(ctx)
 	err := c.meta.Close(ctx)
 	c.nodes.Close()
+	c.probes.Close()
 	c.rpc.Close()
 	return err
 }

@@ -16,6 +16,15 @@ func (c *Client) Metaservers() []string {
 	return slices.Clone(c.members)
 }
 
+// findBlockRelays returns the metaservers that may relay to a blockserver. As a rule there are none: blocks must not load
+// them, and have other copies. But each of two zones takes writes by itself, which the other could then not read.
+func (c *Client) findBlockRelays(string) []string {
+	if !c.fleet.HasTwoZones() {
+		return nil
+	}
+	return c.meta.Endpoints()
+}
+
 func (c *Client) learnMembers(s *pb.ClusterStatus) {
 	var addresses []string
 	for _, m := range s.GetMembers() {

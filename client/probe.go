@@ -24,7 +24,7 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
 	rpc.Pad(req)
-	if err := c.nodes.Do(ctx, address, "/healthz", req, resp); err != nil {
+	if err := c.probes.Do(ctx, address, "/healthz", req, resp); err != nil {
 		return time.Time{}, err
 	}
 	now, err := http.ParseTime(string(resp.Header.Peek(fasthttp.HeaderDate)))
@@ -46,5 +46,5 @@ func (c *Client) ProbeTransfer(ctx context.Context, address string) error {
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
 	rpc.Pad(req)
-	return c.nodes.Do(ctx, address, "/readyz", req, resp)
+	return c.probes.Do(ctx, address, "/readyz", req, resp)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -21,14 +20,20 @@ func (s *Server) otherMembers() (addresses []string) {
 	return addresses
 }
 
-// mayRelay lets everybody reach the other metaservers through this one, and metaservers also the blockservers.
+// mayRelay lets everybody reach the other metaservers through this one, and metaservers also the blockservers. Clients
+// reach those only in a cluster of two zones, where a block's only copies can lie behind the link between them.
 func (s *Server) mayRelay(ctx context.Context, addr string) bool {
 	if slices.Contains(s.otherMembers(), addr) {
 		return true
 	}
-	if !rpc.HasRole(ctx, trust.Meta) {
-		return false
-	}
 	nodes, _ := readStale(s.replica, state.Nodes)
-	return slices.ContainsFunc(nodes, func(n *record.Node) bool { return n.GetAddress() == addr && state.IsMember(n) })
+	isNode, zones := false, map[string]bool{}
+	for _, n := range nodes {
+		if state.IsMember(n) {
+			isNode = isNode || n.GetAddress() == addr
+			zones[n.GetZone()] = true
+		}
+	}
+	mayReachNodes := len(zones) == 2 || rpc.HasRole(ctx, trust.Meta)
+	return isNode && mayReachNodes
 }

@@ -34,6 +34,7 @@ var (
 	knownLinks = []string{
 		"3x1/link-all-both-large/leader",
 		"3x1/link-blocks-in-large/blockserver",
+		"2x2/link-blocks-both-large/blockserver",
 		"roles-3x1/link-clients-in-everything/leader",
 		"roles-3x1/link-orders-out-everything/leader",
 		"roles-3x1/link-blocks-out-everything/gateway",

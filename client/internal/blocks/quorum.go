@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // isQuorum reports whether the metaservers would accept copies on these nodes as a quorum of this size.
@@ -15,6 +16,19 @@ func (l *layout) isQuorum(nodes []protocol.NodeID, quorum int) bool {
 // quorumZones returns how many zones a write quorum of this size must span, or 0 if there is no such requirement.
 func (l *layout) quorumZones(quorum int) int {
 	return min(int(min(l.response.GetQuorumZones(), protocol.MaxRedundancy)), quorum)
+}
+
+// HasTwoZones reports whether the nodes of the newest known layout lie in exactly two zones.
+func (f *Fleet) HasTwoZones() bool {
+	zones := map[string]bool{}
+	if l := f.layouts.current.Load(); l != nil {
+		for _, n := range l.nodes {
+			if n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+				zones[n.GetZone()] = true
+			}
+		}
+	}
+	return len(zones) == 2
 }
 
 // spansZones reports whether the nodes lie in at least this many zones.
