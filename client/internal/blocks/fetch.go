@@ -79,7 +79,7 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 	defer hedge.Stop()
 	var causes []error
 	lost := true
-	isStalled := false // whether the timer's next tick means that all requests have stalled
+	isStalled := false // whether the timer's next tick means that the fetch has stalled
 	for pending > 0 {
 		select {
 		case g := <-results:
@@ -102,10 +102,8 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 			if len(line) > 0 && (isStalled || f.pace.takeHedge()) {
 				next(race)
 			}
-			if delay, isKnown := f.pace.stallDelay(size); isKnown {
-				isStalled = true
-				hedge.Reset(delay)
-			}
+			isStalled = true
+			hedge.Reset(f.pace.stallDelay(size))
 		}
 	}
 	return nil, fetchError(ctx, r.Hash, lost, causes)

@@ -1,6 +1,7 @@
 package blocks
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -60,10 +61,11 @@ func (p *pace) hedgeDelay() time.Duration {
 // stallDelay returns how long to wait before asking one more copy, whatever the budget says. A link that loses packets
 // makes just enough progress to cause no timeout, and it may lead to several copies. The samples may be those of small
 // blocks, so each MiB adds a second.
-func (p *pace) stallDelay(size int) (delay time.Duration, isKnown bool) {
+func (p *pace) stallDelay(size int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return max(stallFactor*p.p95, maxHedgeDelay) + time.Duration(size>>20)*time.Second, p.p95 > 0
+	usual := cmp.Or(p.p95, time.Second)
+	return max(stallFactor*usual, maxHedgeDelay) + time.Duration(size>>20)*time.Second
 }
 
 // takeHedge reports whether the budget allows a hedged request, and takes that request out of the budget. The first
