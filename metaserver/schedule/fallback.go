@@ -8,7 +8,7 @@ import (
 )
 
 // listRepairNodes returns the nodes that may get a missing copy of a block, best first: the nodes of its partition, and
-// then its other target nodes. If all of these are full or unreachable, the other nodes that can take a copy follow.
+// then its other target nodes. If all of these are full, unreachable or lack a disk, the other nodes that can take a copy follow.
 func (p *planningState) listRepairNodes(obs *Observation, h protocol.Hash, b *record.Block) []uint32 {
 	nodes := p.placing.PartitionNodes(h[:], b)
 	for _, node := range p.placing.WantedNodes(h[:], b) {
@@ -19,7 +19,7 @@ func (p *planningState) listRepairNodes(obs *Observation, h protocol.Hash, b *re
 	nodes = slices.DeleteFunc(nodes, func(node uint32) bool { return !p.isMember(node) || p.isAway(node) || copyOn(b, node) != nil })
 	takesCopy := func(node uint32) bool {
 		n := obs.node(node)
-		return n != nil && n.Reachable && !n.Full && copyOn(b, node) == nil
+		return n != nil && n.Reachable && !n.Full && !n.Missing && copyOn(b, node) == nil
 	}
 	if !p.allowsSubstitutes() || slices.ContainsFunc(nodes, takesCopy) {
 		return nodes
