@@ -64,13 +64,23 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	}
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
+	var foundNothing time.Time
 	for {
 		// The page must not keep saying that all is well.
 		asking, cancel := context.WithTimeout(ctx, 2*leaderWait)
 		s, err := report.ReadStatus(asking, c, f.stale)
 		cancel()
-		if err == nil {
-			addDiagnosis(ctx, a, &s, f.stale)
+		switch {
+		case err != nil:
+		case time.Since(foundNothing) < diagnosisPause:
+			report.Complete(s.Found, a.Place())
+		default:
+			diagnosing, cancel := context.WithTimeout(ctx, 3*leaderWait)
+			addDiagnosis(diagnosing, a, &s, f.stale)
+			cancel()
+			if critical, warnings := report.CountWrong(s.Found); critical+warnings == 0 {
+				foundNothing = time.Now()
+			}
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -94,6 +104,9 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 		}
 	}
 }
+
+// diagnosisPause is how long --watch relies on a diagnosis that has found nothing. Each one connects to many servers.
+const diagnosisPause = 10 * time.Second
 
 // addDiagnosis completes the findings of a status. The leader cannot know whether clients on this machine are served,
 // so its status also gets the causes that this machine finds. With stale, only good news waits for that.

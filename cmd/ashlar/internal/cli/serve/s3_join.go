@@ -80,7 +80,8 @@ func (l *gatewayLogin) obtain(ctx context.Context) error {
 	if unusable != nil {
 		return err
 	}
-	// err is that of the last address. If that metaserver is gone, only the token shows that the CA was replaced.
+	// err is that of the last address. If that metaserver is gone, only the token can show that the CA was replaced.
+	// A token from before a replacement differs too, and is refused.
 	if token, invalid := join.ParseToken(l.token); invalid == nil && token.Pin != saved.Authority {
 		refusal := l.enroll(ctx, err)
 		if refusal == nil {
