@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -143,19 +144,18 @@ func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 	g.checkSameState()
 }
 
-func TestALongWriteOnSlowDisksKeepsTheLeader(t *testing.T) {
+func TestALongWriteOnASlowDiskIsNoHang(t *testing.T) {
 	t.Parallel()
 	const timeout = time.Second
-	g := newGroup(t, 3, func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = timeout, timeout, timeout
-	})
+	g := newGroup(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = timeout })
 	l := g.leader()
-	for _, m := range append(g.others(l), l) {
-		m.logs.InjectFault(slowDisk{timeout * maxStallFactor / outlierFactor}.Write)
+	for _, m := range g.others(l) {
+		m.ReportRefusal("a slow leader must not hand over in this test")
+		wait.Until(t, "the leader knows that", func() bool { return l.said(m) == link.Refusing })
 	}
+	l.logs.InjectFault(slowDisk{timeout * maxStallFactor / outlierFactor}.Write)
 	wait.Until(t, "the leader knows that its disk is slow", func() bool {
 		g.put("key", "usual")
-		l = g.leader()
 		return l.stallLimit() == maxStallFactor*timeout
 	})
 	before := *l.lead.now.Load()
