@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,8 @@ const (
 	// take slowFactor times as long as those of the next leader.
 	slowSync   = 250 * time.Millisecond
 	slowFactor = 5
+	// That must last for slowFor times Pace. When a load slows all disks, the leader knows of its own first.
+	slowFor = 3
 	// After a leadership transfer, a member has a cooldown of handOverCooldown times ElectionTimeout. Between two attempts to
 	// transfer, it waits for handOverRetry times Pace.
 	handOverCooldown = 60
@@ -45,6 +48,20 @@ type handovers struct {
 	last  string
 	// refusal is why clients cannot reach this member. It is empty if they can.
 	refusal string
+	// slowerSince is since when this leader's disk has been much slower than another member's; zero if it is not.
+	slowerSince time.Time
+}
+
+// trackSlowness returns for how long isSlower has been true.
+func (h *handovers) trackSlowness(isSlower bool) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !isSlower {
+		h.slowerSince = time.Time{}
+		return 0
+	}
+	h.slowerSince = cmp.Or(h.slowerSince, time.Now())
+	return time.Since(h.slowerSince)
 }
 
 // state returns why clients cannot reach this member, and whether it is in the cooldown after a leadership transfer.
@@ -103,6 +120,7 @@ func (r *Replica) Fitness() (syncs map[string]time.Duration, handedOver map[stri
 func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 	lead := *r.lead.now.Load()
 	if !lead.Leader {
+		r.watcher.handovers.trackSlowness(false)
 		return
 	}
 	refusal, resting := r.watcher.handovers.state()
@@ -133,6 +151,8 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 		suitable = append(suitable, link.CutOff) // it is no worse than this one
 	}
 	best := r.findFittest(now.others, suitable...)
+	isSlower := best.level <= own.Level && best.sync > 0 && own.Sync >= slowSync && own.Sync >= slowFactor*best.sync
+	slowerFor := r.watcher.handovers.trackSlowness(isSlower)
 	switch {
 	case own.Level == link.None && best.known:
 		r.transferTo(best.server, "its disk has no space for metadata")
@@ -141,7 +161,7 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 		r.transferTo(best.server, "its disk is short of space for metadata")
 	case refusal != "" && (best.known || best.silent):
 		r.transferTo(best.server, refusal)
-	case best.level <= own.Level && best.sync > 0 && own.Sync >= slowSync && own.Sync >= slowFactor*best.sync:
+	case slowerFor >= slowFor*r.cfg.Pace:
 		r.transferTo(best.server,
 			fmt.Sprintf("its disk takes %v for each write of the log, that of %s %v",
 				own.Sync.Round(time.Millisecond), best.server.ID, best.sync.Round(time.Microsecond)))

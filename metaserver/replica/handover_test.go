@@ -43,6 +43,29 @@ func TestASlowLeaderHandsOver(t *testing.T) {
 	}
 }
 
+func TestALeaderStaysWhenAllDisksBecomeSlow(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, func(cfg *Config) { cfg.Pace = time.Second })
+	l := g.leader()
+	putUntilAllReport := func(least time.Duration) {
+		wait.Until(t, "the leader knows the speed of all disks", func() bool {
+			g.put("key", "value")
+			if why, count := l.LastHandover(); count > 0 {
+				t.Fatal("the leader has handed over: ", why)
+			}
+			syncs, _ := l.Fitness()
+			return min(syncs[l.name], syncs[g.others(l)[0].name], syncs[g.others(l)[1].name]) >= least
+		})
+	}
+	putUntilAllReport(time.Nanosecond)
+	for _, m := range append(g.others(l), l) {
+		m.logs.InjectFault(slowDisk{3 * slowSync}.Write)
+	}
+	putUntilAllReport(slowSync)
+	l.awaitLook()
+	putUntilAllReport(slowSync)
+}
+
 // said is what another member has told this one, as a leader, of how well it could lead.
 func (m *member) said(other *member) link.Readiness {
 	if now := m.watcher.room.now.Load(); now != nil {
