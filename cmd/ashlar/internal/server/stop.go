@@ -68,7 +68,7 @@ func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machi
 		if slices.ContainsFunc(others, neighbor.keepsRunning) {
 			lastRunning = time.Now()
 		}
-		why := findStopObstacle(others, m.CheckRedundancy(ctx) == nil, func() bool { return m.AskMayStop(ctx) == nil })
+		why := findStopObstacle(others, m.CheckRedundancy(ctx) == nil, func() bool { return m.IsDispensable(ctx) })
 		switch {
 		case why == "" && s.readStopPhase() != phaseLeaving:
 			s.stopPhase.Store(phaseLeaving)

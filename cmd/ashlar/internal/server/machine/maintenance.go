@@ -23,7 +23,7 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	}
 	shared := m.maintenance.DoChan("", func() (any, error) {
 		time.Sleep(maintenancePause)
-		return nil, m.AskMayStop(m.metaservers.life)
+		return nil, m.askMayStop(m.metaservers.life)
 	})
 	select {
 	case result := <-shared:
@@ -33,8 +33,26 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 	}
 }
 
-// AskMayStop fails unless the leader says that the quorum and the blocks can do without this machine now.
-func (m *Machine) AskMayStop(ctx context.Context) error {
+// IsDispensable reports whether the cluster keeps serving without this machine. `ashlar node may-stop` refuses while any
+// node is down. Here, nodes may be down if their blocks have been re-replicated.
+func (m *Machine) IsDispensable(ctx context.Context) bool {
+	if m.askMayStop(ctx) == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	status, err := m.readLeaderStatus(ctx)
+	if err != nil || status.GetAtRiskBlocks() > 0 {
+		return false
+	}
+	findings, err := admin.New(m.client).Findings(ctx, false)
+	return err == nil && slices.ContainsFunc(findings.GetSurvivesNow().GetMachines(), func(loss *pb.LossOutcome) bool {
+		return loss.GetName() == m.Name() && loss.GetKeepsRunning()
+	})
+}
+
+// askMayStop fails unless the leader says that the quorum and the blocks can do without this machine now.
+func (m *Machine) askMayStop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	status, err := m.readLeaderStatus(ctx)
