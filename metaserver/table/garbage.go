@@ -26,28 +26,29 @@ const (
 func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 	var seen, flushed uint64
 	tried := uint64(math.MaxUint64) // the estimate before the last whole pass; one that has freed nothing is not repeated
-	for isDue := true; sleep.For(d.life, pause); {
+	for sleep.For(d.life, pause) {
 		if deleted := d.deleted.Load(); deleted != seen {
-			seen, isDue, tried = deleted, true, math.MaxUint64
+			seen, tried = deleted, math.MaxUint64
 			continue
 		}
-		if !isDue || d.dead.health.failure() != nil || !d.hasSpace() {
+		if d.dead.health.failure() != nil {
 			continue
 		}
+		// Pebble updates its estimate some time after a flush, and does not show when it is done. So no look is the last.
 		m := d.dead.db.Metrics()
 		garbage := m.Table.Garbage.PointDeletionsBytesEstimate
 		worthwhile := max(uint64(m.Total().TablesSize)/garbageShare, leastGarbage)
+		needsFlush := (seen-flushed)*largeRow >= worthwhile // Pebble counts only the deletes in files
+		needsPass := garbage >= worthwhile && garbage < tried
 		switch {
-		case (seen-flushed)*largeRow >= worthwhile: // Pebble counts only the deletes in files
+		case !needsFlush && !needsPass, !d.hasSpace():
+		case needsFlush:
 			flushed = seen
 			_, _ = d.dead.db.AsyncFlush()
-		case m.Flush.NumInProgress > 0 || !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0:
-		case garbage >= worthwhile && garbage < tried:
-			if compact() {
+		default:
+			if isWhole := compact(); isWhole {
 				tried = garbage
 			}
-		default:
-			isDue = false
 		}
 	}
 }

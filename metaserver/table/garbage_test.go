@@ -1,6 +1,7 @@
 package table
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -32,7 +33,14 @@ func fillUnlisted(t *testing.T, fs vfs.FS) *Pebble {
 	p := openForDeletes(t, PebbleConfig{Dir: "db", FS: fs})
 	writeUnlisted(t, p, garbageRowSize, func(int) bool { return true })
 	p.deletes.compactAll()
+	stopWatching(p)
 	return p
+}
+
+// stopWatching ends the table's own watchGarbage, which would do the work of the one that a test starts.
+func stopWatching(p *Pebble) {
+	p.deletes.stop()
+	p.deletes.life, p.deletes.end = context.WithCancel(context.Background())
 }
 
 func awaitHalfSize(t *testing.T, p *Pebble) {
@@ -58,6 +66,7 @@ func TestDeletesBeforeARestartFreeTheirSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
+	stopWatching(p)
 	awaitHalfSize(t, p)
 }
 
