@@ -185,7 +185,8 @@ var rooms = []room{
 	{"protocol/pb", nil},
 	{"protocol", nil},
 
-	{"metaserver/state/record", []string{"protocol/pb"}},
+	{"metaserver/state/record/internal/levels", nil},
+	{"metaserver/state/record", []string{"protocol/pb", "metaserver/state/record/internal/levels"}},
 	{"metaserver/state/placement", []string{"protocol"}},
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/internal/gc"}},

@@ -1,7 +1,6 @@
-package record
+package levels
 
-// bodies1 has the commands of feature level 1 by their numbers in Command. It describes a release,
-// so it never changes: a new field or command does not belong here.
+// bodies1 has the commands of feature level 1 by their numbers in Command.
 var bodies1 = fields{
 	// bootstrap
 	10: {1: nil, 2: settings1},
@@ -10,7 +9,10 @@ var bodies1 = fields{
 	// close_session
 	12: {1: nil, 2: nil, 3: nil, 4: nil},
 	// commit
-	13: {1: call1, 2: nil, 3: nil, 4: precondition1, 5: nil, 6: {1: nil, 2: nil}, 7: nil, 8: nil, 9: nil, 10: blocks1, 11: nil, 12: claim1},
+	13: {
+		1: call1, 2: nil, 3: nil, 4: precondition1, 5: nil, 6: {1: nil, 2: nil}, 7: nil, 8: nil, 9: nil, 10: blocks1, 11: nil,
+		12: claim1,
+	},
 	// delete
 	14: {1: call1, 2: nil, 3: {1: nil, 2: precondition1}},
 	// create_upload
