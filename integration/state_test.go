@@ -6,6 +6,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // runCommand runs the ashlar command and returns what it printed.
@@ -58,7 +60,7 @@ func isEmpty(t *testing.T, ctx context.Context, c *cluster.Cluster, sdk *client.
 // checkNoDrift makes every metaserver recount its state and check the invariants.
 func checkNoDrift(t *testing.T, ctx context.Context, c *cluster.Cluster) {
 	t.Helper()
-	ask := c.AdminClient()
+	ask := admin.NewTLSClient(protocol.ID{}, c.Trust())
 	defer ask.Close()
 	for _, m := range c.Meta {
 		r, err := ask.Recount(ctx, m.Admin)

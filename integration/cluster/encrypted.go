@@ -14,8 +14,6 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/metaserver/api/admin"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -101,9 +99,6 @@ func (c *Cluster) RecoveryFlags() []string {
 
 // Trust returns the operator's login; nil for a cluster without TLS.
 func (c *Cluster) Trust() *trust.Source { return c.trust }
-
-// AdminClient returns a client for the admin ports. The caller closes it.
-func (c *Cluster) AdminClient() *admin.Client { return admin.NewTLSClient(protocol.ID{}, c.trust) }
 
 // Do sends a request for http://ADDRESS to a server, over TLS if the cluster has that.
 func (c *Cluster) Do(r *http.Request) (*http.Response, error) {

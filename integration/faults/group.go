@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -45,7 +46,7 @@ func transferLeadership(ctx context.Context, c *cluster.Cluster) error {
 	if err != nil {
 		return err
 	}
-	a := c.AdminClient()
+	a := admin.NewTLSClient(protocol.ID{}, c.Trust())
 	defer a.Close()
 	err = a.Transfer(ctx, lead.Admin)
 	switch protocol.KindOf(err) {
@@ -86,7 +87,7 @@ func replaceFollower(c *cluster.Cluster, r *rand.Rand) Fault {
 			return err
 		}
 		m := victims[0]
-		a := c.AdminClient()
+		a := admin.NewTLSClient(protocol.ID{}, c.Trust())
 		defer a.Close()
 		hello, err := a.Hello(ctx, m.Admin)
 		if err != nil {
@@ -122,7 +123,7 @@ func installSnapshot(c *cluster.Cluster, r *rand.Rand) Fault {
 		if err != nil {
 			return err
 		}
-		a := c.AdminClient()
+		a := admin.NewTLSClient(protocol.ID{}, c.Trust())
 		defer a.Close()
 		return a.Snapshot(ctx, lead.Admin)
 	}}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -45,7 +46,7 @@ func (t *run) checkSameState(ctx context.Context) error {
 
 // checkRecounts makes every metaserver recount its state and check every invariant.
 func (t *run) checkRecounts(ctx context.Context) error {
-	asker := t.cluster.AdminClient()
+	asker := admin.NewTLSClient(protocol.ID{}, t.cluster.Trust())
 	defer asker.Close()
 	for _, m := range t.cluster.Meta {
 		r, err := asker.Recount(ctx, m.Admin)
@@ -66,7 +67,7 @@ func (t *run) transferLeadership(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	asker := t.cluster.AdminClient()
+	asker := admin.NewTLSClient(protocol.ID{}, t.cluster.Trust())
 	defer asker.Close()
 	return asker.Transfer(ctx, leader.Admin)
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/btree"
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/internal/readonly"
@@ -28,8 +27,9 @@ const (
 
 // replayed is the effect of the entries that the table lacks. It is immutable.
 type replayed struct {
-	// changes turn the table into the state at the end of the log. They still do after it has applied some of the entries.
-	changes     *btree.BTreeG[state.Mutation]
+	// extend turns a view of the table into the state at the end of the log, also after the table has applied some of the
+	// entries. A field with the B-tree's generic type would make every importer compile that again.
+	extend      func(base state.View) state.View
 	generation  uint32
 	lastCommand uint64
 	// servers is the last configuration in the log, and mayBeUndone is as in Survivor.
@@ -86,10 +86,10 @@ func (r *Replica) viewWholeLog() (state.View, error) {
 	if err != nil {
 		return nil, errors.Join(err, base.Close())
 	}
-	if c.result.changes.Len() == 0 || !r.leftOut.enforces(wholeLog) {
+	if !r.leftOut.enforces(wholeLog) {
 		return base, nil
 	}
-	return &overlay{base: base, changes: c.result.changes}, nil
+	return c.result.extend(base), nil
 }
 
 func (r *Replica) replayInMemory(base state.View, committed configuration, last uint64) (*replayed, error) {
@@ -103,7 +103,7 @@ func (r *Replica) replayInMemory(base state.View, committed configuration, last 
 	if applied < snapshot.StateIndex || last < max(applied, snapshot.Index) {
 		return nil, errors.New("it has not finished installing a snapshot")
 	}
-	result := &replayed{changes: table.changes, servers: committed.servers}
+	result := &replayed{extend: table.layOver, servers: committed.servers}
 	for i := max(applied, snapshot.Index) + 1; i <= last; i++ {
 		var l raft.Log
 		err := r.logs.GetLog(i, &l)

@@ -80,6 +80,14 @@ func (o *overlay) seek(lower, upper []byte) (first state.Mutation, found bool) {
 	return first, found
 }
 
+// layOver returns another view with the same changes. It does not use the overlay's own view.
+func (o *overlay) layOver(base state.View) state.View {
+	if o.changes.Len() == 0 {
+		return base
+	}
+	return &overlay{base: base, changes: o.changes}
+}
+
 // View is valid until the overlay is closed.
 func (o *overlay) View() state.View {
 	return &overlay{base: borrowed{o.base}, changes: o.changes.Clone()}

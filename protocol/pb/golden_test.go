@@ -1,4 +1,4 @@
-package pb
+package pb_test
 
 import (
 	"bytes"
