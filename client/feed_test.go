@@ -15,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -67,8 +68,7 @@ func TestWatchUnderKilledLeaders(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(3), ashlartest.WithBlockservers(1))
 	ctx, stop := context.WithCancel(t.Context())
-	c, seed := cluster.Client(), rand.Uint64()
-	t.Logf("seed %d", seed)
+	c, seed := cluster.Client(), chance.Seed(t)
 	b, err := c.CreateBucket(ctx, "docs", client.BucketChange{FeedKeep: new(time.Hour)})
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -50,12 +50,7 @@ const generous = 60 * time.Second
 // ASHLAR_SEED if that is set.
 func newRandom(t testing.TB) *rand.Rand {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("ASHLAR_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 7))
+	return chance.New(t)
 }
 
 // randomBytes returns n bytes that do not compress.

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -140,8 +141,7 @@ func testWebhooks(t *testing.T, w *world) {
 // their replay gives exactly the bucket.
 func TestWebhooksUnderKilledLeaders(t *testing.T) {
 	tier.Need(t, tier.Full)
-	ctx, seed := t.Context(), rand.Uint64()
-	t.Logf("seed %d", seed)
+	ctx, seed := t.Context(), chance.Seed(t)
 	rng, faults := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	failures := 0
 	receiver := startReceiver(t, func(s3event.Record) (keeps, accepts bool) {

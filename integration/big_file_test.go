@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -36,7 +37,7 @@ func TestBigFile(t *testing.T) {
 		}
 		size = mib << 20
 	}
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	t.Logf("%d bytes, seed %d", size, seed)
 	c, ctx := startCluster(t, cluster.Config{})
 	source := filepath.Join(t.TempDir(), "big")

@@ -3,11 +3,11 @@ package integration_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -174,8 +174,7 @@ func (o *operator) miscountedNode() string {
 // right nodes.
 func TestGrowAndShrinkUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 4})
 	o := newOperator(t, ctx, c)
 	o.runCommand("gc", "set", "--grace", "0s")
@@ -245,8 +244,7 @@ func (o *operator) removeNode(m *cluster.Member) {
 // drain, the node is as it was before.
 func TestDrainNamesWhatItWaitsFor(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 4})
 	o := newOperator(t, ctx, c)
 	o.runCommand("gc", "set", "--grace", "0s")

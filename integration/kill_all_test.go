@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 )
@@ -19,8 +20,7 @@ import (
 func TestKillAll(t *testing.T) {
 	t.Parallel()
 	const writers, before = 8, 200
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cluster.Config{})
 	sdk, err := c.Client(ctx)
 	if err != nil {

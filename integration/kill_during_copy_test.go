@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -16,8 +17,7 @@ import (
 // is the same.
 func TestKillDuringCopy(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	c, ctx := startCluster(t, cluster.Config{})
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -39,8 +40,7 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 	})
 
 	const objects = 30
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	contents := make([][]byte, objects)
 	name := func(i int) string { return fmt.Sprint("object-", i) }

@@ -152,8 +152,7 @@ func cutPower(t *testing.T, test powerCut) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system takes root")
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.ScenarioTimeout+time.Duration(*powerCuts)*time.Minute)
 	defer cancel()
 	clones, disk := t.TempDir(), t.TempDir()
@@ -248,8 +247,7 @@ func checkBothFormats(t *testing.T, c *cluster.Cluster) {
 // replace and delete small objects. Afterwards everything is as it was acknowledged.
 func TestKillAllBlockservers(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cluster.Config{})
 	names := churn(t, ctx, c, seed, smallestPut, 0, func(work func(int)) {
 		for range 5 {

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -81,7 +82,7 @@ var raceSeconds = flag.Int("races.seconds", 20, "how long TestRaceOfPutsAndDelet
 func TestRaceOfPutsAndDeletes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	seconds := *raceSeconds
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	t.Logf("seed %d, %d seconds", seed, seconds)
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 4})
 	runCommand(t, ctx, c, "gc", "set", "--grace", "0s")

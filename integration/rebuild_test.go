@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -53,7 +54,7 @@ type bed struct {
 // larger values of the flags rebuild.*, the figures become meaningful.
 func TestRebuildReport(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	r := &report{title: fmt.Sprintf("%d objects of 1 MiB, 3 copies, 5 blockservers, %d CPUs, %d puts and %d gets a second, seed %d",
 		*rebuildMiB, runtime.NumCPU(), *rebuildRate, *rebuildRate, seed)}
 	for _, pace := range strings.Split(*rebuildPaces, ",") {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -144,8 +145,7 @@ func (s *shelf) checkObjects(lost map[protocol.Hash]bool) {
 // accepts the loss of the blocks whose only copy it had.
 func TestRedundancyPerBucket(t *testing.T) {
 	tier.Need(t, tier.Full)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 5))
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 5})
 	s := &shelf{newOperator(t, ctx, c), openClient(t, ctx, c), map[string]map[string][]byte{"single": {}, "usual": {}, "sure": {}}}

@@ -3,11 +3,11 @@ package integration_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -24,8 +24,7 @@ import (
 func TestRestoreMetadata(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cluster.Config{})
 	runCommand(t, ctx, c, "gc", "set", "--grace", "0s")
 	sdk := openClient(t, ctx, c)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -40,8 +41,7 @@ func TestScrubRepairsANode(t *testing.T) {
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 3})
 	o, sdk := newOperator(t, ctx, c), openClient(t, ctx, c)
 	t.Cleanup(func() { _ = sdk.Close() })
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 
 	base := randomBytes(random, 100_000)

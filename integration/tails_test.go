@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -121,7 +122,7 @@ func rowName(row int) string { return fmt.Sprintf("%06d", row) }
 // with one slow disk. The row "nothing" shows the noise. It checks no time, and uses the flags rebuild.*.
 func TestTailsReport(t *testing.T) {
 	tier.Need(t, tier.Release)
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(w, feltHeader)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -34,7 +35,7 @@ func TestTombstonesWaitForTheAbsent(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	t.Logf("%d blocks, seed %d", blocks, seed)
 	c, ctx := startCluster(t, cluster.Config{Blockservers: 4})
 	// This client stays open, because an idle session must not delay the deletion of

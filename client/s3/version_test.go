@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/chance"
 	model "github.com/ashlar/ashlar/integration/versionmodel"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -139,9 +140,8 @@ func (b versionedBucket) ListObjects(prefix, delimiter string) []string {
 
 // compareWithModel sends random requests while more returns true.
 func (w *world) compareWithModel(bucket string, more func(step int) bool) {
-	seed := rand.Uint64()
+	seed := chance.Seed(w.t)
 	h := model.NewHistory(w.newVersionedBucket(bucket, model.Off), rand.New(rand.NewPCG(seed, 30)))
-	w.t.Logf("seed %d", seed)
 	var err error
 	for step := 0; err == nil && more(step); step++ {
 		err = h.Step()

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -56,8 +57,7 @@ func put(t *testing.T, c *client.Client, name string, content []byte) {
 // TestVerify: the Verifier finds no problem while objects are written and deleted. Then
 // the test changes files directly, and the Verifier finds exactly these changes.
 func TestVerify(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	content := func() []byte {
 		b := make([]byte, 5000)

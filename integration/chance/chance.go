@@ -1,21 +1,59 @@
-// Package chance gives a test its random numbers. The test prints its seed, and takes it again from the variable
-// ASHLAR_SEED, so that a failure can be repeated.
+// Package chance gives a test its random numbers. The quick tier has fixed seeds, so that it gives everybody the same
+// result, and the higher tiers draw new ones. The variable ASHLAR_SEED overrides both, so that a failure can be repeated.
 package chance
 
 import (
+	"flag"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"sync"
 	"testing"
+
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// New returns a source that is not safe for concurrent use.
+// given counts the fixed seeds of each test, so that a test that asks twice gets two different ones.
+var given struct {
+	sync.Mutex
+	byName map[string]uint64
+}
+
+// Seed prints a seed and returns it.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := choose(t.Name())
+	t.Logf("ASHLAR_SEED=%d", seed)
+	return seed
+}
+
+// New returns a source that is not safe for concurrent use, and prints its seed.
 func New(t testing.TB) *rand.Rand {
 	t.Helper()
-	seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
+	return rand.New(rand.NewPCG(Seed(t), 0))
+}
+
+// SeedRapid gives the property tests of package rapid their seed, which they print when they fail. Call it from an init
+// function, so that -rapid.seed has priority.
+func SeedRapid() {
+	if err := flag.Set("rapid.seed", strconv.FormatUint(choose("rapid"), 10)); err != nil {
+		panic(err)
 	}
-	t.Logf("ASHLAR_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+}
+
+func choose(name string) uint64 {
+	if seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err == nil {
+		return seed
+	}
+	if tier.Includes(tier.Full) {
+		return rand.Uint64()
+	}
+	given.Lock()
+	defer given.Unlock()
+	if given.byName == nil {
+		given.byName = map[string]uint64{}
+	}
+	given.byName[name]++
+	return uint64(crc32.ChecksumIEEE([]byte(name))) + given.byName[name]
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/machines"
@@ -43,8 +44,7 @@ func newBed(t *testing.T, cfg cluster.Config) *bed {
 	if err := machines.Missing(); err != nil && (cfg.Machines || len(cfg.Disks) > 0) {
 		t.Skipf("this needs machines of its own: %v", err)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	c, ctx := startCluster(t, cfg)
 	b := &bed{Cluster: c, ctx: ctx, faults: faults.All(c, rand.New(rand.NewPCG(seed, 1)))}
 	b.rpc = rpc.NewClient(rpc.ClientConfig{Timeout: 10 * time.Second})

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -25,8 +26,7 @@ func TestKilledAtFirstStart(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	const rounds, latest = 30, 300 * time.Millisecond
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.ScenarioTimeout)
 	defer cancel()

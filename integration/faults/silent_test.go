@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -27,8 +28,7 @@ func TestPutsGiveUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer sdk.Close()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
 	put := func(ctx context.Context, name string, content []byte) error {
 		_, err := sdk.Put(ctx, "bucket", name, bytes.NewReader(content))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os/exec"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -66,7 +66,7 @@ type Site struct {
 
 // NewSite returns a site without machines. The caller must call Close before t ends.
 func NewSite(t *testing.T, cfg Config) *Site {
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	t.Logf("the seed of the objects is %d", seed)
 	s := &Site{t: t, cfg: cfg, deployment: cfg.Layout.newDeployment(), Ledger: NewLedger(seed), expendable: make(chan string, mostExpendable)}
 	s.keyless, s.Checker = newKeylessClient(), NewChecker()

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/protocol"
@@ -37,11 +37,7 @@ type site struct {
 
 func startSite(t testing.TB, blockservers int) *site {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("ASHLAR_SEED=%d", seed)
+	seed := chance.Seed(t)
 	c := ashlartest.Start(t, func(c *embedded.Config) {
 		c.Blockservers, c.Grace = blockservers, -1
 		c.Timing = dispatch.Timing{

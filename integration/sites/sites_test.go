@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/twins"
@@ -65,11 +65,7 @@ func newWorld(t *testing.T) *world {
 		t.Skipf("this needs machines of its own: %v", err)
 	}
 	w := &world{T: t}
-	var err error
-	if w.seed, err = strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err != nil {
-		w.seed = rand.Uint64()
-	}
-	t.Logf("ASHLAR_SEED=%d", w.seed)
+	w.seed = chance.Seed(t)
 	w.rng = rand.New(rand.NewPCG(w.seed, 0))
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Pick(0, cluster.ScenarioTimeout, 2*time.Hour))
 	t.Cleanup(cancel)

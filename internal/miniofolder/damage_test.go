@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"flag"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -15,8 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -35,7 +33,7 @@ func remove(t *testing.T, name string, folders ...string) {
 
 // flipBits changes one bit in every part, and in most metadata files.
 func flipBits(t *testing.T, folder string) {
-	seed := chooseSeed(t)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	infos := snapshot(t, folder)
 	for _, path := range slices.Sorted(maps.Keys(infos)) {
@@ -46,13 +44,6 @@ func flipBits(t *testing.T, folder string) {
 			write(t, path, "", content)
 		}
 	}
-}
-
-var runSeed = flag.Uint64("seed", rand.Uint64(), "the seed of histories and damage")
-
-func chooseSeed(t *testing.T) uint64 {
-	t.Logf("-seed %d", *runSeed)
-	return *runSeed ^ xxhash.Sum64String(t.Name())
 }
 
 // checkDamage flips bits on the first drive, and then takes others away.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -39,7 +40,7 @@ func TestRandomHistories(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				c.Program = program
 				server := miniotest.Start(t, c)
-				server.WriteHistory(chooseSeed(t), tier.Pick(0, 80, 500))
+				server.WriteHistory(chance.Seed(t), tier.Pick(0, 80, 500))
 				seen := observeServer(t, server)
 				identities := server.ExportIdentities()
 				server.Stop()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -21,7 +22,7 @@ func setTempDir(t *testing.T, folder string) {
 func TestSorterAgreesWithSort(t *testing.T) {
 	tempDir := t.TempDir()
 	setTempDir(t, tempDir)
-	random := rand.New(rand.NewPCG(chooseSeed(t), 0))
+	random := rand.New(rand.NewPCG(chance.Seed(t), 0))
 	for _, count := range []int{0, 2, 3, 4, 3 * maxRuns, 3*maxRuns*maxRuns + 100} {
 		s := sorter{batchSize: 3}
 		var want []string

@@ -4,13 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -249,11 +248,7 @@ func modelAllows(d document, request string) bool {
 }
 
 func TestRandomPoliciesKeepTheirDecisions(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("ASHLAR_SEED=%d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	some := func(choices string) string {
 		list := strings.Fields(choices)

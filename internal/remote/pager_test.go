@@ -2,7 +2,6 @@ package remote
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"html"
 	"math/rand/v2"
@@ -13,9 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-var seedFlag = flag.Uint64("seed", 0, "the first seed of TestPagingHabits; 0 takes the time")
+	"github.com/ashlar/ashlar/integration/chance"
+)
 
 // habits are the ways in which a store's listings differ from those of S3.
 type habits struct {
@@ -188,14 +187,13 @@ func byName(lines []Version) []Version {
 }
 
 func TestPagingHabits(t *testing.T) {
-	first := cmp.Or(*seedFlag, uint64(time.Now().UnixNano()))
-	t.Logf("-seed %d", first)
+	first := chance.Seed(t)
 	for seed := first; seed < first+200; seed++ {
 		odd := newOddStore(rand.New(rand.NewPCG(seed, 0)))
 		s, end := connect(t, odd)
 		for versions, want := range map[bool][]Version{true: odd.lines, false: odd.current()} {
 			if got, err := listAll(t, s, Listing{Bucket: "docs", Versions: versions}); err != nil || !slices.Equal(got, byName(want)) {
-				t.Fatalf("-seed %d, %+v, versions %t: %v\ngot  %s\nwant %s", seed, odd.habits, versions, err, describe(got), describe(byName(want)))
+				t.Fatalf("ASHLAR_SEED=%d, %+v, versions %t: %v\ngot  %s\nwant %s", seed, odd.habits, versions, err, describe(got), describe(byName(want)))
 			}
 		}
 		end()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -223,11 +223,7 @@ func (h *history) add(o porcupine.Operation) {
 
 func TestHistoriesAreLinearizable(t *testing.T) {
 	t.Parallel()
-	seed := time.Now().UnixNano()
-	if s := os.Getenv("ASHLAR_SEED"); s != "" {
-		seed, _ = strconv.ParseInt(s, 10, 64)
-	}
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	g := newGroup(t, 3, func(cfg *Config) {
 		electsByItself(cfg)
 		cfg.ReadTimeout, cfg.SnapshotThreshold, cfg.TrailingLogs = time.Second, 200, 50
@@ -236,9 +232,9 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 	stop := make(chan struct{})
 	var clients sync.WaitGroup
 	for c := range 6 {
-		clients.Go(func() { g.runClient(h, c, rand.New(rand.NewPCG(uint64(seed), uint64(c))), stop) })
+		clients.Go(func() { g.runClient(h, c, rand.New(rand.NewPCG(seed, uint64(c))), stop) })
 	}
-	chaos := rand.New(rand.NewPCG(uint64(seed), 99))
+	chaos := rand.New(rand.NewPCG(seed, 99))
 	for range 4 {
 		l := g.leader()
 		g.isolate(l)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -39,7 +40,7 @@ func (g *generator) anyForkCommand() *record.Command {
 // command in an entry of its own, and must give the same responses. A fork of the present that ends as complete has what its
 // source had at its beginning.
 func TestRandomForks(t *testing.T) {
-	draw, compared := rand.New(rand.NewPCG(testSeed(t), 0)).IntN, 0
+	draw, compared := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN, 0
 	for round := 0; round < runLength(400) || compared == 0 && round < 100; round++ {
 		level := []uint32{4, state.FeatureLevel}[round%2]
 		m, single := newCopierAt(t, level, someNodes), newCopierAt(t, level, someNodes)

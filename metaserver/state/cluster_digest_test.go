@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"flag"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -39,18 +38,7 @@ func checkProperty(t *testing.T, property func(*rapid.T)) {
 	rapid.Check(t, property)
 }
 
-// testSeed returns ASHLAR_SEED, or a random number if that is not set, and prints it.
-func testSeed(tb testing.TB) uint64 {
-	seed := rand.Uint64()
-	if text := os.Getenv("ASHLAR_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			tb.Fatal(err)
-		}
-	}
-	tb.Logf("ASHLAR_SEED=%d", seed)
-	return seed
-}
+func init() { chance.SeedRapid() }
 
 // TestDigest applies random commands to a table on Pebble and to one in memory, with
 // up to 100,000 commits. Both must have the same digest
@@ -69,7 +57,7 @@ func TestDigest(t *testing.T) {
 	}()
 	memory, pebble := newMachine(t), newMachineOn(t, disk)
 	memory.unchecked, pebble.unchecked = true, true
-	draw := rand.New(rand.NewPCG(testSeed(t), 0)).IntN
+	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	level := anyLevel(draw)
 	memory.bootstrapAt(level, someNodes)
 	pebble.bootstrapAt(level, someNodes)

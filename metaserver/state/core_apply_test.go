@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -184,7 +185,7 @@ func TestDigestSees(t *testing.T) {
 // overlap it, in however many pages. That holds for an object with its blocks in its own
 // row and for one with pages.
 func TestLookupRanges(t *testing.T) {
-	draw := rand.New(rand.NewPCG(testSeed(t), 0))
+	draw := rand.New(rand.NewPCG(chance.Seed(t), 0))
 	m := bootstrappedMachine(t, 2)
 	m.mustApply(openSessionCommand("session"))
 	m.mustApply(&record.Command{Body: &record.Command_CreateUpload{CreateUpload: &record.CreateUpload{Call: m.sessionCall("session", 1, 0), Upload: idOf("upload"), Bucket: "limits"}}})

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/chance"
 )
 
 // changing is a small table whose writes can fail.
@@ -26,8 +28,7 @@ func (c *changing) Write(sorted []Mutation) error {
 
 // TestHotRowsAreExact: after any reads and writes, the cache returns the same as the table.
 func TestHotRowsAreExact(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 0))
 	table := &changing{}
 	hot := &hotRows{Table: table}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -18,7 +19,7 @@ import (
 // nothing in memory. One is on Pebble, where random things happen between the entries. Answers and
 // views that are still in use must not change when later entries are applied.
 func TestReplicasAgree(t *testing.T) {
-	draw := rand.New(rand.NewPCG(testSeed(t), 0)).IntN
+	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	steady, forgetful, disk := newMachine(t), newMachine(t), newDiskReplica(t)
 	level := anyLevel(draw)
 	for _, m := range []*machine{steady, forgetful, disk.machine} {

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/chance"
 )
 
 // sliceTable is a table in a sorted slice, for tests inside this package.
@@ -53,8 +55,7 @@ func scanAll(r Reader, lower, upper string) (out []string) {
 // TestTx: reads through a transaction see its changes. When its changes are written to the
 // table, the table has the same rows.
 func TestTx(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 0))
 	key := func() string { return fmt.Sprintf("k%02d", draw.IntN(30)) }
 	for range 300 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -29,7 +30,7 @@ func obviousList(names []string, prefix, delimiter string) []string {
 
 // TestListPages: pages of any size together are equal to the list of obviousList.
 func TestListPages(t *testing.T) {
-	seed := testSeed(t)
+	seed := chance.Seed(t)
 	draw := rand.New(rand.NewPCG(seed, 0))
 	m := newMachine(t)
 	m.unchecked = true

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -25,7 +26,7 @@ type stripeGenerator struct {
 // of the leader may weaken a block that objects use.
 func TestRandomStripes(t *testing.T) {
 	const steps, mostRuns = 300, 25
-	draw := rand.New(rand.NewPCG(testSeed(t), 0)).IntN
+	draw := rand.New(rand.NewPCG(chance.Seed(t), 0)).IntN
 	effects := map[string]int{}
 	kinds := []string{"AddStripes", "PlacePieces", "SealStripes", "EndStripes", "DissolveStripes", "LeaveOver", "Drop"}
 	for run := 0; run < runLength(500) || slices.ContainsFunc(kinds, func(kind string) bool { return effects[kind] == 0 }); run++ {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -49,7 +50,7 @@ type owner struct {
 // for, and weakens no locked version. While no conversion runs, no other object is left to convert.
 func TestRandomConversions(t *testing.T) {
 	const steps, coveredRuns, mostRuns = 400, 30, 100
-	rng, events := rand.New(rand.NewPCG(testSeed(t), 0)), map[string]int{}
+	rng, events := rand.New(rand.NewPCG(chance.Seed(t), 0)), map[string]int{}
 	runs := runLength(300)
 	wanted := []string{
 		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",

@@ -15,10 +15,13 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/metaserver/table/tabletest"
 )
+
+func init() { chance.SeedRapid() }
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(plainAndEncrypted{m}) }
 

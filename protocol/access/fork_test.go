@@ -3,11 +3,12 @@ package access
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/chance"
 )
 
 // shortPolicy expands statements of the form EFFECT ACTION [!]RESOURCE [CONDITION].
@@ -84,11 +85,7 @@ func TestWhomAForkOpensTo(t *testing.T) {
 
 // TestComparisonsAgreeWithDecisions checks Fork.Policy, Fork.Opens and Rights.Includes against Decide.
 func TestComparisonsAgreeWithDecisions(t *testing.T) {
-	seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("ASHLAR_SEED=%d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	pick := func(choices string) string {
 		list := strings.Split(choices, " ")

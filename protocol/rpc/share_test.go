@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -42,7 +43,7 @@ func TestShare(t *testing.T) {
 // TestShareAdds: whatever clients take and give, never more than the limit is taken, and a client that has
 // nothing gets one place while any is free.
 func TestShareAdds(t *testing.T) {
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	limit := 1 + r.Int64N(100)
 	s, has := NewShare("places", limit), map[Sender]int64{}

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -291,8 +291,7 @@ func TestGivingUpLate(t *testing.T) {
 func TestCacheUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCacheWorld(t, 100_000)
-		seed := uint64(time.Now().UnixNano())
-		t.Logf("seed %d", seed)
+		seed := chance.Seed(t)
 		refs := make([]Ref, 20)
 		for i := range refs {
 			refs[i] = w.store(i, 9000+i)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -122,8 +123,7 @@ func breakAtRandom(random *rand.Rand) (f Facts, needed []*pb.BlockNode) {
 }
 
 func TestNoStepGivesUpALastCopy(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random, offered := rand.New(rand.NewPCG(seed, 0)), 0
 	givesUp := regexp.MustCompile(`(?:node remove|disk forget|member remove)(?: --node| --machine)? (\S+)`)
 	for range 3000 {

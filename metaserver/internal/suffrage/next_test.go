@@ -1,12 +1,13 @@
 package suffrage
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/chance"
 )
 
 // parse reads members such as "a1* a2 b1-!". The letter is the machine, and u means none. The marks are
@@ -152,8 +153,6 @@ func TestWanted(t *testing.T) {
 	}
 }
 
-var seed = flag.Uint64("seed", rand.Uint64(), "seed of the random groups")
-
 // works reports whether a majority of the voters is left if the member or machine named lost fails.
 func works(members []Member, lost string) bool {
 	margin := 0
@@ -231,8 +230,7 @@ func checkStep(before []Member, s Step) string {
 
 // TestRandomGroups: from any group, every step keeps the invariants, and the steps end.
 func TestRandomGroups(t *testing.T) {
-	t.Logf("-seed %d", *seed)
-	r := rand.New(rand.NewPCG(*seed, 0))
+	r := chance.New(t)
 	for range 3000 {
 		members := drawGroup(r)
 		for steps := 0; ; steps++ {
@@ -255,8 +253,7 @@ func TestRandomGroups(t *testing.T) {
 // TestRandomGrowth: machines come, start what Wanted says and fall silent in any order. When all answer
 // again, the group comes to rest with the promised roles.
 func TestRandomGrowth(t *testing.T) {
-	t.Logf("-seed %d", *seed)
-	r := rand.New(rand.NewPCG(*seed, 1))
+	r := chance.New(t)
 	for range 500 {
 		members, started := parse("a0*"), 0
 		labels := []string{"a", "b", "c", "d", "e"}[:1+r.IntN(5)]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -85,7 +86,7 @@ func TestAChangedBitIsHarmlessOrReported(t *testing.T) {
 	}
 	want, err := describeStored(cfg)
 	must(t, err)
-	seed := rand.Uint64()
+	seed := chance.Seed(t)
 	t.Logf("seed %d, %d bytes", seed, len(places))
 	draw, reported := rand.New(rand.NewPCG(seed, 0)), 0
 	all := draw.Perm(8 * len(places))

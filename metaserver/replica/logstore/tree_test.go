@@ -4,12 +4,12 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func TestAHealthyLogIsNeverCalledDamaged(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	draw, cfg := rand.New(rand.NewPCG(seed, 0)), checkedConfig(t.TempDir(), true)
 	for term := range uint64(tier.Sample(12, 60, 300)) {
 		s, err := Open(cfg)

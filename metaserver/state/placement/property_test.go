@@ -8,9 +8,12 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+func init() { chance.SeedRapid() }
 
 // TestChanges changes clusters of up to 60 nodes at random and checks every table. It must
 // be legal, with the right quotas, and must not move less than the lower bound. Each node

@@ -10,11 +10,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ashlar/ashlar/integration/chance"
 )
 
 func TestQuantilesAreWithinTwoPercent(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := chance.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var a, b Histogram
 	var all []time.Duration

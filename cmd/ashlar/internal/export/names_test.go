@@ -11,7 +11,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
+	"github.com/ashlar/ashlar/integration/chance"
 )
+
+func init() { chance.SeedRapid() }
 
 func assignAll(portable bool, names ...string) (paths []string) {
 	s := newScratch("")

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/twins"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -44,11 +44,7 @@ type sites struct {
 }
 
 func startSites(t *testing.T) *sites {
-	seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64)
-	if err != nil {
-		seed = rand.Uint64()
-	}
-	t.Logf("ASHLAR_SEED=%d", seed)
+	seed := chance.Seed(t)
 	timing := dispatch.Timing{TrashTick: 100 * time.Millisecond, ExpiryRest: time.Millisecond} // for lifecycle rules
 	target := ashlartest.Start(t, ashlartest.WithMetaservers(1), func(c *embedded.Config) {
 		c.Timing.TrashTick, c.Timing.ExpiryRest = timing.TrashTick, timing.ExpiryRest

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,10 +15,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-var seed = flag.Uint64("seed", 0, "seed of the random tests (default: the time)")
 
 // world is a log with the database that remembers its newest segment.
 type world struct {
@@ -121,11 +119,7 @@ func (w *world) expect(want []*raft.Log, next uint64) {
 // append leaves any of its sectors on the disk, and the log has all entries before it.
 func TestRandom(t *testing.T) {
 	t.Parallel()
-	if *seed == 0 {
-		*seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-seed %d", *seed)
-	r := rand.New(rand.NewPCG(*seed, 0))
+	r := chance.New(t)
 	for range 30 {
 		w := newWorld(t)
 		var want []*raft.Log
