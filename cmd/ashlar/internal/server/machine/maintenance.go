@@ -34,7 +34,8 @@ func (m *Machine) CheckMaintenance(ctx context.Context) error {
 }
 
 // IsDispensable reports whether the cluster keeps serving without this machine. `ashlar node may-stop` refuses while any
-// node is down. Here, nodes may be down if their blocks have been re-replicated.
+// node is down. Here, nodes may be down if their blocks have been re-replicated. Another machine's node in maintenance
+// has been promised that it can stop, although it may still run.
 func (m *Machine) IsDispensable(ctx context.Context) bool {
 	if m.askMayStop(ctx) == nil {
 		return true
@@ -42,7 +43,8 @@ func (m *Machine) IsDispensable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	status, err := m.readLeaderStatus(ctx)
-	if err != nil || status.GetAtRiskBlocks() > 0 {
+	isAboutToStop := func(n *pb.BlockNode) bool { return !m.isHere(n) && n.GetState() == pb.NodeState_NODE_STATE_MAINTENANCE }
+	if err != nil || status.GetAtRiskBlocks() > 0 || slices.ContainsFunc(status.GetNodes(), isAboutToStop) {
 		return false
 	}
 	findings, err := admin.New(m.client).Findings(ctx, false)
