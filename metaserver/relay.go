@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -27,6 +28,10 @@ func (s *Server) mayRelay(ctx context.Context, addr string) bool {
 		return true
 	}
 	nodes, _ := readStale(s.replica, state.Nodes)
+	return mayRelayToNode(nodes, addr, rpc.HasRole(ctx, trust.Meta))
+}
+
+func mayRelayToNode(nodes []*record.Node, addr string, isMetaserver bool) bool {
 	isNode, zones := false, map[string]bool{}
 	for _, n := range nodes {
 		if state.IsMember(n) {
@@ -34,6 +39,6 @@ func (s *Server) mayRelay(ctx context.Context, addr string) bool {
 			zones[n.GetZone()] = true
 		}
 	}
-	mayReachNodes := len(zones) == 2 || rpc.HasRole(ctx, trust.Meta)
+	mayReachNodes := len(zones) == 2 || isMetaserver
 	return isNode && mayReachNodes
 }
