@@ -84,7 +84,13 @@ func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGroupWithPorts(t, nil)
+			g := newGroupWithPorts(t, func(cfg *Config) {
+				// A transfer needs an idle connection. A leader that has none and cannot dial steps down, and the others
+				// must time out.
+				if name == "outgoing" {
+					cfg.HeartbeatTimeout = InOneProcess().HeartbeatTimeout
+				}
+			})
 			first := g.leader()
 			// A cooldown is no reason to leave the store without a usable leader.
 			for _, m := range g.members {
