@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"syscall"
 )
 
@@ -25,6 +26,12 @@ const (
 
 // ErrStalled is the error of a server that responds to small probes, but not to large ones.
 var ErrStalled = errors.New(SilenceStalled)
+
+// BlamesNetwork reports whether the reason for a silence means that no response arrived. It is also true without a reason,
+// because the leader tells only operators.
+func BlamesNetwork(why string) bool {
+	return slices.Contains([]string{"", SilenceRefused, SilenceTimeout, SilenceUnresolved, SilenceStalled}, why)
+}
 
 // IsStall reports whether err is a timeout on a connection that was made.
 func IsStall(err error) bool {

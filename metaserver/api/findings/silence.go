@@ -69,9 +69,7 @@ func (j *judge) findRunningMachines() map[string]bool {
 }
 
 // hasResponded reports whether the reason comes from a response, and not from the network.
-func (s silentServer) hasResponded() bool {
-	return !slices.Contains([]string{"", advice.SilenceRefused, advice.SilenceTimeout, advice.SilenceUnresolved, advice.SilenceStalled}, s.reason)
-}
+func (s silentServer) hasResponded() bool { return !advice.BlamesNetwork(s.reason) }
 
 // describeSilence returns the predicate of the finding's sentence, and its evidence.
 func (j *judge) describeSilence(s silentServer) (what string, evidence []string) {

@@ -210,7 +210,7 @@ func (j *judge) judgeInbound() {
 		return
 	}
 	address := own[0].GetAddress()
-	if hostport.Host(address) != j.Host || !blamesNetwork(own[0].GetWhySilent()) {
+	if hostport.Host(address) != j.Host || !advice.BlamesNetwork(own[0].GetWhySilent()) {
 		return
 	}
 	j.explainMachine(j.Name)

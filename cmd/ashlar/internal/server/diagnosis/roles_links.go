@@ -102,7 +102,7 @@ func (j *judge) judgeInboundOfRole() {
 	case n != nil && !n.GetReachable():
 		address, why = n.GetAddress(), n.GetWhySilent()
 	}
-	if address == "" || !blamesNetwork(why) {
+	if address == "" || !advice.BlamesNetwork(why) {
 		return
 	}
 	why, _, _ = strings.Cut(why, "; ")

@@ -81,13 +81,8 @@ func (f Facts) hasFailedTransfer(n *pb.BlockNode) bool { return f.Transfers[n.Ge
 func (f Facts) isLeaderCutOff() bool {
 	silent := f.listProbed(false)
 	return len(silent) > 0 && !slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
-		return f.hasFailedTransfer(n) || !blamesNetwork(n.GetWhySilent())
+		return f.hasFailedTransfer(n) || !advice.BlamesNetwork(n.GetWhySilent())
 	})
-}
-
-// blamesNetwork is also true if the leader has not told the reason for a silence. It tells only operators.
-func blamesNetwork(why string) bool {
-	return slices.Contains([]string{"", advice.SilenceTimeout, advice.SilenceRefused, advice.SilenceUnresolved, advice.SilenceStalled}, why)
 }
 
 func (f Facts) findLeader() *pb.MetaMember {
