@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/internal/device"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -97,7 +98,7 @@ type Server struct {
 	// disks' key slots.
 	recoveryKeys chan []byte
 
-	relays *rpc.Relays
+	relays *relay.Paths
 	// life is canceled when Close stops waiting for running operations.
 	life context.Context
 	end  context.CancelFunc
@@ -167,7 +168,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		ReadTimeout: cfg.ReadTimeout, WriteTimeout: cfg.WriteTimeout, IdleTimeout: cfg.IdleTimeout,
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})
-	s.relays = rpc.NewRelays(s.findRelays, cfg.Logger)
+	s.relays = relay.NewPaths(s.findRelays, cfg.Logger)
 	context.AfterFunc(s.life, s.relays.Close)
 	s.peers = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.store.Cluster(), Generation: s.ownGeneration, MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/confignames"
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -114,7 +117,8 @@ type Config struct {
 	WrapConn func(net.Conn) net.Conn
 }
 
-// Client talks to one cluster. It is safe for concurrent use.
+// Client talks to one cluster. It is safe for concurrent use. The package comment says which of its methods most programs
+// need, and which are there for Ashlar's own gateway and tools.
 type Client struct {
 	cfg     Config
 	rpc     *rpc.Client // to metaservers
@@ -182,7 +186,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	source, err := trust.OpenFiles(cfg.TLS, cfg.Logger)
 	if err != nil {
-		return nil, err
+		return nil, confignames.InField("TLS", err)
 	}
 	codec, err := blocks.NewCodec()
 	if err != nil {
@@ -193,7 +197,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		MaxAnswer: protocol.MaxStoredSize + protocol.MaxMetaAnswer, Trust: source, Servers: trust.Meta, Key: cfg.Key, WrapConn: cfg.WrapConn,
 	}
 	var group *meta.Group
-	relays := rpc.NewRelays(func(string) []string { return group.Endpoints() }, cfg.Logger)
+	relays := relay.NewPaths(func(string) []string { return group.Endpoints() }, cfg.Logger)
 	wire.Relays = relays
 	transport := rpc.NewClient(wire)
 	group, err = meta.NewGroup(meta.Config{
@@ -202,7 +206,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	})
 	if err != nil {
 		transport.Close()
-		return nil, err
+		return nil, confignames.InField("Endpoints", err)
 	}
 	c := &Client{
 		cfg: cfg, keepAlive: keepAlive, holdAfter: holdAfter, abortTimeout: abortTimeout, rpc: transport, meta: group, codec: codec, buffers: &blocks.Buffers{},
@@ -215,7 +219,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	if err != nil {
 		c.end()
 		transport.Close()
-		return nil, err
+		return nil, cfg.nameField(err)
 	}
 	c.learnMembers(status)
 	c.level.Store(status.GetFeatureLevel())
@@ -228,7 +232,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
 	wire.Relays = nil
 	c.probes = rpc.NewClient(wire)
-	wire.Relays = rpc.NewRelays(c.findBlockRelays, cfg.Logger)
+	wire.Relays = relay.NewPaths(c.findBlockRelays, cfg.Logger)
 	context.AfterFunc(c.life, wire.Relays.Close)
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
@@ -251,7 +255,7 @@ func (cfg Config) withDefaults() (Config, error) {
 		cfg.BlockSize = protocol.DefaultBlockSize
 	}
 	if err := checkBlockSize(cfg.BlockSize); err != nil {
-		return cfg, err
+		return cfg, confignames.InField("BlockSize", err)
 	}
 	if cfg.MemoryBudget <= 0 {
 		cfg.MemoryBudget = DefaultMemoryBudget
@@ -266,6 +270,21 @@ func (cfg Config) withDefaults() (Config, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	return cfg, nil
+}
+
+// nameField adds the field that has probably caused err, the error of the first request.
+func (cfg Config) nameField(err error) error {
+	switch kind := protocol.KindOf(err); {
+	case strings.Contains(err.Error(), "set Config."):
+		return err
+	case kind == protocol.Unauthorized && cfg.Key.ID != "":
+		return confignames.InField("Key or Config.TLS", err)
+	case kind == protocol.Unauthorized:
+		return confignames.InField("TLS", err)
+	case kind == protocol.WrongCluster && !cfg.Cluster.IsZero():
+		return confignames.InField("Cluster", err)
+	}
+	return confignames.InField("Endpoints", err)
 }
 
 func checkBlockSize(n int) error {

@@ -128,6 +128,8 @@ func TestCluster(t *testing.T) {
 		{"Prefixes", testPrefixes},
 		{"CopyPrefix", testCopyPrefix},
 		{"Conditions", testConditions},
+		{"Headers", testHeaders},
+		{"BlockCount", testBlockCount},
 		{"BadInput", testBadInput},
 		{"BlockVerbs", testBlockVerbs},
 		{"Ranges", testRanges},

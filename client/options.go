@@ -78,14 +78,16 @@ type options struct {
 	// hasContentType tells an empty content type from none. metadata is nil if there was no option for it.
 	hasContentType bool
 	metadata       []*pb.Meta
-	labels         *pb.Labels
-	attributes     *pb.Attributes
-	noAttributes   bool
-	lock           *pb.LockChange
-	imported       *pb.Import
-	bypass         bool
-	inBucket       *pb.BucketCondition
-	settings       []pb.SettingKind
+	// headers has the values of WithCacheControl and the like, by their metadata keys.
+	headers      map[string]string
+	labels       *pb.Labels
+	attributes   *pb.Attributes
+	noAttributes bool
+	lock         *pb.LockChange
+	imported     *pb.Import
+	bypass       bool
+	inBucket     *pb.BucketCondition
+	settings     []pb.SettingKind
 	// removes is an object that the call deletes too.
 	removes      *pb.ObjectVersion
 	copied       bool

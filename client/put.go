@@ -89,16 +89,16 @@ func checkPut(bucket, name string, o *options) error {
 		protocol.CheckLabels(o.labels.GetData()), checkAttributes(o.attributes), retention.Check(o.lock.GetRetention())); err != nil {
 		return err
 	}
-	return cmp.Or(checkCompression(o.compression), checkMetadata(o))
+	return cmp.Or(checkCompression(o.compression), checkMetadata(o.metadataWithHeaders()))
 }
 
-func checkMetadata(o *options) error {
-	for _, m := range o.metadata {
+func checkMetadata(metadata []*pb.Meta) error {
+	for _, m := range metadata {
 		if err := protocol.CheckUserMetadata(m.GetKey(), m.GetValue()); err != nil {
 			return err
 		}
 	}
-	return protocol.MeasureMetadata(o.metadata).Check()
+	return protocol.MeasureMetadata(metadata).Check()
 }
 
 // put is one running Put.
@@ -115,6 +115,8 @@ type put struct {
 	// session is the client session that owns the staged upload. It is set only if the block list is too long for one
 	// request.
 	session *meta.Session
+	// stagedBlocks counts the blocks in the staged upload.
+	stagedBlocks int64
 	// singleEncodedBlock is the compressed block of a single-block object, kept until the commit succeeds. If the
 	// cluster already had the block, it was never compressed and is kept in singlePiece instead.
 	singleEncodedBlock *blocks.EncodedBlock
@@ -231,7 +233,7 @@ func (p *put) commitObject(ctx context.Context, pg *page) (Object, error) {
 	if err := p.sendUntilAccepted(ctx, pg, send); err != nil {
 		return Object{}, p.markExisting(err)
 	}
-	return p.committedObject(&ans)
+	return p.committedObject(&ans, pg)
 }
 
 // markExisting makes the refusal of IfAbsent an fs.ErrExist, like that of os.O_EXCL.
@@ -280,21 +282,23 @@ func (c *Client) requireLevel(ctx context.Context, level uint32, what string) er
 	return nil
 }
 
-// addFinalMetadata adds the metadata of WithFinalMetadata to the request.
+// addFinalMetadata adds the metadata of WithFinalMetadata, and the headers, to the request.
 func (p *put) addFinalMetadata() error {
-	if p.options.final == nil {
+	if p.options.final == nil && p.options.headers == nil {
 		return nil
 	}
-	more, err := p.options.final()
-	if err != nil {
-		return err
+	if p.options.final != nil {
+		more, err := p.options.final()
+		if err != nil {
+			return err
+		}
+		p.options.addMetadata(more)
 	}
-	p.options.addMetadata(more)
-	p.request.UserMetadata = p.options.metadata
-	return checkMetadata(&p.options)
+	p.request.UserMetadata = p.options.metadataWithHeaders()
+	return checkMetadata(p.request.UserMetadata)
 }
 
-func (p *put) committedObject(ans *pb.CommitAnswer) (Object, error) {
+func (p *put) committedObject(ans *pb.CommitAnswer, pg *page) (Object, error) {
 	var digest Hash
 	var err error
 	if len(p.request.GetDigest()) > 0 { // an object made of others has none
@@ -304,7 +308,10 @@ func (p *put) committedObject(ans *pb.CommitAnswer) (Object, error) {
 		Bucket: p.request.GetBucket(), Name: p.request.GetName(), Version: pbversion.From(ans.GetVersion()),
 		Size: int64(p.request.GetSize()), ContentType: p.request.GetContentType(), Digest: digest,
 		Inline: len(p.request.GetInline()) > 0 || p.request.GetSize() == 0, VersionID: ans.GetVersionId(),
-		Imported: p.request.GetImport() != nil,
+		Imported: p.request.GetImport() != nil, Blocks: p.stagedBlocks,
+	}
+	if pg != nil {
+		o.Blocks = int64(len(pg.blocks))
 	}
 	for _, m := range p.request.GetUserMetadata() {
 		if o.UserMetadata == nil {

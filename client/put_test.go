@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -51,5 +52,22 @@ func testPutAtLevel1(t *testing.T, w *world) {
 	}
 	if _, err := openAtLevel1().CopyPrefix(t.Context(), w.bucket, "new", w.bucket, "copy"); protocol.KindOf(err) != protocol.Unsupported {
 		t.Errorf("a copy of a prefix at level 1: %v", err)
+	}
+}
+
+// testBlockCount: Put and Copy count blocks as Stat does, however many requests the list of blocks takes.
+func testBlockCount(t *testing.T, w *world) {
+	const blockSize = 8 << 10
+	block := randomBytes(w.rng, blockSize)
+	for _, blocks := range []int{0, 1, 3, protocol.MaxBlocksPerPage, 2*protocol.MaxBlocksPerPage + 1} {
+		put, errPut := w.c.Put(t.Context(), w.bucket, "put", bytes.NewReader(bytes.Repeat(block, blocks)), client.WithBlockSize(blockSize))
+		copied, errCopy := w.c.Copy(t.Context(), client.Source{Bucket: w.bucket, Name: "put"}, w.bucket, "copy")
+		stored, errStat := w.c.Stat(t.Context(), w.bucket, "copy")
+		if err := errors.Join(errPut, errCopy, errStat); err != nil {
+			t.Fatal(err)
+		}
+		if want := int64(blocks); put.Blocks != want || copied.Blocks != want || stored.Blocks != want {
+			t.Errorf("of %d blocks, Put counts %d, Copy %d and Stat %d", want, put.Blocks, copied.Blocks, stored.Blocks)
+		}
 	}
 }

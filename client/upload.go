@@ -68,6 +68,7 @@ func (u *upload) appendPage(ctx context.Context, pg *page) error {
 	}
 	pg.reused.release()
 	u.pages++
+	u.put.stagedBlocks += int64(len(pg.blocks))
 	return nil
 }
 

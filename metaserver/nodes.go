@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -60,7 +61,7 @@ func (n *nodes) SendOrders(ctx context.Context, addr string, batch *pb.OrdersReq
 func (n *nodes) probe(ctx context.Context, addr, peer string) error {
 	var req fasthttp.Request
 	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
-	rpc.Pad(&req)
+	probe.Pad(&req)
 	path := protocol.PathStatus
 	if peer != "" {
 		path += "?peer=" + peer

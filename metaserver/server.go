@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -46,7 +47,7 @@ type Server struct {
 	client     *rpc.Server
 	adminHTTP  *http.Server
 	pinger     *rpc.Client
-	relays     *rpc.Relays
+	relays     *relay.Paths
 	nodes      nodes
 	admin      *admin.Client
 	api        *api.API

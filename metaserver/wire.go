@@ -10,6 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/device"
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -25,7 +26,7 @@ import (
 func (s *Server) wire() {
 	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.admin = admin.NewTLSClient(s.identity.Cluster, s.cfg.trust)
-	s.relays = rpc.NewRelays(func(string) []string { return s.otherMembers() }, s.cfg.Logger)
+	s.relays = relay.NewPaths(func(string) []string { return s.otherMembers() }, s.cfg.Logger)
 	s.pinger = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
 		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta, Relays: s.relays,

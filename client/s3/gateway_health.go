@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
-	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const healthOperation = "CheckHealth"
@@ -130,11 +130,11 @@ func (q *request) checkCluster(path string) error {
 // bound.
 type prober struct {
 	mu      sync.Mutex
-	running *probe
+	running *statusProbe
 }
 
-// probe is one request for the status of the cluster. The other fields are set before done is closed.
-type probe struct {
+// statusProbe is one request for the status of the cluster. The other fields are set before done is closed.
+type statusProbe struct {
 	done   chan struct{}
 	status *pb.ClusterStatus
 	err    error
@@ -159,19 +159,19 @@ func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.Cluster
 }
 
 // join returns the running probe, or starts one.
-func (p *prober) join(c *client.Client) *probe {
+func (p *prober) join(c *client.Client) *statusProbe {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running != nil {
 		return p.running
 	}
-	started := &probe{done: make(chan struct{}), status: &pb.ClusterStatus{}}
+	started := &statusProbe{done: make(chan struct{}), status: &pb.ClusterStatus{}}
 	p.running = started
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 		defer cancel()
 		// A small request would also pass a link that loses large packets.
-		padded := &pb.ClusterStatusRequest{Padding: make([]byte, rpc.ProbeSize)}
+		padded := &pb.ClusterStatusRequest{Padding: make([]byte, probe.Size)}
 		started.err = c.Ask(ctx, protocol.PathClusterStatus, padded, started.status)
 		p.mu.Lock()
 		defer p.mu.Unlock()

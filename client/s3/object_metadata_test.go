@@ -49,3 +49,11 @@ func TestContentKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSDKKnowsEveryKeptHeader(t *testing.T) {
+	for _, kept := range keptHeaders {
+		if o := (client.Object{UserMetadata: map[string]string{kept.key: "value"}}); o.Header(kept.name) != "value" {
+			t.Errorf("the SDK does not read %s from the key %s", kept.name, kept.key)
+		}
+	}
+}

@@ -20,7 +20,7 @@ import (
 // although no client reaches it. And its heartbeats are small, so it would stay although no entry arrives. Therefore every
 // voter checks regularly whether new connections and large packets work in both directions between it and each other
 // voter (link.Layer.CheckBothWays). It is cut off if those with which they work are no quorum, together with itself. So
-// one broken follower of three cuts off only itself. Clients have no say in this: they use a relay (rpc.Relays).
+// one broken follower of three cuts off only itself. Clients have no say in this: they use a relay (package relay).
 //
 //   - After one failed check, the member is not given leadership.
 //   - After cutOffChecks, it gives leadership up, and lets the others go first in elections. A link that loses a share of

@@ -15,6 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -43,8 +44,9 @@ type ClientConfig struct {
 	// Generation, if set and nonzero, returns the only recovery generation (an epoch that a restore or forced quorum
 	// raises) whose metaservers the client accepts. Otherwise the client follows the highest one that it has seen.
 	Generation func() uint32
-	// Relays, if it is set, lets calls go through a metaserver while the direct path to their server fails.
-	Relays *Relays
+	// Relays, if it is set, lets calls go through a metaserver while the direct path to their server fails. Only
+	// Ashlar's own clients set it.
+	Relays *relay.Paths
 }
 
 // Client sends requests to any number of servers of one cluster. It is safe for
@@ -178,7 +180,7 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 		var digits [10]byte
 		req.Header.SetBytesV(protocol.HeaderGeneration, strconv.AppendUint(digits[:0], uint64(met), 10))
 	}
-	err = h.destination.watch(c, func() error { return c.exchangeWithRetry(ctx, h, req, resp, id) })
+	err = h.destination.Watch(h.probe, func() error { return c.exchangeWithRetry(ctx, h, req, resp, id) })
 	if err != nil {
 		return err
 	}

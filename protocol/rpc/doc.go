@@ -15,7 +15,7 @@
 // A body must arrive at MinBodyRate or faster, and large responses must be read as fast.
 // The time limit for the work itself starts when the body is complete.
 //
-// A client with [Relays] reaches a server through a metaserver while the direct path fails (relays.go, tunnel.go).
+// A client with ClientConfig.Relays reaches a server through a metaserver while the direct path fails (tunnel.go).
 //
 // Invariants; their tests have the same names:
 //

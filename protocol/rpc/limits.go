@@ -18,9 +18,6 @@ const (
 	// writeBuffer is the size of a connection's buffer for writing. An object of a few KiB fits in with the
 	// headers, so that it is sent by one system call and wakes the other side once.
 	writeBuffer = 16 << 10
-	// ProbeSize is the size of a probe in bytes. It exceeds a jumbo frame, so a probe fails on a link that loses large
-	// packets. It fits into TCP's initial window, so it takes one round trip.
-	ProbeSize = 10 << 10
 	// maxTunnels bounds the connections that one server relays.
 	maxTunnels = 1024
 	// MaxPath bounds a path with its query, in bytes.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -24,7 +25,8 @@ type deadline struct {
 type host struct {
 	addr        string
 	client      *Client
-	destination *destination
+	destination *relay.Destination
+	probe       relay.Probe
 	slots       chan struct{}
 
 	mu   sync.Mutex
@@ -53,7 +55,10 @@ func (c *Client) host(addr string) (*host, error) {
 	if c.closed {
 		return nil, protocol.Errorf(protocol.Unavailable, "this client is closed")
 	}
-	h = &host{addr: addr, client: c, destination: c.cfg.Relays.destinationOf(addr), slots: make(chan struct{}, c.cfg.MaxConnsPerHost)}
+	h = &host{
+		addr: addr, client: c, destination: c.cfg.Relays.DestinationOf(addr), probe: c.probePath,
+		slots: make(chan struct{}, c.cfg.MaxConnsPerHost),
+	}
 	c.hosts[addr] = h
 	c.scheduleSweep()
 	return h, nil
@@ -122,16 +127,16 @@ func (h *host) takeIdle() *conn {
 }
 
 func (h *host) dial(ctx context.Context, end deadline) (*conn, error) {
-	p := h.destination.currentPath()
+	p := h.destination.CurrentPath()
 	dialing, cancel := context.WithTimeout(ctx, min(time.Until(end.at), DialTimeout))
 	defer cancel()
-	defer context.AfterFunc(p.life, cancel)()
-	cn, err := h.client.connect(dialing, h.addr, p.via, h.client.cfg.Servers)
+	defer context.AfterFunc(p.Life, cancel)()
+	cn, err := h.client.connect(dialing, h.addr, p.Via, h.client.cfg.Servers)
 	if err == nil {
-		cn.unlink = context.AfterFunc(p.life, func() { _ = cn.Conn.Close() })
+		cn.unlink = context.AfterFunc(p.Life, func() { _ = cn.Conn.Close() })
 		return cn, nil
 	}
-	if p.life.Err() != nil {
+	if p.Life.Err() != nil {
 		return h.dial(ctx, end) // on the new path
 	}
 	if ctx.Err() != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -88,7 +90,7 @@ func (b *relayBed) listFollowers(string) (addresses []string) {
 }
 
 func (b *relayBed) newClient(t *testing.T) *Client {
-	relays := NewRelays(b.listFollowers, nil)
+	relays := relay.NewPaths(b.listFollowers, nil)
 	t.Cleanup(relays.Close)
 	return newTestClient(t, ClientConfig{
 		Trust: b.issue(t, trust.Client), Servers: trust.Meta, Key: b.key, Relays: relays, Timeout: time.Hour,
@@ -135,7 +137,7 @@ func TestCallsAreRelayedWhileTheDirectPathFails(t *testing.T) {
 			if err := b.call(t, c); err != nil {
 				t.Fatal(err)
 			}
-			direct, d := b.caller.Swap(caller{}), c.cfg.Relays.destinationOf(b.leader)
+			direct, d := b.caller.Swap(caller{}), c.cfg.Relays.DestinationOf(b.leader)
 			b.largest.Store(fault.largest)
 			// The call that is stuck ends long before its timeout, and is not repeated.
 			wantKind(t, b.call(t, c), protocol.UnknownOutcome)
@@ -143,15 +145,15 @@ func TestCallsAreRelayedWhileTheDirectPathFails(t *testing.T) {
 				t.Fatalf("the caller was %v, and is %v: %v", direct, b.caller.Load(), err)
 			}
 
-			if err := b.followers[d.currentPath().via].Shutdown(t.Context()); err != nil {
+			if err := b.followers[d.CurrentPath().Via].Shutdown(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			d.checked.Store(&time.Time{})
+			d.Checked.Store(&time.Time{})
 			wait.Until(t, "the other follower relays", func() bool { return b.call(t, c) == nil })
 
 			b.largest.Store(0)
-			d.checked.Store(&time.Time{})
-			wait.Until(t, "calls are direct again", func() bool { return b.call(t, c) == nil && d.currentPath().via == "" })
+			d.Checked.Store(&time.Time{})
+			wait.Until(t, "calls are direct again", func() bool { return b.call(t, c) == nil && d.CurrentPath().Via == "" })
 		})
 	}
 }
@@ -159,7 +161,7 @@ func TestCallsAreRelayedWhileTheDirectPathFails(t *testing.T) {
 func TestAServerThatWorksIsNotRelayed(t *testing.T) {
 	b := newRelayBed(t, true)
 	c := b.newClient(t)
-	if via := c.cfg.Relays.destinationOf(b.leader).choosePath(c); via != "" {
+	if via := c.cfg.Relays.DestinationOf(b.leader).ChoosePath(c.probePath); via != "" {
 		t.Errorf("calls go through %s", via)
 	}
 }
@@ -180,9 +182,9 @@ func TestASlowProbeIsNotRepeated(t *testing.T) {
 		noteRelaying()
 		return &lossyConn{TCPConn: c.(*net.TCPConn), largest: &b.largest, isStuck: true}
 	}
-	d := cfg.Relays.destinationOf(b.leader)
-	d.setPath(b.listFollowers("")[0])
-	if via := d.choosePath(newTestClient(t, cfg)); via != "" || direct.Load() != 1 {
+	d := cfg.Relays.DestinationOf(b.leader)
+	d.SetPath(b.listFollowers("")[0])
+	if via := d.ChoosePath(newTestClient(t, cfg).probePath); via != "" || direct.Load() != 1 {
 		t.Errorf("calls go through %q, after %d direct probes", via, direct.Load())
 	}
 }
@@ -191,23 +193,23 @@ func TestThePathStaysIfNoneWorks(t *testing.T) {
 	t.Parallel()
 	b := newRelayBed(t, true)
 	c, via := b.newClient(t), b.listFollowers("")[0]
-	d := c.cfg.Relays.destinationOf(b.leader)
-	d.setPath(via)
+	d := c.cfg.Relays.DestinationOf(b.leader)
+	d.SetPath(via)
 	b.largest.Store(1)
 	for _, s := range b.followers {
 		_ = s.Shutdown(t.Context())
 	}
-	if got := d.choosePath(c); got != via {
+	if got := d.ChoosePath(c.probePath); got != via {
 		t.Errorf("the path has changed from %s to %q", via, got)
 	}
 }
 
 func TestTheServerSeesTheAddressThatARelayNames(t *testing.T) {
 	b := newRelayBed(t, true)
-	relay, c := newTestClient(t, ClientConfig{Trust: b.issue(t, trust.Meta)}), b.newClient(t)
+	follower, c := newTestClient(t, ClientConfig{Trust: b.issue(t, trust.Meta)}), b.newClient(t)
 	// A client on the relay's loopback has the relay's address.
 	for named, want := range map[string]string{"192.0.2.7": "192.0.2.7", "127.0.0.7": "127.0.0.1"} {
-		tunnel, err := relay.openTunnel(t.Context(), b.leader, trust.Meta, pathRelayed, named)
+		tunnel, err := follower.openTunnel(t.Context(), b.leader, trust.Meta, pathRelayed, named)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -258,8 +260,8 @@ func TestTunnelsAreRefused(t *testing.T) {
 }
 
 func TestAProbeIsLargeInBothDirections(t *testing.T) {
-	resp, _ := sendByHand(t, "GET", startServer(t, NewServer(ServerConfig{})), pathProbe, "", headerPadding, padding)
-	if got := len(resp.Header.Get(headerPadding)); got != ProbeSize {
+	resp, _ := sendByHand(t, "GET", startServer(t, NewServer(ServerConfig{})), probe.Path, "", probe.Header, probe.Padding)
+	if got := len(resp.Header.Get(probe.Header)); got != probe.Size {
 		t.Errorf("the response has %d bytes of padding", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -212,8 +213,8 @@ func isHeader(line []byte, name string) bool {
 func (s *Server) setCommonHeaders(ctx *fasthttp.RequestCtx, requestID []byte) {
 	h := &ctx.Response.Header
 	h.SetBytesV(protocol.HeaderRequest, requestID)
-	if len(ctx.Request.Header.Peek(headerPadding)) >= ProbeSize {
-		h.Set(headerPadding, padding)
+	if len(ctx.Request.Header.Peek(probe.Header)) >= probe.Size {
+		h.Set(probe.Header, probe.Padding)
 	}
 	if cluster := s.cfg.Cluster(); !cluster.IsZero() {
 		var digits [2 * len(cluster)]byte

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -31,7 +32,7 @@ const (
 // newBuiltInRoutes returns the routes that every Server has.
 func newBuiltInRoutes() map[string]*route {
 	return map[string]*route{
-		pathProbe:   probeRoute,
+		probe.Path:  probeRoute,
 		pathRelay:   {post: true, waits: true, roles: trust.Anybody, serve: (*exchange).relay},
 		pathRelayed: {post: true, waits: true, roles: trust.Meta, serve: (*exchange).serveRelayed},
 	}

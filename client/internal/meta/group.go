@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/confignames"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/readonly"
@@ -322,6 +323,9 @@ func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path 
 		g.markResponsive(addr, took, kind == protocol.NotLeader)
 	case took >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		g.markSilent(addr)
+	}
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		return confignames.Reword(err)
 	}
 	return err
 }

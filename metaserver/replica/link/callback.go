@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -20,7 +20,7 @@ import (
 //
 //	request:  askCallBack uint8
 //	response: length uint16 │ an address of the caller that cannot be used; empty if all can
-//	request:  rpc.ProbeSize bytes
+//	request:  probe.Size bytes
 //	response: the same bytes
 //
 // Release 0.6 closes the connection after the first response, and earlier ones before it. The responder dials only the
@@ -70,11 +70,11 @@ func requestEcho(c *conn) error {
 	if err := c.SetDeadline(time.Now().Add(stepTimeout)); err != nil {
 		return err
 	}
-	probe := make([]byte, rpc.ProbeSize)
-	if _, err := c.Write(probe); err != nil {
+	echo := make([]byte, probe.Size)
+	if _, err := c.Write(echo); err != nil {
 		return err
 	}
-	_, err := io.ReadFull(c, probe)
+	_, err := io.ReadFull(c, echo)
 	return err
 }
 
@@ -135,9 +135,9 @@ func (l *Layer) serveCallBack(c *conn) {
 	calling.Wait()
 	_ = c.SetDeadline(time.Now().Add(2 * stepTimeout))
 	_, _ = c.Write(appendText(nil, cmp.Or(closed...)))
-	probe := make([]byte, rpc.ProbeSize)
-	if _, err := io.ReadFull(c, probe); err == nil {
-		_, _ = c.Write(probe)
+	echo := make([]byte, probe.Size)
+	if _, err := io.ReadFull(c, echo); err == nil {
+		_, _ = c.Write(echo)
 	}
 }
 
@@ -153,7 +153,7 @@ func (l *Layer) servesClients(addr string) bool {
 		return c, err
 	})
 	if err == nil {
-		_ = rpc.Probe(ctx, c)
+		_ = probe.Send(ctx, c)
 	}
 	return connected && ctx.Err() == nil
 }

@@ -15,7 +15,7 @@
 //   - [RoleRoom]: a response about the free space on the member's disk, and another for each request.
 //   - [RoleProcess]: one response that identifies the process. The caller may then ask to be called back
 //     ([Layer.CheckBothWays]).
-//   - [RoleKept]: one response with the files that the member has kept from the transfer of a snapshot.
+//   - roleKept: one response with the files that the member has kept from the transfer of a snapshot.
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who
 // reaches the port. So this package enforces the rules:

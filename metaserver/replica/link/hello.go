@@ -34,8 +34,8 @@ const (
 	RoleRoom Role = 4
 	// RoleProcess carries the random id of the responding process (Process).
 	RoleProcess Role = 5
-	// RoleKept carries what the responding member has kept of a snapshot whose transfer broke (Kept).
-	RoleKept Role = 6
+	// roleKept carries what the responding member has kept of a snapshot whose transfer broke (Kept).
+	roleKept Role = 6
 )
 
 // Status is the response to a caller's Hello. The numbers are sent to other members, so they

@@ -41,7 +41,7 @@ func (l *Layer) serveKept(c *conn) {
 
 // AskKept asks member id what it has kept. If the member's build does not know this request, the error is Unsupported.
 func (l *Layer) AskKept(id string) (Kept, error) {
-	c, err := l.dialMember(context.Background(), "", id, RoleKept)
+	c, err := l.dialMember(context.Background(), "", id, roleKept)
 	if err != nil {
 		return Kept{}, err
 	}

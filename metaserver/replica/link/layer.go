@@ -44,7 +44,7 @@ type Config struct {
 	// Term and Mark answer peers' queries for this member's Raft term (RoleTerm) and state checksum (RoleMark).
 	Term func() TermAnswer
 	Mark func() (Mark, error)
-	// Kept answers a leader that is about to send a snapshot (RoleKept). Without it, the role is unsupported.
+	// Kept answers a leader that is about to send a snapshot (roleKept). Without it, the role is unsupported.
 	Kept func() (Kept, error)
 	// Trust has the certificate for TLS; nil means no TLS.
 	Trust *trust.Source
@@ -241,7 +241,7 @@ func (l *Layer) serveConn(c *conn) {
 		l.serveMark(c)
 	case RoleRoom:
 		l.serveRoom(c)
-	case RoleKept:
+	case roleKept:
 		l.serveKept(c)
 	case RoleProcess:
 		l.serveProcess(c)
@@ -315,9 +315,9 @@ func (l *Layer) prove(c *conn, id string) error {
 // checkHello validates a caller's handshake and returns the response status. Callers from another cluster are refused.
 func (l *Layer) checkHello(h Hello, parse error) Status {
 	switch own := l.cfg.Cluster(); {
-	case parse != nil || h.Role < RoleRaft || h.Role > RoleKept:
+	case parse != nil || h.Role < RoleRaft || h.Role > roleKept:
 		return StatusUnsupported
-	case h.Role == RoleKept && l.cfg.Kept == nil:
+	case h.Role == roleKept && l.cfg.Kept == nil:
 		return StatusUnsupported
 	case own.IsZero():
 		return StatusNotReady

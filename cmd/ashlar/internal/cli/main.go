@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/internal/confignames"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -45,6 +46,7 @@ func Main(cfg app.Config, args []string) int {
 
 // Run does the same as Main, but leaves signals alone.
 func Run(ctx context.Context, cfg app.Config, args []string) int {
+	confignames.KeepFlags()
 	a := app.New(cfg)
 	defer a.FlushOutput()
 	root := Root(a)

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
-	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const (
@@ -38,7 +38,7 @@ func ReadCluster[T any](ctx context.Context, c *client.Client, read func(context
 		defer cancel()
 		r.Status, r.Err = c.Status(asking, opts...)
 		if r.Err == nil && !stale {
-			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, rpc.ProbeSize)}, new(pb.ClusterStatus))
+			r.Err = c.Ask(asking, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Padding: make([]byte, probe.Size)}, new(pb.ClusterStatus))
 		}
 		if r.Err == nil {
 			r.Value, r.Err = read(asking, c, stale)
