@@ -42,7 +42,11 @@ func (s *Server) openJoined(ctx context.Context) error {
 	}
 	err := s.openSaved(token)
 	if err != nil && s.cfg.Token != "" {
-		s.cfg.Logger.Info("requesting a certificate with the join token", "join", s.cfg.Join, "reason", err)
+		reason := "the node has none yet"
+		if path, _ := s.findSaved(); path != "" {
+			reason = protocol.AsError(err).Detail
+		}
+		s.cfg.Logger.Info("requesting a certificate with the join token", "join", s.cfg.Join, "reason", reason)
 		err = s.openWithToken(ctx, token)
 	}
 	if err != nil && ctx.Err() == nil {

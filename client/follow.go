@@ -21,7 +21,7 @@ func follow(ctx context.Context) (_ context.Context, own *trace.Trace) {
 }
 
 // reportFailure returns err with the id of its operation, and has that id logged by the servers that the operation has
-// used. t may be nil.
+// used, unless it was only refused. t may be nil.
 func (c *Client) reportFailure(t *trace.Trace, err error) error {
 	e, ours := err.(*protocol.Error)
 	if t == nil || !ours || e.Kind == protocol.Canceled || e.RequestID == t.ID() {
@@ -34,6 +34,9 @@ func (c *Client) reportFailure(t *trace.Trace, err error) error {
 	named := *e
 	if named.RequestID = t.ID(); e.Kind == protocol.Internal && e.RequestID != "" && !strings.HasPrefix(e.RequestID, t.ID()) {
 		named.Detail += " (batch " + e.RequestID + ")" // the server has logged the reason under this id
+	}
+	if trace.IsRefusal(e.Kind) {
+		return &named
 	}
 	isNew := c.failures.Log(c.cfg.Logger, e.Kind, slog.LevelDebug, "request failed", "request", t.ID(), "servers", servers, "err", err)
 	if isNew && c.addCall() == nil {

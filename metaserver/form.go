@@ -95,7 +95,8 @@ func (s *Server) finishForming(ctx context.Context) error {
 	if s.identity.Formed {
 		return nil
 	}
-	step := s.joinGroup
+	begun := time.Now()
+	step := func(ctx context.Context) error { return s.joinGroup(ctx, begun) }
 	switch {
 	case s.identity.Bootstrap:
 		step = s.bootstrap
@@ -161,10 +162,14 @@ func (s *Server) makeAutomatic(ctx context.Context) error {
 	return err
 }
 
-// joinGroup asks the leader once to make this server a member.
-func (s *Server) joinGroup(ctx context.Context) error {
+// quietJoin is how long a join may fail before that is logged. Servers that join at once must take turns.
+const quietJoin = 10 * time.Second
+
+// joinGroup asks the leader once to make this server a member. begun is the time of the first attempt.
+func (s *Server) joinGroup(ctx context.Context, begun time.Time) error {
 	err := s.askLeader(ctx, func(addr string) error { return s.joinAtLevel(ctx, addr) })
-	if err != nil {
+	isWaitingItsTurn := protocol.KindOf(err) == protocol.Unavailable && time.Since(begun) < quietJoin
+	if err != nil && !isWaitingItsTurn {
 		s.cfg.Logger.Info("not a member yet; retrying", "error", err)
 	}
 	return err

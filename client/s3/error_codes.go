@@ -222,7 +222,7 @@ func (q *request) suggestDomain(err error) error {
 		host != q.bucket+".localhost" || found && detailed.BucketName != q.bucket {
 		return err
 	}
-	return refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)
+	return forOperator{refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)}
 }
 
 // describeError returns the body of the response to err, which the client gets as e.

@@ -25,24 +25,40 @@ func isStatusOfFault(status int) bool {
 	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
 }
 
-// logFailure logs err, which the client gets as e, and has the servers that the request has used log its id too.
+// isExpectedStatus reports whether a status only tells the state of a bucket or an object. Programs ask for these all the
+// time: whether a name exists, or whether their copy is still current.
+func isExpectedStatus(status int) bool {
+	switch status {
+	case http.StatusNotModified, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
+		return true
+	}
+	return false
+}
+
+// forOperator is a refusal with advice for the operator. It is logged whatever its status.
+type forOperator struct{ error }
+
+func (f forOperator) Unwrap() error { return f.error }
+
+// logFailure logs err, which the client gets as e.
 func (q *request) logFailure(e *sigv4.Error, err error) { q.logFailureAs(statusOf(e), e, err) }
 
 func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
-	level, message := slog.LevelInfo, "an S3 request was refused"
+	level, message, errKey := slog.LevelInfo, "an S3 request was refused", "reason"
 	switch {
 	case errors.Is(err, ratelimit.ErrExceeded): // The operator has asked for these refusals.
 	case isStatusOfFault(status):
-		level, message = slog.LevelWarn, "an S3 request failed"
-	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
-		return // these are the responses that the client has asked for
+		level, message, errKey = slog.LevelWarn, "an S3 request failed", "err"
+	case isExpectedStatus(status) && !errors.As(err, new(forOperator)):
+		level = slog.LevelDebug
 	}
 	g := q.gateway
-	if g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
-		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path),
-		"code", e.Code, "servers", strings.Join(q.trace.Servers(), ","), "err", err) {
-		go q.trace.Report(e.Code)
+	if !g.cfg.Logger.Enabled(q.http.Context(), level) {
+		return
 	}
+	g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
+		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path),
+		"code", e.Code, "servers", strings.Join(q.trace.Servers(), ","), errKey, err)
 }
 
 // logIfSlow logs a slow request with where its time went. A slow client, a rate limit or a large body alone does not make it slow.

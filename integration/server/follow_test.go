@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -32,7 +31,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// Each put here fails only at its end, when three blockservers have done their part without an error.
 func TestARequestCanBeFollowed(t *testing.T) {
 	tier.Need(t, tier.Full)
 	m := NewMachine(t, ashlar, nil)
@@ -50,28 +48,20 @@ func TestARequestCanBeFollowed(t *testing.T) {
 
 	t.Run("S3", func(t *testing.T) {
 		wrongDigest := http.Header{"Content-Md5": {"1B2M2Y8AsgTpgAmY7PhCfg=="}}
-		// The gateway cannot hold all of it, so it stores blocks before it reads the end.
-		body := randomBytes((client.MaxBlocksInFlight + 2) * protocol.NewClusterBlockSize)
-		a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/docs/new", Header: wrongDigest, Body: body})
+		a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/docs/new", Header: wrongDigest, Body: randomBytes(1 << 20)})
 		must(t, err)
-		id := findMatch(t, string(a.Body), `BadDigest.*<RequestId>(\w+)<`)
-		awaitLogged(t, m, id, map[string]int{"": 1, "blockserver": 3})
+		awaitLogged(t, m, findMatch(t, string(a.Body), `BadDigest.*<RequestId>(\w+)<`), map[string]int{"": 1})
 	})
 	t.Run("SDK", func(t *testing.T) {
-		_, err := sdk.Put(t.Context(), "docs", "taken", bytes.NewReader(randomBytes(1<<20)), client.IfAbsent())
+		// The put fails only at its end, when three blockservers have done their part without an error.
+		fail := client.WithFinalMetadata(func() (map[string]string, error) { return nil, protocol.Errorf(protocol.HashMismatch, "other bytes") })
+		_, err := sdk.Put(t.Context(), "docs", "new", bytes.NewReader(randomBytes(1<<20)), fail)
 		awaitLogged(t, m, protocol.AsError(err).RequestID, map[string]int{"metaserver": 1, "blockserver": 3})
 	})
-	t.Run("command", func(t *testing.T) {
-		must(t, os.WriteFile(filepath.Join(m.Dir, "file"), randomBytes(1<<20), 0o600))
-		_, err := m.Try("put", "file", "docs/taken", "--if-absent")
-		awaitLogged(t, m, findMatch(t, fmt.Sprint(err), `\(request (\S+)\)`), map[string]int{"metaserver": 1, "blockserver": 3})
-		_, err = m.Try("stat", "docs/missing")
-		awaitLogged(t, m, findMatch(t, fmt.Sprint(err), `\(request (\S+)\)`), map[string]int{"metaserver": 1})
-	})
 	t.Run("repeated", func(t *testing.T) {
-		begun := time.Now()
+		begun, stranger := time.Now(), m.S3(started, s3.OneKey{ID: started.AccessKey, Secret: "mistyped"})
 		for i := range 200 {
-			_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: fmt.Sprint("/docs/missing", i)})
+			_, err := stranger.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: fmt.Sprint("/docs/missing", i)})
 			must(t, err)
 		}
 		most := repeats.DefaultBurst + bits.Len(uint(time.Since(begun)/time.Second))

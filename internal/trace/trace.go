@@ -2,7 +2,8 @@
 //
 // The operation has an id. Each request that it sends has the id ID.N, so one search finds them all. Servers log
 // nothing about a request that goes well, and cannot know that the operation fails later. So the client remembers
-// them, and tells them if it does ([Trace.Report]). A [Stopwatch] says where the time of a slow request went.
+// them. A gateway names them in its own log. The SDK may have no log, and tells them instead ([Trace.Report]). A
+// [Stopwatch] says where the time of a slow request went.
 package trace
 
 import (
@@ -123,7 +124,7 @@ func (t *Trace) NextRequest(addr string, via Reporter) []byte {
 	return strconv.AppendUint(append(id, separator), t.touch(addr, via), 10)
 }
 
-// IsPart reports whether id comes from NextRequest. If so, the client reports any failure that reaches its user.
+// IsPart reports whether id comes from NextRequest. If so, the client logs or reports any failure that reaches its user.
 func IsPart(id string) bool {
 	const length = len(Trace{}.id)
 	return len(id) > length && id[length] == separator

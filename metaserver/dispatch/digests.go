@@ -23,11 +23,15 @@ func isMarkDue(mark, now protocol.Version, every uint64) bool {
 // compareDigests periodically has the replicas compare checksums of their state. The first comparison runs at the start
 // of the term, because divergence is most likely after a leader change.
 func (l *leading) compareDigests(ctx context.Context) {
-	compared := false
+	compared, hasFailed := false, false
 	for {
 		var err error
 		compared, err = l.compareIfDue(ctx, compared)
-		l.logFailure(ctx, "digest", err)
+		// The promotion of a member sets a mark of its own, and so makes one comparison fail.
+		if hasFailed || protocol.KindOf(err) != protocol.Unavailable {
+			l.logFailure(ctx, "digest", err)
+		}
+		hasFailed = err != nil
 		if !sleep.ToTick(ctx, l.cfg.Timing.DigestTick) {
 			return
 		}

@@ -140,7 +140,7 @@ func (d *Dispatcher) PlanUpgrade(ctx context.Context, to pb.Upgrade_State) (*rec
 		return nil, protocol.Errorf(protocol.InvalidArgument, "an upgrade can be set to PENDING, HELD or FINALIZING, not to %s", to)
 	case isFinal && to == pb.Upgrade_HELD:
 		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"there is no upgrade to hold: the servers can no longer go back to release %s; hold the next upgrade after you have installed it", v.PreviousRelease())
+			"there is no upgrade to hold: the servers can no longer go back to an earlier release; hold the next upgrade after you have installed it")
 	case isFinal, to == v.State():
 		return nil, nil
 	case to == pb.Upgrade_FINALIZING:

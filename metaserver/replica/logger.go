@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger passes raft's log lines to slog. The methods that hclog asks for and raft does
@@ -39,8 +42,29 @@ func (l *raftLogger) enabled(level hclog.Level) bool {
 	return l.log.Enabled(context.Background(), slogLevel(level))
 }
 
+// isRoutineWarning reports whether raft warns of a step that every start or join takes. A server that stays without a
+// leader says so itself.
+func isRoutineWarning(msg string, args []any) bool {
+	switch msg {
+	case "no known peers, aborting election", "not part of stable configuration, aborting election",
+		"appendEntries rejected, sending older logs":
+		return true
+	case "heartbeat timeout reached, starting election":
+		return slices.Contains(args, any(raft.ServerID(""))) // no leader was lost
+	case "failed to get previous log":
+		return slices.ContainsFunc(args, func(arg any) bool {
+			err, _ := arg.(error)
+			return errors.Is(err, raft.ErrLogNotFound)
+		})
+	}
+	return false
+}
+
 // Log prints hclog's lazy values only if the level is on.
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
+	if level == hclog.Warn && isRoutineWarning(msg, args) {
+		level = hclog.Debug
+	}
 	if !l.enabled(level) {
 		return
 	}

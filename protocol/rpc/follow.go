@@ -13,28 +13,61 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
+const (
+	// briefOutage is how long a server may tell clients to try again before that is logged. Clients retry for longer.
+	briefOutage = 20 * time.Second
+	// tryAgainGap is the time without such a response after which the outage has ended.
+	tryAgainGap = 10 * time.Second
+)
+
 // incident is the key by which repeated log lines are recognized.
 type incident struct {
 	route *route
-	// what is the error kind, the code in a client's failure report, or "" for a slow request.
+	// what is the error kind, the code in a client's failure report, "stranger", or "" for a slow request.
 	what string
 }
 
 // logFailure logs that a request to r, which may be nil, was answered with e because of err.
 func logFailure[P string | []byte](s *Server, r *route, id string, path P, e *protocol.Error, err error) {
 	level := levelOf(e.Kind, trace.IsPart(id))
-	// Health checks ask all the time, and so do clients that look for a path to a dead server.
-	isCheck := r != nil && r.roles == trust.Open || string(path) == pathRelay
-	if isCheck && e.Kind != protocol.Internal {
+	switch {
+	case isCheck(r, path) && e.Kind != protocol.Internal:
 		level = slog.LevelDebug
+	case meansTryAgain(e.Kind):
+		now := time.Now()
+		s.unavailable.addFailure(now)
+		if s.unavailable.length(now) < briefOutage {
+			level = slog.LevelDebug
+		}
 	}
 	if s.cfg.Logger.Enabled(s.base, level) {
 		s.repeats.Log(s.cfg.Logger, incident{r, e.Kind.String()}, level, "request failed", "request", id, "path", string(path), "error", err)
 	}
 }
 
-// levelOf returns the log level of a failure. reported means that the client sends a failure report if the error
-// reaches its user. Many errors never do, such as that of a lookup before a put.
+// meansTryAgain reports whether every start and every election causes errors of this kind for a moment.
+func meansTryAgain(kind protocol.Kind) bool {
+	return kind == protocol.Unavailable || kind == protocol.NotRegistered || kind == protocol.LayoutUnready
+}
+
+// isCheck reports whether a request is a health check, or looks for a path to a dead server. Both are repeated all the time.
+func isCheck[P string | []byte](r *route, path P) bool {
+	isOpen := r != nil && r.roles == trust.Open
+	return isOpen || string(path) == pathRelay
+}
+
+// logStranger logs a client whose certificate or key is not accepted. Other refusals are left to the gateway or the
+// program that gets them, but this client may be nobody that the operator knows.
+func (x *exchange) logStranger(err error) {
+	if protocol.KindOf(err) != protocol.Unauthorized || isCheck(x.route, x.path) {
+		return
+	}
+	x.server.repeats.Log(x.server.cfg.Logger, incident{what: "stranger"}, slog.LevelInfo, "a client was refused",
+		"request", x.id, "path", string(x.path), "from", x.http.RemoteAddr().String(), "reason", protocol.AsError(err).Detail)
+}
+
+// levelOf returns the log level of a failure. reported means that the client logs or reports the error if it reaches
+// its user. Many errors never do, because another copy or attempt succeeds.
 func levelOf(kind protocol.Kind, reported bool) slog.Level {
 	switch kind {
 	case protocol.Internal:
@@ -43,6 +76,9 @@ func levelOf(kind protocol.Kind, reported bool) slog.Level {
 		return slog.LevelWarn
 	case protocol.NotLeader, protocol.TicketRefused, protocol.ClaimsRefused:
 		return slog.LevelDebug // clients go on by themselves
+	}
+	if trace.IsRefusal(kind) {
+		return slog.LevelDebug
 	}
 	if status := kind.HTTPStatus(); reported && status < http.StatusInternalServerError && status != http.StatusTooManyRequests {
 		return slog.LevelDebug

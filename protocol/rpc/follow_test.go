@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -44,6 +46,7 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 	s, log := newLoggingServer(nil)
 	handleError(s, "/missing", protocol.Errorf(protocol.NotFound, "no such object"))
 	handleError(s, "/full", protocol.Errorf(protocol.Full, "no space"))
+	handleError(s, "/damaged", protocol.Errorf(protocol.HashMismatch, "other bytes"))
 	s.HandleFailureReports()
 	// A server of an earlier release has no path for reports.
 	earlier, _ := newLoggingServer(nil)
@@ -53,7 +56,11 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 		return c.Call(ctx, addr, path, &pb.PrepareRequest{}, &pb.PrepareAnswer{})
 	}
 
-	e := wantKind(t, call(t.Context(), addr, "/missing"), protocol.NotFound)
+	wantKind(t, call(t.Context(), addr, "/missing"), protocol.NotFound)
+	if got := log.take(); got != "" {
+		t.Errorf("a refusal is logged: %s", got)
+	}
+	e := wantKind(t, call(t.Context(), addr, "/damaged"), protocol.HashMismatch)
 	if got := log.take(); !strings.Contains(got, "request="+e.RequestID+" ") {
 		t.Errorf("%v is logged as %q", e, got)
 	}
@@ -63,17 +70,17 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 	if err := call(&op, earlierAddr, "/echo"); err != nil {
 		t.Fatal(err)
 	}
-	wantKind(t, call(&op, addr, "/missing"), protocol.NotFound)
+	wantKind(t, call(&op, addr, "/damaged"), protocol.HashMismatch)
 	if got := log.take(); got != "" {
-		t.Errorf("a refusal that may reach no user is logged: %s", got)
+		t.Errorf("a failure that may reach no user is logged: %s", got)
 	}
 	wantKind(t, call(&op, addr, "/full"), protocol.Full)
 	if got := log.take(); !strings.Contains(got, `WARN msg="request failed" request=`+op.ID()+".3 ") {
 		t.Errorf("a fault is logged as %q", got)
 	}
 	wait.Until(t, "a report is logged", func() bool {
-		op.Report("NoSuchKey") // it gives up if the machine stands still
-		return strings.Contains(log.take(), "request="+op.ID()+" code=NoSuchKey")
+		op.Report("data-lost") // it gives up if the machine stands still
+		return strings.Contains(log.take(), "request="+op.ID()+" code=data-lost")
 	})
 	op.Report("two words")
 	if got := log.take(); strings.Contains(got, "two words") {
@@ -115,4 +122,20 @@ func TestSlowRequestsAreLogged(t *testing.T) {
 			t.Errorf("%s is logged as %q", path, got)
 		}
 	}
+}
+
+func TestOnlyALastingOutageIsLogged(t *testing.T) {
+	s, log := newLoggingServer(nil)
+	r, e := &route{roles: trust.Anybody}, protocol.Errorf(protocol.Unavailable, "no leader")
+	synctest.Test(t, func(t *testing.T) {
+		for range 2 {
+			for begun := time.Now(); time.Since(begun) <= briefOutage; time.Sleep(time.Second) {
+				logFailure(s, r, "id", "/commit", e, e)
+				if got := log.take(); strings.Contains(got, "no leader") != (time.Since(begun) == briefOutage) {
+					t.Errorf("after %v, the log has %q", time.Since(begun), got)
+				}
+			}
+			time.Sleep(tryAgainGap)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"net"
@@ -35,8 +36,11 @@ type retryingListener struct {
 // failingFor returns for how long Accept has failed.
 func (p *retryingListener) failingFor() time.Duration { return p.failing.length(time.Now()) }
 
-// outage measures for how long Accept has failed again and again.
+// outage measures for how long something, such as Accept, has failed again and again.
 type outage struct {
+	// gap replaces outageGap, unless it is 0.
+	gap time.Duration
+
 	mu          sync.Mutex
 	began, last time.Time
 }
@@ -49,7 +53,7 @@ const outageGap = 2 * maxAcceptPause
 func (o *outage) addFailure(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if now.Sub(o.last) > outageGap {
+	if now.Sub(o.last) > cmp.Or(o.gap, outageGap) {
 		o.began = now
 	}
 	o.last = now
@@ -64,7 +68,7 @@ func (o *outage) end() {
 func (o *outage) length(now time.Time) time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if now.Sub(o.last) > outageGap {
+	if now.Sub(o.last) > cmp.Or(o.gap, outageGap) {
 		return 0
 	}
 	return o.last.Sub(o.began)

@@ -101,6 +101,7 @@ func (x *exchange) uncount() {
 func (x *exchange) handleRequest() error {
 	r, err := x.checkRequest()
 	if err != nil {
+		x.logStranger(err)
 		return err
 	}
 	return r.serve(x)

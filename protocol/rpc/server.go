@@ -97,6 +97,8 @@ type Server struct {
 	// repeats rate-limits log lines about requests. reports does the same for clients' failure reports.
 	repeats repeats.Limiter[incident]
 	reports repeats.Limiter[string]
+	// unavailable measures for how long the server has told clients to try again.
+	unavailable outage
 	// slow is the duration from which a request is logged as slow: trace.Slow, except in tests.
 	slow time.Duration
 
@@ -113,6 +115,7 @@ func NewServer(cfg ServerConfig) *Server {
 	s := &Server{
 		cfg: cfg.withDefaults(), ids: newRequestIDs(), arriving: NewShare("bytes of large requests", maxArriving), decoding: newDecoding(), slow: trace.Slow,
 	}
+	s.unavailable.gap = tryAgainGap
 	s.reports.Burst, s.reports.MaxKeys = reportBurst, maxReportCodes
 	s.open = NewShare("requests in progress", int64(s.cfg.Concurrency))
 	s.base, s.cut = context.WithCancel(context.Background())

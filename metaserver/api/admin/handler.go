@@ -228,6 +228,23 @@ func noRouteError(w http.ResponseWriter, mux *http.ServeMux, r *http.Request) er
 	return protocol.Errorf(protocol.NotFound, "no such path: %s", protocol.Quote(r.URL.Path))
 }
 
+// logVerb logs a request that may change something.
+func (s *server) logVerb(pattern string, r *http.Request, err error) {
+	level, args := slog.LevelInfo, []any{"verb", pattern, "from", r.RemoteAddr}
+	if err != nil {
+		args = append(args, "error", err)
+	}
+	switch kind := protocol.KindOf(err); {
+	case kind == protocol.NotLeader, kind == protocol.Unavailable:
+		level = slog.LevelDebug // The caller tries again, and says so if that does not help.
+	case err == nil && r.URL.Path == PathMeet:
+		level = slog.LevelDebug // Members meet whenever they look for the leader.
+	case err == nil && r.URL.Path == join.PathEnroll:
+		level = slog.LevelDebug // The certificate has a line of its own.
+	}
+	s.cfg.Logger.Log(r.Context(), level, "admin verb", args...)
+}
+
 // handleVerb registers the handler of one JSON request. The body is decoded strictly. The response is a JSON object or
 // problem details (RFC 9457).
 func handleVerb[Q, A any](s *server, mux *http.ServeMux, pattern string, fn func(context.Context, Q) (A, error)) {
@@ -241,7 +258,7 @@ func handleVerb[Q, A any](s *server, mux *http.ServeMux, pattern string, fn func
 		defer cancel()
 		a, err := fn(ctx, q)
 		if r.Method == http.MethodPost {
-			s.cfg.Logger.Info("admin verb", "verb", pattern, "from", r.RemoteAddr, "error", err)
+			s.logVerb(pattern, r, err)
 		}
 		if err != nil {
 			s.refuse(w, s.explainNotLeader(ctx, err))

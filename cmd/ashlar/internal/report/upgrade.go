@@ -47,6 +47,9 @@ func UpgradeOf(s *pb.ClusterStatus) *Upgrade {
 
 // Text describes the upgrade in one line.
 func (u *Upgrade) Text() string {
+	if u.State == "finalized" {
+		return "none in progress" // A new cluster has this state too, and has never run another release.
+	}
 	state, verb := u.State, "cannot"
 	if u.CanGoBack {
 		verb = "can"

@@ -75,7 +75,11 @@ func setUpgrade(ctx context.Context, a *app.App, c *client.Client, to pb.Upgrade
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UpgradeOf(status))
 	}
-	a.Screen.Printf("%s\n", report.UpgradeOf(status).Text())
+	line := report.UpgradeOf(status).Text()
+	if to == pb.Upgrade_FINALIZING {
+		line = "finalized; the servers cannot go back to an earlier release"
+	}
+	a.Screen.Printf("%s\n", line)
 	return nil
 }
 
