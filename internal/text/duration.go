@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -12,15 +13,22 @@ import (
 
 const day = 24 * time.Hour
 
-// days maps the units that time.ParseDuration lacks to their length in days.
-var days = map[string]int64{"d": 1, "w": 7}
+// A month and a year have the days of the longest ones, so that no calendar period is longer than the same number of
+// these units.
+const daysInMonth, daysInYear, monthsInYear = 31, 366, 12
 
-// ParseDuration reads a duration such as 30s, 12h30m, 1d or 2w. It accepts the units of Go
-// (ns, us, ms, s, m, h), whole days and weeks. Its error says what is wrong with the text
-// and how to write a duration; the caller adds which value it is.
+// days maps the units that time.ParseDuration lacks to their length in days.
+var days = map[string]int64{"d": 1, "w": 7, "mo": daysInMonth, "y": daysInYear}
+
+// unitWords maps the names of units, as Age prints them, to their symbols.
+var unitWords = map[string]string{"second": "s", "minute": "m", "hour": "h", "day": "d", "week": "w", "month": "mo", "year": "y"}
+
+// ParseDuration reads a duration such as 30s, 12h30m, 1d, 2w, 6mo, 1y or "3 days". It accepts the units of Go
+// (ns, us, ms, s, m, h), and whole days, weeks, months and years. A month has 31 days, and a year or twelve months 366.
+// Its error says what is wrong with the text and how to write a duration; the caller adds which value it is.
 func ParseDuration(text string) (time.Duration, error) {
 	wrong := func(why string) (time.Duration, error) {
-		return 0, fmt.Errorf("%s %s; write a time as in 30s, 12h30m, 1d or 2w", protocol.Quote(text), why)
+		return 0, fmt.Errorf("%s %s; write a time as in 30s, 12h30m, 1d, 2w, 6mo or 1y", protocol.Quote(text), why)
 	}
 	rest, negative := strings.CutPrefix(text, "-")
 	if rest == "0" {
@@ -45,10 +53,14 @@ func ParseDuration(text string) (time.Duration, error) {
 		if unit == "" {
 			return wrong("has no unit")
 		}
+		unit = cmp.Or(unitWords[strings.TrimSuffix(strings.TrimSpace(unit), "s")], unit)
 		times := int64(1)
 		if n := days[unit]; n > 0 {
 			if strings.Contains(number, ".") {
-				return wrong("must not have a fraction of a day or a week")
+				return wrong("must not have a fraction of a day, a week, a month or a year")
+			}
+			if months, err := strconv.ParseInt(number, 10, 32); err == nil && unit == "mo" {
+				number, n = strconv.FormatInt(months/monthsInYear*daysInYear+months%monthsInYear*daysInMonth, 10), 1
 			}
 			unit, times = "h", 24*n
 		}
@@ -67,6 +79,31 @@ func ParseDuration(text string) (time.Duration, error) {
 		total = -total
 	}
 	return total, nil
+}
+
+// ParseDays is ParseDuration for a number of whole days that is not negative. ok is false for any other text.
+func ParseDays(text string) (n int64, ok bool) {
+	if digits, found := strings.CutSuffix(text, "d"); found { // A number of days may be beyond the range of a duration.
+		if n, err := strconv.ParseInt(digits, 10, 64); err == nil {
+			return n, n >= 0
+		}
+	}
+	d, err := ParseDuration(text)
+	return int64(d / day), err == nil && d > 0 && d%day == 0
+}
+
+// LoneMinutes returns the minutes in a duration such as 6m or 1y6m, whose writer may have meant months because no hours or
+// seconds stand beside them. It returns 0 for other text.
+func LoneMinutes(text string) int {
+	before, after, found := strings.Cut(text, "m")
+	if !found || strings.Trim(after, "0123456789wd") != "" {
+		return 0
+	}
+	n, err := strconv.ParseUint(before[strings.Index(before, "y")+1:], 10, 31)
+	if err != nil {
+		return 0
+	}
+	return int(n)
 }
 
 // Duration prints a duration exactly, in a form that ParseDuration reads. Whole days are printed

@@ -60,6 +60,8 @@ func TestDurations(t *testing.T) {
 	for in, want := range map[string]time.Duration{
 		"0": 0, "0s": 0, "90m": 90 * time.Minute, "12h30m": 12*time.Hour + 30*time.Minute, "1d": day, "2w": 14 * day, "1d12h": 36 * time.Hour,
 		"1w1d1h1m1s1ms": 8*day + time.Hour + time.Minute + time.Second + time.Millisecond, "-5s": -5 * time.Second, "106751d": 106751 * day,
+		"6mo": 186 * day, "12mo": 366 * day, "14mo": 428 * day, "1y2mo3d": 431 * day, "1ms": time.Millisecond,
+		Age(72 * time.Hour): 3 * day, Age(time.Hour): time.Hour, Age(5 * time.Minute): 5 * time.Minute, "1 year 2weeks": 380 * day,
 	} {
 		got, err := ParseDuration(in)
 		if err != nil || got != want {
@@ -70,8 +72,8 @@ func TestDurations(t *testing.T) {
 		}
 	}
 	for in, want := range map[string]string{
-		"": "not a duration", "-": "not a duration", "5": "no unit", "d": "not a duration", "1d5": "no unit", "1y": "unknown unit", "7 days": "unknown unit", "--1s": "not a duration",
-		"106752d": "too long", "99999999999999999999h": "too long", "100000d100000d": "too long", "1.2.3h": "not a duration", ".d": "fraction of a day", "1.5d": "fraction of a day",
+		"": "not a duration", "-": "not a duration", "5": "no unit", "d": "not a duration", "1d5": "no unit", "1M": "unknown unit", "7 d": "unknown unit", "--1s": "not a duration",
+		"106752d": "too long", "292y": "too long", "99999999999mo": "too long", "0.5y": "fraction", "99999999999999999999h": "too long", "100000d100000d": "too long", "1.2.3h": "not a duration", ".d": "fraction of a day", "1.5d": "fraction of a day",
 	} {
 		if got, err := ParseDuration(in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, %v; want %s", in, got, err, want)
@@ -80,6 +82,22 @@ func TestDurations(t *testing.T) {
 	for want, d := range map[string]time.Duration{"7d": 7 * day, "1d12h0m0s": 36 * time.Hour, "5m0s": 5 * time.Minute, "0s": 0} {
 		if got := Duration(d); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestParseDays(t *testing.T) {
+	for in, want := range map[string]int64{"0d": 0, "30d": 30, "999999d": 999999, "2w": 14, "1y": 366, "48h": 2, "36h": -1, "30": -1, "0": -1, "-1d": -1, "-1w": -1} {
+		if got, ok := ParseDays(in); ok != (want >= 0) || ok && got != want {
+			t.Errorf("%q: got %d, %v; want %d", in, got, ok, want)
+		}
+	}
+}
+
+func TestLoneMinutes(t *testing.T) {
+	for in, want := range map[string]int{"12m": 12, "1y6m": 6, "6m15d": 6, "1440m": 1440, "0h6m": 0, "6m0s": 0, "6mo": 0, "6ms": 0, "1y2mo3d": 0, "-6m": 0, "": 0} {
+		if got := LoneMinutes(in); got != want {
+			t.Errorf("%q: got %d, want %d", in, got, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,12 +115,11 @@ func sizeField(name, checked string, of func(*lifecycle.Rule) **int64) ruleField
 	}}
 }
 
-// ParseDays parses whole days, as in 30d. Its error describes the expected format.
-func ParseDays(text string) (int64, error) {
-	digits, hasUnit := strings.CutSuffix(text, "d")
-	days, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || !hasUnit || days < 0 || days > lifecycle.MaxDays {
-		return 0, fmt.Errorf("whole days up to %dd, such as 30d, not %s", lifecycle.MaxDays, protocol.Quote(text))
+// ParseDays parses whole days, as in 30d, 2w or 1y. Its error describes the expected format.
+func ParseDays(input string) (int64, error) {
+	days, ok := text.ParseDays(input)
+	if !ok || days > lifecycle.MaxDays {
+		return 0, fmt.Errorf("whole days up to %dd, such as 30d, 2w or 1y, not %s", lifecycle.MaxDays, protocol.Quote(input))
 	}
 	return days, nil
 }
@@ -180,6 +180,9 @@ func readLifecycle(file io.Reader) (rules lifecycle.Config, err error) {
 		return rules, err
 	}
 	text := []byte(keyfile.Text(content))
+	if line := findJSONComment(text); line > 0 {
+		return rules, fmt.Errorf("line %d: JSON has no comments; remove this one, or write the rules in YAML", line)
+	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		return s3.ParseLifecycle(text)
 	}
@@ -193,6 +196,24 @@ func readLifecycle(file io.Reader) (rules lifecycle.Config, err error) {
 		err = errors.New("the file has no rules; `ashlar lifecycle rm` removes those of a bucket")
 	}
 	return rules, err
+}
+
+var (
+	jsonStart       = regexp.MustCompile(`^\s*(\{|//|/\*)`)
+	stringOrComment = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|//|/\*|#`)
+)
+
+// findJSONComment returns the line of the first comment in a text that looks like JSON, or 0.
+func findJSONComment(text []byte) (line int) {
+	if !jsonStart.Match(text) {
+		return 0
+	}
+	for _, at := range stringOrComment.FindAllIndex(text, -1) {
+		if text[at[0]] != '"' {
+			return 1 + bytes.Count(text[:at[0]], []byte("\n"))
+		}
+	}
+	return 0
 }
 
 // parseLifecycle reads a list of rules, or S3's document with the field Rules.

@@ -34,6 +34,8 @@ func TestReadLifecycle(t *testing.T) {
 		rule + `"Filter": {"Prefix": null}}]}`: "Prefix is null",
 		rule + `"Filter": {"Prefix": []}}]}`:   "Prefix is a list",
 		rule + `"Transitions": [{}]}]}`:        "Transition: Ashlar has no storage classes",
+		rule + `"ID": "#//"` + "\n// a\n}]}":   "line 2: JSON has no comments",
+		"/* a */" + rule + `"ID": "a"}]}`:      "line 1: JSON has no comments",
 		rule + "\n}]}":                         "this is not the JSON of lifecycle rules",
 	} {
 		if _, err := ReadLifecycle("file", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), problem) {

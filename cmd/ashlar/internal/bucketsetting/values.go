@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -115,17 +116,17 @@ func parseVersioning(text string) (client.Versioning, error) {
 	return 0, fmt.Errorf("enabled or suspended, not %s", protocol.Quote(text))
 }
 
-// ParseRetention reads a default retention: none, or a mode with days or years.
-func ParseRetention(text string) (d client.DefaultRetention, err error) {
-	mode, period, _ := strings.Cut(strings.ToLower(text), ":")
-	if days, found := strings.CutSuffix(period, "d"); found {
-		d.Days, _ = strconv.Atoi(days)
-	} else if years, found := strings.CutSuffix(period, "y"); found {
-		d.Years, _ = strconv.Atoi(years)
+// ParseRetention reads a default retention: none, or a mode with whole days or calendar years.
+func ParseRetention(input string) (d client.DefaultRetention, err error) {
+	mode, period, hasPeriod := strings.Cut(strings.ToLower(input), ":")
+	if years, err := strconv.Atoi(strings.TrimSuffix(period, "y")); err == nil && strings.HasSuffix(period, "y") {
+		d.Years = years
+	} else if days, ok := text.ParseDays(period); ok {
+		d.Days = int(min(days, math.MaxInt32))
 	}
-	if d.Mode.UnmarshalText([]byte(mode)) != nil || d.Check() != nil || !strings.EqualFold(d.String(), text) {
+	if d.Mode.UnmarshalText([]byte(mode)) != nil || d.Check() != nil || hasPeriod != (d.Days+d.Years > 0) {
 		return d, fmt.Errorf("a mode with days or years, as in compliance:30d or governance:1y, of at most %d years, or none; not %s",
-			retention.MaxYears, protocol.Quote(text))
+			retention.MaxYears, protocol.Quote(input))
 	}
 	return d, nil
 }

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/text"
@@ -22,32 +20,17 @@ const (
 	maxLikelyMonths = 120
 )
 
-var (
-	longUnits = regexp.MustCompile(`^(?:(\d{1,3})y)?(?:(\d{1,4})mo)?(.*)$`)
-	// A number of minutes is ambiguous unless it stands beside hours or seconds.
-	ambiguousMinutes = regexp.MustCompile(`^(?:\d+y)?(\d+)m(?:\d+[wd])*$`)
-)
-
 // ErrAmbiguous is the error of ParseKeep for minutes that may be meant as months.
 var ErrAmbiguous = errors.New("ambiguous")
 
-// ParseKeep reads a retention period, which may begin with years and months. They count as 366 and 31 days, so that no
-// calendar period is longer.
+// ParseKeep reads a retention period.
 func ParseKeep(input string) (time.Duration, error) {
-	if m := ambiguousMinutes.FindStringSubmatch(input); m != nil {
-		if n, _ := strconv.Atoi(m[1]); n > 0 && n <= maxLikelyMonths {
-			return 0, fmt.Errorf("%dm is %w; write %[1]dmo for months, or 0h%[1]dm for minutes", n, ErrAmbiguous)
-		}
+	if n := text.LoneMinutes(input); n > 0 && n <= maxLikelyMonths {
+		return 0, fmt.Errorf("%dm is %w; write %[1]dmo for months, or 0h%[1]dm for minutes", n, ErrAmbiguous)
 	}
-	plain := input
-	if m := longUnits.FindStringSubmatch(input); m != nil && m[3] != input {
-		years, _ := strconv.Atoi(m[1])
-		months, _ := strconv.Atoi(m[2])
-		plain = fmt.Sprintf("%dd%s", (years+months/12)*366+months%12*31, m[3])
-	}
-	switch keep, err := text.ParseDuration(plain); {
+	switch keep, err := text.ParseDuration(input); {
 	case err != nil:
-		return 0, fmt.Errorf("%s is not a period of up to 290 years; write it as in 36h, 90d, 8w, 6mo or 2y", protocol.Quote(input))
+		return 0, err
 	case keep < 0:
 		return 0, errors.New("a duration must not be negative")
 	default:
