@@ -28,13 +28,13 @@ const (
 // replicated. Operators' gateways have their own limit, and come first.
 type gatewayList struct{ ofOperators, ofOthers gatewayReports }
 
-// add records a gateway's announcement, dropping its S3 URL unless the sender is an operator. CLI commands send signed
-// requests to that URL, and an untrusted gateway could use those signatures to act on behalf of their access keys.
+// add records a gateway's announcement, dropping its URLs unless the sender is an operator. CLI commands send signed
+// requests to them, and an untrusted gateway could use those signatures to act on behalf of their access keys.
 func (l *gatewayList) add(sender *access.Principal, report *pb.Gateway, now time.Time) error {
 	if sender.IsOperator() {
 		return l.ofOperators.add(sender.Key, report, now)
 	}
-	report.S3Url, report.HasPublicUrl = "", false
+	report.S3Url, report.HasPublicUrl, report.ConsoleListenerUrl = "", false, ""
 	return l.ofOthers.add(sender.Key, report, now)
 }
 

@@ -14,7 +14,7 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 	var gateways gatewayList
 	now := time.Now()
 	report := func(sender access.Principal, id string) {
-		if err := gateways.add(&sender, &pb.Gateway{Id: id, S3Url: "https://" + id, HasPublicUrl: true, AllowsPublic: true}, now); err != nil {
+		if err := gateways.add(&sender, &pb.Gateway{Id: id, S3Url: "https://" + id, ConsoleListenerUrl: "https://" + id, HasPublicUrl: true, AllowsPublic: true}, now); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -23,7 +23,7 @@ func TestOnlyOperatorsNameThePublicURL(t *testing.T) {
 	}
 	report(access.Principal{Owner: protocol.DefaultOwner, Grants: grantsOfOperator}, "server")
 	for i, g := range gateways.list(now) {
-		if isFirst := i == 0; g.GetHasPublicUrl() != isFirst || (g.GetS3Url() != "") != isFirst || !g.GetAllowsPublic() {
+		if isFirst := i == 0; g.GetHasPublicUrl() != isFirst || (g.GetS3Url()+g.GetConsoleListenerUrl() != "") != isFirst || !g.GetAllowsPublic() {
 			t.Fatalf("gateway %d is %v", i, g)
 		}
 	}

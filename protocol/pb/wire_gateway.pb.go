@@ -41,8 +41,10 @@ type Gateway struct {
 	HasPublicUrl bool `protobuf:"varint,7,opt,name=has_public_url,json=hasPublicUrl,proto3" json:"has_public_url,omitempty"`
 	// It runs with --cors-origins.
 	HasCorsOrigins bool `protobuf:"varint,8,opt,name=has_cors_origins,json=hasCorsOrigins,proto3" json:"has_cors_origins,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The address of the listener of the console beside it, as a URL. Only an operator can report it.
+	ConsoleListenerUrl string `protobuf:"bytes,9,opt,name=console_listener_url,json=consoleListenerUrl,proto3" json:"console_listener_url,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Gateway) Reset() {
@@ -129,6 +131,13 @@ func (x *Gateway) GetHasCorsOrigins() bool {
 		return x.HasCorsOrigins
 	}
 	return false
+}
+
+func (x *Gateway) GetConsoleListenerUrl() string {
+	if x != nil {
+		return x.ConsoleListenerUrl
+	}
+	return ""
 }
 
 type GatewaysRequest struct {
@@ -225,7 +234,7 @@ var File_wire_gateway_proto protoreflect.FileDescriptor
 
 const file_wire_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire_gateway.proto\x12\tashlar.v1\"\x8e\x02\n" +
+	"\x12wire_gateway.proto\x12\tashlar.v1\"\xc0\x02\n" +
 	"\aGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06s3_url\x18\x02 \x01(\tR\x05s3Url\x12\x1f\n" +
@@ -236,7 +245,8 @@ const file_wire_gateway_proto_rawDesc = "" +
 	"\x0eexcluded_hosts\x18\x05 \x03(\tR\rexcludedHosts\x12#\n" +
 	"\rallows_public\x18\x06 \x01(\bR\fallowsPublic\x12$\n" +
 	"\x0ehas_public_url\x18\a \x01(\bR\fhasPublicUrl\x12(\n" +
-	"\x10has_cors_origins\x18\b \x01(\bR\x0ehasCorsOrigins\"=\n" +
+	"\x10has_cors_origins\x18\b \x01(\bR\x0ehasCorsOrigins\x120\n" +
+	"\x14console_listener_url\x18\t \x01(\tR\x12consoleListenerUrl\"=\n" +
 	"\x0fGatewaysRequest\x12*\n" +
 	"\x06report\x18\x01 \x01(\v2\x12.ashlar.v1.GatewayR\x06report\"@\n" +
 	"\x0eGatewaysAnswer\x12.\n" +

@@ -48,6 +48,13 @@ func (m *Gateway) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.ConsoleListenerUrl) > 0 {
+		i -= len(m.ConsoleListenerUrl)
+		copy(dAtA[i:], m.ConsoleListenerUrl)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.ConsoleListenerUrl)))
+		i--
+		dAtA[i] = 0x4a
+	}
 	if m.HasCorsOrigins {
 		i--
 		if m.HasCorsOrigins {
@@ -242,6 +249,10 @@ func (m *Gateway) SizeVT() (n int) {
 	}
 	if m.HasCorsOrigins {
 		n += 2
+	}
+	l = len(m.ConsoleListenerUrl)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -526,6 +537,38 @@ func (m *Gateway) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HasCorsOrigins = bool(v != 0)
+		case 9:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ConsoleListenerUrl", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ConsoleListenerUrl = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

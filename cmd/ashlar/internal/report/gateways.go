@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -43,6 +45,31 @@ func (all Gateways) find(is func(*pb.Gateway) bool) *pb.Gateway {
 
 // S3URL returns the value of --s3-url, or "".
 func (all Gateways) S3URL() string { return all.find((*pb.Gateway).GetHasPublicUrl).GetS3Url() }
+
+// FindS3URL returns the value of --s3-url, or else the address of a gateway's listener, or "". isLocal says that the
+// servers run on this machine, so that an address on loopback leads to them.
+func (all Gateways) FindS3URL(isLocal bool) string {
+	return cmp.Or(all.S3URL(), all.findListener((*pb.Gateway).GetS3Url, isLocal))
+}
+
+// FindConsoleURL is FindS3URL for the console.
+func (all Gateways) FindConsoleURL(isLocal bool) string {
+	return cmp.Or(all.ConsoleURL(), all.findListener((*pb.Gateway).GetConsoleListenerUrl, isLocal))
+}
+
+// findListener prefers a URL that other machines can use too.
+func (all Gateways) findListener(urlOf func(*pb.Gateway) string, isLocal bool) (found string) {
+	for _, g := range all {
+		switch u, err := url.Parse(urlOf(g)); {
+		case err != nil || u.Host == "":
+		case !hostport.IsLoopback(u.Host):
+			return urlOf(g)
+		case isLocal:
+			found = cmp.Or(found, urlOf(g))
+		}
+	}
+	return found
+}
 
 // ConsoleURL returns the value of --console-url, or "".
 func (all Gateways) ConsoleURL() string {

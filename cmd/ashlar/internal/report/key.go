@@ -6,6 +6,8 @@ import "github.com/ashlar/ashlar/protocol/pb"
 type Key struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
+	// Endpoint is the URL of S3. Only `ashlar key create` sets it, if a gateway runs.
+	Endpoint string `json:"endpoint,omitempty"`
 	// Allow is what the key may do, as --allow takes it.
 	Allow []string `json:"allow"`
 	// Owner is missing for the default owner, and Policy if the key has none.

@@ -58,6 +58,9 @@ func (s *runningServer) openConsole() (err error) {
 			s.gateway.reserveHostOf(s.console.URL())
 		}
 		s.gateway.consoleURL = strings.TrimSuffix(f.URL, "/")
+		if f.URL == "" {
+			s.gateway.consoleListener = s.console.URL()
+		}
 		s.traffic = overview.NewTraffic("S3 requests and console transfers on this machine, "+s.machine.Name(), time.Now())
 		others := s.gateway.cfg.S3.Served
 		s.gateway.cfg.S3.Served = func(r s3.Served) {

@@ -73,7 +73,9 @@ type Gateway struct {
 	url string
 	// publicURL, websiteURL and consoleURL are what the operator has named, or "".
 	publicURL, websiteURL, consoleURL string
-	closers                           []io.Closer
+	// consoleListener is the URL of the console's listener, or "" if it has a consoleURL or is not served.
+	consoleListener string
+	closers         []io.Closer
 }
 
 // OpenGateway opens the ports and the access log of a gateway that runs by itself. address is that of --listen.

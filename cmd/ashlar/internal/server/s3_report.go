@@ -30,7 +30,7 @@ func (g *Gateway) startReporting(ctx context.Context, c *client.Client) (stop fu
 	q := &pb.GatewaysRequest{Report: &pb.Gateway{
 		Id: host + " " + g.listener.Addr().String(), S3Url: g.URL(), HasPublicUrl: g.publicURL != "", ConsoleUrl: g.consoleURL,
 		WebsiteUrl: g.WebsiteURL(), ExcludedHosts: g.excludedHosts(), AllowsPublic: g.cfg.S3.AllowPublic,
-		HasCorsOrigins: len(g.cfg.S3.CORSOrigins) > 0,
+		HasCorsOrigins: len(g.cfg.S3.CORSOrigins) > 0, ConsoleListenerUrl: g.consoleListener,
 	}}
 	ctx, cancel := context.WithCancel(ctx)
 	pause := reportEvery
