@@ -37,4 +37,21 @@ type PrefixUsage struct {
 	Bucket  string `json:"bucket"`
 	Prefix  string `json:"prefix"`
 	Current Amount `json:"current"`
+	// FolderSizes is set with --depth.
+	*FolderSizes
+}
+
+// FolderSizes divides the current objects of a prefix.
+type FolderSizes struct {
+	// Folders are the largest folders, the largest first. OmittedFolders counts the others.
+	Folders        []FolderUsage `json:"folders"`
+	OmittedFolders int64         `json:"omitted_folders"`
+	// Direct are the objects that are in no folder below the prefix.
+	Direct Amount `json:"direct"`
+}
+
+// FolderUsage has the current objects of a folder and its subfolders.
+type FolderUsage struct {
+	Prefix string `json:"prefix"`
+	Amount
 }

@@ -23,18 +23,21 @@ import (
 func DuCommand(a *app.App) *cobra.Command {
 	var unique bool
 	var snapshot string
+	var depth int
 	cmd := &cobra.Command{
 		Use:   "du [BUCKET[/PREFIX]]",
-		Short: "Show the usage and the quotas of buckets",
+		Short: "Show the usage of buckets, and the sizes of folders",
 		Long: "du shows what each bucket holds, or what the usage of one bucket consists of. The numbers are\n" +
 			"exact, and take constant time for a bucket of any size. They are the sizes of the objects, before\n" +
 			"deduplication, compression and replication; `ashlar status` shows the space on the disks.\n\n" +
-			"With a PREFIX, du lists the current objects whose names begin with it, and adds them up.\n\n" +
+			"With a PREFIX, du lists the current objects whose names begin with it, and adds them up.\n" +
+			"With --depth, it also shows their folders, the largest first. Each includes its subfolders.\n\n" +
 			"With --unique, du shows what deleting a bucket, a prefix or a snapshot would free: the space on the\n" +
 			"disks that nothing else holds, after compression and with copies or parity. It scans the metadata of\n" +
 			"the objects. Above " + strconv.Itoa(estimate.MaxExactBlocks) + " blocks it samples, and prints margins of error. Only operators may use it.",
-		Example: "  ashlar du\n  ashlar du docs\n  ashlar du docs/2024/\n  ashlar du --unique docs\n  ashlar du --unique docs --snapshot monday",
-		Args:    cobra.MaximumNArgs(1),
+		Example: "  ashlar du\n  ashlar du docs\n  ashlar du --depth 1 docs\n  ashlar du docs/2024/\n" +
+			"  ashlar du --unique docs\n  ashlar du --unique docs --snapshot monday",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if cmd.Flags().Changed("snapshot") && (!unique || snapshot == "") {
@@ -43,7 +46,15 @@ func DuCommand(a *app.App) *cobra.Command {
 			if len(args) == 0 && unique {
 				return protocol.Errorf(protocol.InvalidArgument, "--unique needs a bucket, as in `ashlar du --unique docs`; `ashlar du` lists them")
 			}
-			if len(args) == 0 {
+			hasDepth := cmd.Flags().Changed("depth")
+			switch {
+			case depth < 0:
+				return protocol.Errorf(protocol.InvalidArgument, "--depth must be 0 or more, not %d", depth)
+			case hasDepth && unique:
+				return protocol.Errorf(protocol.InvalidArgument, "--unique examines one prefix, and takes no --depth; name the folder, as in `ashlar du --unique docs/2024/`")
+			case hasDepth && len(args) == 0:
+				return protocol.Errorf(protocol.InvalidArgument, "--depth needs a bucket, as in `ashlar du --depth 1 docs`; `ashlar du` lists them")
+			case len(args) == 0:
 				return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return listUsage(ctx, a, c) })
 			}
 			o, err := location.ParsePrefix(args[0])
@@ -57,13 +68,14 @@ func DuCommand(a *app.App) *cobra.Command {
 				if unique {
 					return showUnique(ctx, a, c, estimate.Scope{Bucket: o.Bucket, Prefix: o.Key, Snapshot: snapshot})
 				}
-				if o.Key != "" {
-					return sumPrefix(ctx, a, c, o)
+				if o.Key != "" || hasDepth {
+					return showFolders(ctx, a, c, o, depth)
 				}
 				return showUsage(ctx, a, c, o.Bucket)
 			})
 		},
 	}
+	cmd.Flags().IntVarP(&depth, "depth", "d", 0, "list the folders by size, down to this `number` of levels")
 	cmd.Flags().BoolVar(&unique, "unique", false, "show the space on the disks that deleting would free")
 	cmd.Flags().StringVar(&snapshot, "snapshot", "", "with --unique: examine the snapshot of this `name`")
 	return cmd
@@ -122,7 +134,11 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 	if u.Puts.Objects > 0 {
 		add("running puts (not in the total)", u.Puts)
 	}
-	return printUsageTable(a, rows, u.Counting)
+	err = printUsageTable(a, rows, u.Counting)
+	if err == nil && u.Current.Objects > 0 {
+		a.Screen.Notef("ashlar: `%s` lists the folders by size", formatDu(bucket, "--depth", "1"))
+	}
+	return err
 }
 
 func printUsageTable(a *app.App, rows [][]string, counting bool) error {
@@ -130,26 +146,6 @@ func printUsageTable(a *app.App, rows [][]string, counting bool) error {
 		a.Screen.Notef("ashlar: the cluster is still counting the objects from before its upgrade, so these numbers are too low")
 	}
 	return a.Screen.PrintTable(rows)
-}
-
-func sumPrefix(ctx context.Context, a *app.App, c *client.Client, o location.Object) error {
-	var sum client.Amount
-	for e, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key)) {
-		if err != nil {
-			return err
-		}
-		sum.Objects, sum.Bytes = sum.Objects+1, sum.Bytes+e.Size
-	}
-	if sum.Objects == 0 {
-		if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
-			return err
-		}
-	}
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(report.PrefixUsage{Bucket: o.Bucket, Prefix: o.Key, Current: report.Amount(sum)})
-	}
-	a.Screen.Printf("%s in %s\n", sizeOf(sum), text.Count(uint64(sum.Objects), "current object"))
-	return nil
 }
 
 // warnIfOverQuota warns if the bucket already exceeds its new quota. It ignores errors, because the quota has been
