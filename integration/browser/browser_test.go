@@ -14,7 +14,10 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-var tools = flag.String("tools", "", "the folder that `.ci/tools browser` prints")
+var (
+	tools    = flag.String("tools", "", "the folder that `.ci/tools browser` prints")
+	pictures = flag.String("pictures", "", "an absolute folder for screenshots of some steps of the story")
+)
 
 // ashlar is the path of the binary.
 var ashlar string
@@ -30,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestStory(t *testing.T) {
-	runScript(t, "story.mjs", "FULL="+strconv.FormatBool(tier.Includes(tier.Full)))
+	runScript(t, "story.mjs", "FULL="+strconv.FormatBool(tier.Includes(tier.Full)), "PICTURES="+*pictures)
 }
 
 // runScript runs a file of scripts/ in an empty folder, and serves its requests until it ends.

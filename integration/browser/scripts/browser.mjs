@@ -35,6 +35,8 @@ export async function withBrowser(script) {
   process.exit(problems.length ? 1 : 0);
 }
 
+export const desktop = { width: 1200, height: 750 };
+
 // A Tab has cookies of its own. Whatever its pages complain of is a problem.
 export class Tab {
   #refusal;
@@ -43,7 +45,7 @@ export class Tab {
 
   static async open(browser, origin, options) {
     const context = await browser.newContext({
-      baseURL: origin, viewport: { width: 1200, height: 750 }, locale: "en-US", timezoneId: "UTC", reducedMotion: "reduce", ...options,
+      baseURL: origin, viewport: desktop, locale: "en-US", timezoneId: "UTC", reducedMotion: "reduce", ...options,
     });
     context.setDefaultTimeout(limit);
     return new Tab(await context.newPage(), origin);

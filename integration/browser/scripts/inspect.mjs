@@ -3,7 +3,7 @@ import { problems, require } from "./browser.mjs";
 
 export const isFull = process.env.FULL === "true";
 
-const phone = { width: 390, height: 844 };
+export const phone = { width: 390, height: 844 };
 // The other rules give the same result in dark as in light.
 const colorRules = ["color-contrast", "link-in-text-block"];
 
@@ -59,6 +59,11 @@ export async function inspect({ page }) {
   for (const address of await links.evaluateAll((all) => all.map((a) => location.origin + a.getAttribute("href")))) {
     if (!linked.has(kindOf(address))) linked.set(kindOf(address), address);
   }
+}
+
+// keepPicture saves a screenshot, if the test has the flag -pictures.
+export async function keepPicture({ page, dialog }, name) {
+  if (process.env.PICTURES) await page.screenshot({ path: `${process.env.PICTURES}/${name}.png`, fullPage: !(await dialog.count()) });
 }
 
 // inspectDialogs opens and checks each dialog that has a button on the page.

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { Tab, withBrowser } from "./browser.mjs";
-import { findSerious, inspect, inspectDialogs, inspectLinked, isFull } from "./inspect.mjs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { desktop, Tab, withBrowser } from "./browser.mjs";
+import { findSerious, inspect, inspectDialogs, inspectLinked, isFull, keepPicture, phone } from "./inspect.mjs";
 import { ashlar, join, kill, makePublic, repeatDuring, start } from "./site.mjs";
 
 // Also the small upload has two parts.
@@ -242,18 +243,111 @@ async function lookAtThePast({ tab }) {
   await inspectState(tab);
 }
 
+// inspectOnPhone also checks the page at the width of a phone, where the chapter then continues.
+async function inspectOnPhone(tab, name) {
+  await tab.page.setViewportSize(desktop);
+  await inspect(tab);
+  await keepPicture(tab, `${name}-desktop`);
+  await tab.page.setViewportSize(phone);
+  await inspect(tab);
+  await keepPicture(tab, `${name}-phone`);
+}
+
+async function findWhatTakesTheSpace({ tab }) {
+  // One folder has more objects than the first response counts.
+  const files = { "index.txt": 10, "raw/2026/a.bin": 90_000, "raw/2025/a.bin": 30_000, [`${"W".repeat(200)}/a.bin`]: 5000 };
+  for (let i = 0; i < 1001; i++) files[`cache/${i}`] = 1;
+  for (const [name, size] of Object.entries(files)) {
+    mkdirSync(dirname(`photos/${name}`), { recursive: true });
+    writeFileSync(`photos/${name}`, randomBytes(size));
+  }
+  await ashlar("bucket", "create", "photos", "--quota", "10GB");
+  await ashlar("cp", "-r", resolve("photos"), "photos/");
+  const entries = () => tab.page.locator("a.entry").allInnerTexts();
+  await tab.page.setViewportSize(phone);
+  await tab.go("/buckets");
+  await tab.follow(tab.link("Size"));
+  assert.deepEqual(await entries(), ["media", "photos", "private"]);
+  await tab.follow(tab.link("Objects"));
+  assert.deepEqual(await entries(), ["photos", "media", "private"]);
+  await inspectOnPhone(tab, "buckets");
+  await tab.follow(tab.link("photos"));
+  await tab.follow(tab.link("Sizes"));
+  await tab.see("123 KiB in 1,005 current objects");
+  await tab.page.locator("#sizes:not([data-live])").waitFor();
+  const { folders } = await ashlar("du", "--depth", "1", "photos");
+  assert.deepEqual(await entries(), [...folders.map(({ prefix }) => prefix), "Objects in no folder"]);
+  await inspectOnPhone(tab, "sizes");
+  await tab.follow(tab.link("raw/"));
+  assert.deepEqual(await entries(), ["2026/", "2025/"]);
+}
+
+async function openToTheWeb({ tab, endpoint }) {
+  await tab.follow(tab.link("Settings"));
+  assert.equal(await tab.page.locator("#access pre").textContent(), endpoint);
+  const download = (name) => fetch(`${endpoint}/photos/${name}`, { headers: { Origin: "https://app.example.com" } });
+  assert.equal((await download("raw/2025/a.bin")).status, 403);
+  await tab.button("Change: Public reading").click();
+  await tab.dialog.getByLabel("Some folders").check();
+  await tab.dialog.getByLabel(/^Folders/).fill("raw/2025");
+  await inspectOnPhone(tab, "public");
+  await tab.follow(tab.button("Save", tab.dialog));
+  await tab.follow(tab.link("Add rule for CORS"));
+  await tab.page.getByLabel(/^Origins/).fill("app.example.com");
+  await tab.expectRefusal(400, () => tab.button("Save rule").click());
+  await tab.see("must look like https://app.example.com");
+  await tab.page.getByLabel(/^Origins/).fill("https://app.example.com/");
+  await inspectOnPhone(tab, "cors");
+  await tab.follow(tab.button("Save rule"));
+  await inspectOnPhone(tab, "settings");
+  const response = await download("raw/2025/a.bin");
+  assert.deepEqual([response.status, response.headers.get("Access-Control-Allow-Origin")], [200, "https://app.example.com"]);
+  assert.equal((await download("raw/2026/a.bin")).status, 403);
+
+  await tab.button("Remove the rule for https://app.example.com").click();
+  await tab.follow(tab.button("Remove rule", tab.dialog));
+  await tab.see("The bucket has no rules");
+  await tab.button("Change: Public reading").click();
+  await tab.dialog.getByLabel(/^\s*Off/).check();
+  await tab.follow(tab.button("Save", tab.dialog));
+  assert.equal((await download("raw/2025/a.bin")).status, 403);
+  await tab.page.setViewportSize(desktop);
+}
+
+async function beginWithTheFirstKey({ browser, origin, firstKey }) {
+  const tab = await Tab.open(browser, origin);
+  await tab.go("/");
+  await tab.enterKey(firstKey.id, firstKey.secret);
+  await tab.follow(tab.button("Sign in"));
+  await inspectOnPhone(tab, "first-key");
+  const [program, ...args] = (await tab.page.locator("#other-pages pre").textContent()).split(" ");
+  assert.equal(program, "ashlar");
+  await tab.signInByLink((await ashlar(...args)).link);
+  await tab.follow(tab.link("Keys"));
+  await tab.see("Not shown: 2 temporary keys");
+  assert.equal(await tab.link("console session").count(), 0);
+  await inspectOnPhone(tab, "keys");
+  await tab.follow(tab.link("Show all keys"));
+  assert.equal(await tab.link("console session").count(), 2);
+  await tab.page.context().close();
+}
+
 async function seeKilledNode({ tab }) {
   const { node } = await findVictim();
   await tab.go("/cluster");
   await tab.page.locator(`#node-${node}[data-state=up]`).waitFor();
+  await tab.page.locator(`#node-${node}`).getByText(/\/disk$/).waitFor();
   const begun = performance.now();
   await kill(victim);
   await tab.page.locator(`#node-${node}[data-state=silent]`).waitFor();
   const took = Math.round(performance.now() - begun);
   console.error(`the page has shown the killed node after ${took} ms`);
   if (isFull) assert.ok(took <= noticeLimit, `the limit is ${noticeLimit} ms`);
-  await inspect(tab);
+  await inspectOnPhone(tab, "cluster");
+  await tab.page.setViewportSize(desktop);
   await tab.follow(tab.page.locator(`#node-${node}`));
+  await tab.see(`/disk on ${victim}`);
+  await keepPicture(tab, "node");
   await tab.see(`Node ${node} stopped responding`);
   await inspectPage(tab);
   await tab.follow(tab.link("Overview"));
@@ -295,18 +389,19 @@ async function inspectOtherPages({ tab }) {
 
 const objectChapters = [
   upload, overwrite, restoreOldVersion, share, limitAClient, useOddNames, openStoredPages, sortAndDownloadZip, lookAtThePast,
+  findWhatTakesTheSpace, openToTheWeb,
 ];
 // The short way writes while it has one machine, so that no write depends on a second process that stands still.
 const chapters = isFull
-  ? [signIn, createBucket, createKey, addMachines, ...objectChapters, seeKilledNode, followDrain, inspectOtherPages]
-  : [signIn, createBucket, createKey, ...objectChapters, addMachines, seeKilledNode, inspectOtherPages];
+  ? [signIn, createBucket, beginWithTheFirstKey, createKey, addMachines, ...objectChapters, seeKilledNode, followDrain, inspectOtherPages]
+  : [signIn, createBucket, beginWithTheFirstKey, createKey, ...objectChapters, addMachines, seeKilledNode, inspectOtherPages];
 
 await withBrowser(async (browser) => {
-  const origin = (await start("host1", "disk")).console;
+  const { console: origin, endpoint, access_key: id, secret_key: secret } = await start("host1", "disk", "--allow-public");
   const tab = await Tab.open(browser, origin);
   for (const chapter of chapters) {
     const begun = performance.now();
-    await chapter({ browser, tab, origin });
+    await chapter({ browser, tab, origin, endpoint, firstKey: { id, secret } });
     console.error(`${chapter.name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
   }
 });

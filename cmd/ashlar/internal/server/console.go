@@ -19,7 +19,12 @@ import (
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
+
+// diskListTimeout bounds the console's requests to blockservers. Its pages stop waiting earlier.
+const diskListTimeout = 10 * time.Second
 
 // ConsoleConfig describes the console of `ashlar server`.
 type ConsoleConfig struct {
@@ -84,12 +89,27 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 			HTTP: &http.Client{Transport: s.gateway.cfg.InProcess},
 		},
 	}
+	cfg.Blockservers = s.openBlockservers(ctx, c)
 	history := overview.NewHistory(s.machine.Disks().FileOnFirst(disks.GrowthFile), s.traffic)
 	started, err := s.console.Start(ctx, cfg, history)
 	if err == nil && s.cfg.Interactive {
 		s.consoleLink = started.NewLink()
 	}
 	return err
+}
+
+// openBlockservers returns a client with the machine's login, which is closed when ctx ends. It returns nil if the login
+// cannot be read.
+func (s *runningServer) openBlockservers(ctx context.Context, c *client.Client) *rpc.Client {
+	path, _ := s.machine.Disks().FindLogin()
+	certificate, err := trust.OpenFiles(s.machine.Disks().LoginFiles(path), nil)
+	if err != nil {
+		s.logger.Warn("the console cannot list the disks of nodes, because the machine's login cannot be read", "error", err)
+		return nil
+	}
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Cluster(), Timeout: diskListTimeout, Trust: certificate, Servers: trust.Block})
+	context.AfterFunc(ctx, nodes.Close)
+	return nodes
 }
 
 // openConsoleClient lets nobody sign in while S3 clients must wait, because the console also reads and changes objects.

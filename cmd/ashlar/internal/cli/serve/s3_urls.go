@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -68,11 +69,9 @@ func isOrigin(u *url.URL) bool {
 // checkOrigins rewrites --cors-origins as browsers send them, and refuses a value that no Origin header can match.
 func (f *gatewayFlags) checkOrigins() error {
 	for i, input := range f.corsOrigins {
-		origin := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(input)), "/")
-		_, host, _ := strings.Cut(origin, "://")
-		if stars := strings.Count(origin, "*"); stars > 1 || strings.ContainsAny(host, "/ ") || host == "" && stars == 0 {
-			return protocol.Errorf(protocol.InvalidArgument, "--cors-origins: %s must look like https://app.example.com, with no path and at most one *",
-				protocol.Quote(input))
+		origin, err := bucketsetting.ParseOrigin(input)
+		if err != nil {
+			return protocol.Errorf(protocol.InvalidArgument, "--cors-origins: %w", err)
 		}
 		f.corsOrigins[i] = origin
 	}

@@ -1,6 +1,6 @@
-// Package browse has the console's pages for buckets and their objects: listings, searches, uploads, downloads,
-// versions, the trash and snapshots. It does no authorization: the metaservers authorize every call for the signed-in
-// user.
+// Package browse has the console's pages for buckets and their objects: listings, searches, sizes of folders,
+// uploads, downloads, versions, the trash and snapshots. It does no authorization: the metaservers authorize every call
+// for the signed-in user.
 //
 // Invariants, by name:
 //
@@ -9,7 +9,8 @@
 //     content type (content.go).
 //   - Conditional changes. A delete, rename or replacement applies only to the version that the page has shown.
 //   - Bounded pages. A web page has at most web.PageRows rows. A scan for rows stops after scanTime, and the page shows
-//     how far it got. A sorted page reads at most maxSorted rows.
+//     how far it got. A sorted page reads at most maxSorted rows. The sizes of folders are added up in steps, one
+//     for each update of their page (sizes.go).
 //   - A zip file is complete or invalid. It gets its central directory only after every object was read whole (zip.go).
 package browse
 
@@ -26,6 +27,7 @@ var files embed.FS
 // Section returns the pages below /buckets, without the settings of a bucket.
 func Section() web.Section {
 	uploads, zips := newUploads(), &zips{}
+	sizes := &sizeScans{paused: map[<-chan struct{}][]pausedScan{}}
 	return web.Section{Files: files, Funcs: template.FuncMap{"cause": causeText}, Routes: []web.Route{
 		{Pattern: "GET /buckets", Handle: listBuckets},
 		{Pattern: "POST /buckets", Handle: createBucket},
@@ -46,6 +48,8 @@ func Section() web.Section {
 		{Pattern: "POST /buckets/{bucket}/object/share", Handle: share},
 		{Pattern: "POST /buckets/{bucket}/object/restore", Handle: restoreObject, GrantsNothing: true},
 		{Pattern: "POST /buckets/{bucket}/object/purge", Handle: deleteVersion, GrantsNothing: true},
+
+		{Pattern: "GET /buckets/{bucket}/sizes", Handle: sizes.show},
 
 		{Pattern: "GET /buckets/{bucket}/trash", Handle: listTrash},
 		{Pattern: "POST /buckets/{bucket}/trash/restore", Handle: undelete, GrantsNothing: true},

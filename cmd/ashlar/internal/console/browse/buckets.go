@@ -2,7 +2,6 @@ package browse
 
 import (
 	"errors"
-	"iter"
 	"strings"
 	"time"
 
@@ -19,13 +18,19 @@ import (
 const offeredTrash = 7 * 24 * time.Hour
 
 type bucketsView struct {
-	Query      string
+	Query string
+	// Sort is the requested order, as in bucketColumns. It is empty for the cluster's own order, by name.
+	Sort             string
+	IsTooLargeToSort bool
+
 	Rows       []bucketRow
 	Pager      web.Pager
 	IsOperator bool
 	Quota      web.OwnerQuota
 	// UsageError says why the usage of some rows is missing.
 	UsageError string
+	// SignInCommand is set for the first key of a server, whose holder probably looks for the pages of operators.
+	SignInCommand string
 }
 
 type bucketRow struct {
@@ -37,28 +42,35 @@ type bucketRow struct {
 
 func listBuckets(r *web.Request) error {
 	v := bucketsView{Query: strings.TrimSpace(param(r, "q")), IsOperator: r.Who.Operator}
-	buckets, more, err := web.TakePage(findBuckets(r, v.Query, param(r, "after")))
+	read := v.readPage
+	if order := param(r, "sort"); order != "" && order != "name" {
+		v.Sort, read = order, v.readSortedPage
+	}
+	buckets, err := read(r)
 	if err != nil {
 		return err
-	}
-	if v.Pager = r.Pager(); more {
-		v.Pager = r.Pager(buckets[web.PageRows-1].Name)
 	}
 	if v.Rows, err = describeBuckets(r, buckets); err != nil {
 		v.UsageError = web.DescribeError(err)
 	}
 	if !r.Who.Operator && !r.IsRefresh() {
 		v.Quota = r.ReadOwnerQuota()
+		v.SignInCommand = r.SuggestOperatorLink()
 	}
 	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
 }
 
-func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, error] {
+func (v *bucketsView) readPage(r *web.Request) ([]client.Bucket, error) {
 	size := protocol.MaxListPage // metaservers remove the buckets of other owners from each page
 	if r.Who.Operator {
 		size = web.PageRows + 3 // one more, and the cluster's own two
 	}
-	return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
+	buckets, more, err := web.TakePage(r.Client.ListBuckets(r.Context(),
+		client.WithPrefix(v.Query), client.StartAfter(param(r, "after")), client.WithPageSize(size)))
+	if v.Pager = r.Pager(); more {
+		v.Pager = r.Pager(buckets[web.PageRows-1].Name)
+	}
+	return buckets, err
 }
 
 // bucketReaders limits the concurrent requests of one page load.

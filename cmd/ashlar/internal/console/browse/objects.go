@@ -91,7 +91,7 @@ func listObjects(r *web.Request) error {
 	case err != nil:
 		return err
 	case len(v.Rows) == 0 && p.At == "" && p.Settings.State == client.BucketAbsent:
-		return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; the page Buckets lists those that you may see", p.Bucket)
+		return noSuchBucket(p.Bucket)
 	}
 	if !p.IsFrozen() && v.Refusal == "" {
 		if err := v.readActivity(r); err != nil {

@@ -60,10 +60,22 @@ func listOwnFolders(r *web.Request, bucket string) []string {
 	return slices.Compact(folders)
 }
 
+// openBucket returns the current state of the bucket in the path.
+func openBucket(r *web.Request) (p place, err error) {
+	p.Bucket = r.PathValue("bucket")
+	if p.Settings, err = r.Client.Bucket(r.Context(), p.Bucket); isRefusal(err) {
+		return p, nil
+	}
+	return p, err
+}
+
+func noSuchBucket(name string) error {
+	return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; the page Buckets lists those that you may see", name)
+}
+
 // openPlace reads the bucket from the path, and the point in time from the parameter at.
 func openPlace(r *web.Request) (p place, err error) {
-	p.Bucket = r.PathValue("bucket")
-	if p.Settings, err = r.Client.Bucket(r.Context(), p.Bucket); err != nil && !isRefusal(err) {
+	if p, err = openBucket(r); err != nil {
 		return p, err
 	}
 	if p.At = param(r, "at"); p.At == "" {
@@ -112,11 +124,14 @@ func (p place) Fate() string {
 }
 
 // Path returns links to the bucket and to each folder of a prefix.
-func (p place) Path(prefix string) []web.Link {
-	links, end := []web.Link{{Text: p.Bucket, URL: p.URL("")}}, 0
+func (p place) Path(prefix string) []web.Link { return p.PathTo("", prefix) }
+
+// PathTo is Path for another page of the bucket, such as "/sizes".
+func (p place) PathTo(suffix, prefix string) []web.Link {
+	links, end := []web.Link{{Text: p.Bucket, URL: p.URL(suffix)}}, 0
 	for part := range strings.SplitAfterSeq(prefix, "/") {
 		if end += len(part); part != "" {
-			links = append(links, web.Link{Text: strings.TrimSuffix(part, "/"), URL: p.URL("", "prefix", prefix[:end])})
+			links = append(links, web.Link{Text: strings.TrimSuffix(part, "/"), URL: p.URL(suffix, "prefix", prefix[:end])})
 		}
 	}
 	return links

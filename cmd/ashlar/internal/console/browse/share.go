@@ -16,9 +16,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// shareKeyName is the name of the temporary access keys that the console creates, one for each presigned URL.
-const shareKeyName = "shared-from-console"
-
 type sharedURL struct {
 	URL   string
 	Until time.Time
@@ -75,7 +72,7 @@ func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKe
 		prefix = prefix[:at]
 	}
 	made, err := createKeyAs(r.DirectContext(), r.Direct, r.Who, &pb.KeyCreateRequest{
-		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
+		Name: web.ShareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
 		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
 	})
 	return s3.OneKey{ID: made.GetKey().GetId(), Secret: made.GetSecret()}, err

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxSorted is the most objects and folders that a sorted folder may have. The cluster lists only by name, so each page
-// in another order reads the whole folder.
+// maxSorted is the most rows that a sorted folder, or the sorted list of buckets, may have. The cluster lists only by
+// name, so each page in another order reads all rows.
 const maxSorted = 10_000
 
 // sortColumns has the values of the parameter sort. A leading "-" reverses the order.
@@ -30,14 +30,19 @@ func (v objectsView) canSort() bool { return !v.AllVersions && len(v.Conditions)
 // MaxSorted returns the limit for the page's texts.
 func (objectsView) MaxSorted() int { return maxSorted }
 
-// Head returns the head of a column. Its link shows the largest or the newest objects first, and then reverses the order.
+// Head returns the head of a column.
 func (v objectsView) Head(text, class string) columnHead {
-	h, column := columnHead{Text: text, Class: class}, strings.ToLower(text)
 	if !v.canSort() || v.IsTooLargeToSort {
-		return h
+		return columnHead{Text: text, Class: class}
 	}
+	return sortableHead(text, class, v.Sort, func(order string) string { return v.URL("", "prefix", v.Prefix, "q", v.Query, "sort", order) })
+}
+
+// sortableHead returns a head whose link shows the largest or the newest rows first, and then reverses the order.
+func sortableHead(text, class, order string, urlOf func(order string) string) columnHead {
+	h, column := columnHead{Text: text, Class: class}, strings.ToLower(text)
 	next := "-" + column
-	switch current := cmp.Or(v.Sort, "name"); {
+	switch current := cmp.Or(order, "name"); {
 	case current == column:
 		h.Order = "ascending"
 	case current == next:
@@ -45,16 +50,40 @@ func (v objectsView) Head(text, class string) columnHead {
 	case column == "name":
 		next = column
 	}
-	h.URL = v.URL("", "prefix", v.Prefix, "q", v.Query, "sort", next)
+	h.URL = urlOf(next)
 	return h
 }
 
-// readSortedRows fills the page in the order v.Sort, folders first. The parameter after is the number of rows to skip.
+// parseOrder returns the comparison for a value of the parameter sort. choices names the columns in its error.
+func parseOrder[T any](order string, columns map[string]func(a, b T) int, choices string) (func(a, b T) int, error) {
+	column, isReversed := strings.CutPrefix(order, "-")
+	compare := columns[column]
+	switch {
+	case compare == nil:
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the sort order must be %s, not %s", choices, protocol.Quote(order))
+	case isReversed:
+		return func(a, b T) int { return compare(b, a) }, nil
+	}
+	return compare, nil
+}
+
+// cutPage returns one page of sorted rows. The parameter after is the number of rows to skip.
+func cutPage[T any](r *web.Request, all []T) ([]T, web.Pager) {
+	start, err := strconv.Atoi(param(r, "after"))
+	if err != nil || start < 0 || start >= len(all) {
+		start = 0
+	}
+	if end := start + web.PageRows; end < len(all) {
+		return all[start:end], r.Pager(strconv.Itoa(end))
+	}
+	return all[start:], r.Pager()
+}
+
+// readSortedRows fills the page in the order v.Sort, folders first.
 func (v *objectsView) readSortedRows(r *web.Request) error {
-	column, isReversed := strings.CutPrefix(v.Sort, "-")
-	compare := sortColumns[column]
-	if compare == nil {
-		return protocol.Errorf(protocol.InvalidArgument, "the sort order must be name, size or modified, not %s", protocol.Quote(v.Sort))
+	compare, err := parseOrder(v.Sort, sortColumns, "name, size or modified")
+	if err != nil {
+		return err
 	}
 	var folders, objects []*client.Entry
 	for e, err := range r.Client.List(r.Context(), v.Bucket,
@@ -64,7 +93,9 @@ func (v *objectsView) readSortedRows(r *web.Request) error {
 			return err
 		case v.isOwnMarker(e):
 		case len(folders)+len(objects) == maxSorted:
-			return v.fallBackToNames(r)
+			v.IsTooLargeToSort = true
+			dropOrder(r)
+			return v.readRows(r)
 		case e.IsPrefix():
 			folders = append(folders, &e)
 		default:
@@ -72,35 +103,21 @@ func (v *objectsView) readSortedRows(r *web.Request) error {
 			objects = append(objects, &e)
 		}
 	}
-	for _, entries := range [][]*client.Entry{folders, objects} {
-		slices.SortStableFunc(entries, func(a, b *client.Entry) int {
-			if isReversed {
-				return compare(b, a)
-			}
-			return compare(a, b)
-		})
-	}
-	all := slices.Concat(folders, objects)
-	start, err := strconv.Atoi(param(r, "after"))
-	if err != nil || start < 0 || start >= len(all) {
-		start = 0
-	}
-	end := min(start+web.PageRows, len(all))
-	for _, e := range all[start:end] {
+	slices.SortStableFunc(folders, compare)
+	slices.SortStableFunc(objects, compare)
+	page, pager := cutPage(r, slices.Concat(folders, objects))
+	for _, e := range page {
 		v.addRow(client.VersionEntry{Entry: *e})
 	}
-	if v.Pager = r.Pager(); end < len(all) {
-		v.Pager = r.Pager(strconv.Itoa(end))
-	}
+	v.Pager = pager
 	return nil
 }
 
-// fallBackToNames shows the first page by name. The pager's links then continue in that order.
-func (v *objectsView) fallBackToNames(r *web.Request) error {
+// dropOrder turns r into a request for the first page by name. The pager's links then continue in that order.
+func dropOrder(r *web.Request) {
 	query := r.URL.Query()
 	query.Del("sort")
 	query.Del("after")
 	r.Request = r.Clone(r.Context())
-	r.URL.RawQuery, v.IsTooLargeToSort = query.Encode(), true
-	return v.readRows(r)
+	r.URL.RawQuery = query.Encode()
 }

@@ -5,16 +5,18 @@
 // Invariants, by name:
 //
 //   - One form, one setting. A form submits only its own setting.
-//   - Nothing is dropped. The policy is edited as its stored text. A rule that the form cannot hold is edited as JSON.
-//   - No lost update. A change to the lifecycle rules or the bucket policy succeeds only if they still have the version
-//     that the page displayed.
-//   - Dry run first. New rules are stored only after a dry run of exactly these rules (dryrun.go).
+//   - Nothing is dropped. The policy is edited as its stored text, and public reading changes only its own statements.
+//     A lifecycle rule that the form cannot hold is edited as JSON.
+//   - No lost update. A change to the lifecycle rules, the CORS rules or the bucket policy succeeds only if they still
+//     have the version that the page displayed.
+//   - Dry run first. New lifecycle rules are stored only after a dry run of exactly these rules (dryrun.go).
 //   - No settings migration. It cannot be undone and locks out old gateways, so it is left to `ashlar s3 adopt`.
 package bucketsettings
 
 import (
 	"embed"
 	"html/template"
+	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -38,6 +40,11 @@ func Section() web.Section {
 		{Pattern: "GET /buckets/{bucket}/settings/policy", Handle: showPolicy},
 		{Pattern: "POST /buckets/{bucket}/settings/policy", Handle: savePolicy},
 		{Pattern: "POST /buckets/{bucket}/settings/policy/remove", Handle: removePolicy},
+		{Pattern: "POST /buckets/{bucket}/settings/public", Handle: savePublicReading},
+
+		{Pattern: "GET /buckets/{bucket}/settings/cors", Handle: showCORSRule},
+		{Pattern: "POST /buckets/{bucket}/settings/cors", Handle: saveCORSRule},
+		{Pattern: "POST /buckets/{bucket}/settings/cors/remove", Handle: removeCORSRule},
 	}
 	for _, s := range bucketsetting.All {
 		if s.Label != "" {
@@ -45,6 +52,6 @@ func Section() web.Section {
 		}
 	}
 	return web.Section{Files: files, Routes: routes, Funcs: template.FuncMap{
-		"setting": settingText, "quotaText": bucketsetting.QuotaText, "sizeText": sizeText, "actionText": actionText,
+		"setting": settingText, "join": strings.Join, "sizeText": sizeText, "actionText": actionText,
 	}}
 }

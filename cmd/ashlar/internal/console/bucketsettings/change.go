@@ -89,6 +89,15 @@ func shownVersion(r *web.Request) (client.Version, error) {
 	return protocol.ParseVersion(r.URL.Query().Get("version"))
 }
 
+// checkShown returns errChanged unless the page has shown this version.
+func checkShown(r *web.Request, current client.Version) error {
+	shown, err := shownVersion(r)
+	if err == nil && shown != current {
+		return errChanged
+	}
+	return err
+}
+
 // replace stores a setting if it still has the version that the page has shown.
 func replace(r *web.Request, setting client.Setting) error {
 	shown, err := shownVersion(r)

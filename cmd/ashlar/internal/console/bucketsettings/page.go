@@ -2,6 +2,7 @@ package bucketsettings
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -20,17 +21,22 @@ type settingsView struct {
 	CopiesWarning string
 	// VisitorsWarning says why visitors cannot reach a public bucket or a website.
 	VisitorsWarning string
-	// Usage is nil below feature level 3. Rules and Policy are nil if the key may not read them.
+	// Usage is nil below feature level 3. Rules, Policy and CORS are nil if the key may not read them.
 	Usage  *client.Usage
 	Rules  *storedRules
 	Policy *storedPolicy
+	CORS   *storedCORS
 	// Website is the bucket as fetched with its website configuration, or nil if the signed-in key may not read that.
 	Website *client.Bucket
+	// Endpoint is "" if the console knows no gateway. EndpointWarning says why clients may not reach it.
+	Endpoint, Region, EndpointWarning string
 }
 
 func showSettings(r *web.Request) (err error) {
 	name := r.PathValue("bucket")
-	v := settingsView{IsOperator: r.Who.Operator}
+	v := settingsView{
+		IsOperator: r.Who.Operator, Endpoint: strings.TrimSuffix(r.S3.Endpoint, "/"), Region: r.S3.Region, EndpointWarning: r.WarnOfEndpoint(),
+	}
 	if v.Bucket, err = readBucket(r); errors.Is(err, client.ErrUnauthorized) {
 		return render(r, "refused.html", nil)
 	} else if err != nil {
@@ -43,12 +49,15 @@ func showSettings(r *web.Request) (err error) {
 	if v.Usage, err = ifReadable(r.Client.Usage(r.Context(), name)); err != nil {
 		return err
 	}
-	// Read the lifecycle rules, policy and website separately, because an access key may be allowed to read only some
-	// of them.
+	// Read the lifecycle rules, policy, CORS rules and website separately, because an access key may be allowed to read
+	// only some of them.
 	if v.Rules, err = ifReadable(readRules(r)); err != nil {
 		return err
 	}
 	if v.Policy, err = ifReadable(readPolicy(r)); err != nil {
+		return err
+	}
+	if v.CORS, err = ifReadable(readCORS(r)); err != nil {
 		return err
 	}
 	if v.Website, err = ifReadable(readBucket(r, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))); err != nil {

@@ -40,6 +40,8 @@ func TestSettings(t *testing.T) {
 		{"kept", testNothingIsDropped},
 		{"stale", testNoLostUpdate},
 		{"policy", testPolicy},
+		{"public", testPublicReading},
+		{"cors", testCORS},
 		{"rights", testRights},
 	} {
 		t.Run(part.bucket, func(t *testing.T) {

@@ -28,9 +28,10 @@ const replicationLevel = 3
 
 // Section returns the routes and templates of the cluster pages.
 func Section() web.Section {
+	folders := &folderCache{nodes: map[uint32]cachedFolders{}}
 	return web.Section{Files: files, Funcs: template.FuncMap{"capital": capitalize}, Routes: []web.Route{
-		{Pattern: "GET /cluster", Handle: showCluster, Operator: true},
-		{Pattern: "GET /cluster/nodes/{node}", Handle: showNode, Operator: true},
+		{Pattern: "GET /cluster", Handle: folders.showCluster, Operator: true},
+		{Pattern: "GET /cluster/nodes/{node}", Handle: folders.showNode, Operator: true},
 		{Pattern: "POST /cluster/nodes/{node}/remove", Handle: removeNode, Operator: true},
 		{Pattern: "POST /cluster/nodes/{node}/replace", Handle: replaceDisk, Operator: true},
 		{Pattern: "POST /cluster/nodes/{node}/replace-machine", Handle: replaceMachine, Operator: true},
@@ -102,11 +103,13 @@ type clusterView struct {
 	Replications page[task]
 }
 
-func showCluster(r *web.Request) error {
+func (c *folderCache) showCluster(r *web.Request) error {
 	f, err := readFacts(r, false)
 	if err != nil {
 		return err
 	}
+	c.refresh(r, f.Nodes)
+	c.locate(f)
 	v := clusterView{facts: f, Picture: drawPicture(f), Unusual: takeFirst(listUnusual(f.Nodes))}
 	if f.IsLeader {
 		v.Work = takeFirst(listWork(&f.Status, time.Now()))

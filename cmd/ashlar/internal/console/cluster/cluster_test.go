@@ -56,7 +56,8 @@ func TestPages(t *testing.T) {
 	t.Run("picture", func(t *testing.T) {
 		operator.Await("/cluster", "Every block is fully replicated").
 			Expect(200, "4 nodes on 1 machine, in 4 zones", "Metaserver: leader", "Node 4", "zone-4", "No bucket follows another cluster")
-		operator.Await(page, "Disks", c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
+		operator.Await("/cluster", c.Cluster.BlockDir(0), c.Cluster.BlockDir(1))
+		operator.Await(page, "Disks", c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0)+" on ", "Works")
 		operator.Get("/cluster/add").Expect(200, "ashlar token create --machine", "No node is waiting")
 	})
 

@@ -27,6 +27,8 @@ type node struct {
 	Tone, Label string
 	// IsMeasured says that UsedBytes and FreeBytes are known.
 	IsMeasured bool
+	// MachineName and Folders are set by folderCache.locate. Either is empty if it is unknown.
+	MachineName, Folders string
 }
 
 func describeNode(n report.Node, wire *pb.BlockNode, isObserved bool) node {
@@ -106,7 +108,7 @@ type nodeView struct {
 	NoDisks string
 }
 
-func showNode(r *web.Request) error {
+func (c *folderCache) showNode(r *web.Request) error {
 	id, err := report.ParseNode(r.PathValue("node"))
 	if err != nil {
 		return err
@@ -119,21 +121,27 @@ func showNode(r *web.Request) error {
 	if at < 0 {
 		return report.NoSuchNode(id)
 	}
-	n := f.Nodes[at]
-	v := nodeView{node: n, IsLeader: f.IsLeader, Work: listWorkOf(n, f.Jobs, time.Now())}
+	v := nodeView{IsLeader: f.IsLeader, Work: listWorkOf(f.Nodes[at], f.Jobs, time.Now())}
 	for _, m := range findMachines(f) {
 		if slices.ContainsFunc(m.Nodes, func(o node) bool { return o.ID() == id }) {
 			v.Machine = m
 		}
 	}
-	if r.Blockservers != nil && n.Answers && n.State != "removed" {
+	if canListDisks(r, f.Nodes[at]) {
 		ctx, cancel := context.WithTimeout(r.Context(), diskWait)
 		defer cancel()
-		if v.Disks, err = report.ReadDisks(ctx, r.Blockservers, n.wire); err != nil {
+		if v.Disks, err = c.readDisks(ctx, r, f.Nodes[at]); err != nil {
 			v.NoDisks = err.Error()
 		}
 	}
-	return r.Render("node.html", newPage(fmt.Sprint("Node ", id), v))
+	for i, d := range v.Disks {
+		v.Disks[i].Path = v.Machine.nameFolder(d.Path)
+	}
+	c.locate(f)
+	v.node = f.Nodes[at]
+	page := newPage(fmt.Sprint("Node ", id), v)
+	page.Lead = v.Place()
+	return r.Render("node.html", page)
 }
 
 // removeNode never accepts data loss. That is left to the command, which lists the affected blocks.

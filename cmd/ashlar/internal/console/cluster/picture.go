@@ -33,6 +33,8 @@ type machine struct {
 	Zone        string
 	Metaservers []report.Metaserver
 	Nodes       []node
+	// isServer is set for the machine of an `ashlar server`.
+	isServer bool
 }
 
 // DrainURL returns the address of the plan that drains the machine, or "" if there is nothing to drain.
@@ -49,7 +51,7 @@ func findMachines(f *facts) (machines []*machine) {
 	byKey := map[key]*machine{}
 	find := func(k key) *machine {
 		if byKey[k] == nil {
-			byKey[k] = &machine{Name: cmp.Or(k.label, k.host), Host: k.host}
+			byKey[k] = &machine{Name: cmp.Or(k.label, k.host), Host: k.host, isServer: k.label != ""}
 			machines = append(machines, byKey[k])
 		}
 		return byKey[k]

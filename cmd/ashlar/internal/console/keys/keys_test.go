@@ -47,6 +47,25 @@ func copyKey(t *testing.T, p *consoletest.Page) access.Key {
 	return key
 }
 
+func TestTheKeysOfSignInsAreHidden(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	link, err := web.CreateLink(t.Context(), c.Client, c.URL)
+	must(t, err)
+	op := consoletest.NewBrowser(t, c.URL)
+	op.Post("/signin", "link", consoletest.TokenOf(link), "next", "/signin").Expect(200)
+	_, err = web.CreateLink(t.Context(), c.Client, c.URL)
+	must(t, err)
+	op.Get("/keys").Expect(200, "Not shown: 2 temporary keys").ExpectNo("/keys/view")
+	op.Get("/keys?all=1").Expect(200, "console session you", "console sign-in").ExpectNo("Not shown")
+	op.Get("/keys?q=session").Expect(200, "console session you")
+
+	// The name alone hides no key.
+	lasting := c.CreateKeyAs(&pb.KeyCreateRequest{Name: "console session"}, "admin")
+	long := c.CreateKeyAs(&pb.KeyCreateRequest{Name: "console session", KeepMs: uint64(2 * web.SignInLifetime.Milliseconds())}, "admin")
+	op.Get("/keys").Expect(200, lasting.ID, long.ID, "Not shown: 2 temporary keys")
+}
+
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	c := consoletest.Start(t)

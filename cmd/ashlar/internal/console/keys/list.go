@@ -13,14 +13,18 @@ import (
 type listView struct {
 	HasKeys bool
 	Query   string
-	Rows    []key
-	Pager   web.Pager
+	// ShowsAll includes the keys that consoles have made for themselves. Hidden counts those that this page leaves out.
+	ShowsAll bool
+	Hidden   int
+	Rows     []key
+	Pager    web.Pager
 }
 
 func listKeys(r *web.Request) error {
 	v := listView{HasKeys: r.HasKeys(), Query: strings.TrimSpace(r.FormValue("q")), Pager: r.Pager()}
+	v.ShowsAll = v.Query != "" || r.FormValue("all") != ""
 	if v.HasKeys {
-		rows, more, err := web.TakePage(findKeys(r, v.Query, r.FormValue("after")))
+		rows, more, err := web.TakePage(v.findKeys(r))
 		if err != nil {
 			return err
 		}
@@ -36,15 +40,19 @@ func listKeys(r *web.Request) error {
 	})
 }
 
-// findKeys iterates over the keys that match a text. It may read all keys.
-func findKeys(r *web.Request, text, after string) iter.Seq2[key, error] {
+// findKeys iterates over the keys that the page shows. It may read all keys.
+func (v *listView) findKeys(r *web.Request) iter.Seq2[key, error] {
 	return func(yield func(key, error) bool) {
-		for info, err := range admin.New(r.Client).KeysAfter(r.Context(), after) {
+		for info, err := range admin.New(r.Client).KeysAfter(r.Context(), r.FormValue("after")) {
 			if err != nil {
 				yield(key{}, err)
 				return
 			}
-			if k := describeKey(r, info); k.matches(text) && !yield(k, nil) {
+			if !v.ShowsAll && web.IsConsoleKey(info) {
+				v.Hidden++
+				continue
+			}
+			if k := describeKey(r, info); k.matches(v.Query) && !yield(k, nil) {
 				return
 			}
 		}

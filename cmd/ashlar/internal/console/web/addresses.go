@@ -9,6 +9,20 @@ import (
 // ConsoleURL returns where browsers reach the console.
 func (r *Request) ConsoleURL() string { return r.server.url.String() }
 
+// findOrigin returns the address at which this browser reaches the console. Behind a tunnel or a container's port
+// mapping, it differs from ConsoleURL.
+func (r *Request) findOrigin() string {
+	switch {
+	case r.server.isProxied(r.Request):
+		return r.ConsoleURL()
+	case r.TLS != nil:
+		return "https://" + r.Host
+	case strings.EqualFold(r.Host, r.server.url.Host): // another proxy may have terminated TLS
+		return r.ConsoleURL()
+	}
+	return "http://" + r.Host
+}
+
 // WarnOfEndpoint returns a warning if S3.Endpoint is only the address of a listener that others may not reach, or else "".
 func (r *Request) WarnOfEndpoint() string {
 	u, err := url.Parse(r.S3.Endpoint)

@@ -114,7 +114,7 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	encoded, err := (&access.Delegation{Ticket: access.Ticket(resp.GetTicket()), Facts: d.facts}).Encode()
 	if err == nil {
 		d.encoded.Store(&encoded)
-		d.signIn.holder.Store(&pb.KeyTicketAnswer{Parent: resp.GetParent(), Session: resp.GetSession(), Owner: resp.GetOwner()})
+		d.signIn.holder.Store(&pb.KeyTicketAnswer{Parent: resp.GetParent(), Session: resp.GetSession(), Owner: resp.GetOwner(), Grants: resp.GetGrants()})
 	}
 	return err
 }

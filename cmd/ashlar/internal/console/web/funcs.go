@@ -13,6 +13,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -23,6 +24,7 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"asset": s.assets.url, "icon": icon, "name": formatName, "prose": formatProse, "sentence": Sentence, "visible": makeVisible,
 		"duration": text.Age, "dict": makeDict, "meter": meter, "progress": progress,
 		"bytes":   func(n any) string { return text.Size(uint64(max(0, number(n)))) },
+		"quota":   formatQuota,
 		"count":   formatCount,
 		"plural":  formatPlural,
 		"percent": func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },
@@ -51,6 +53,11 @@ func makeDict(pairs ...any) map[string]any {
 
 // number converts any numeric type to float64. It panics for other types, which html/template turns into an error.
 func number(n any) float64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[float64]()).Float() }
+
+// formatQuota shows a limit in the unit in which it was probably set, as the commands do.
+func formatQuota(n any) string {
+	return bucketsetting.QuotaText(reflect.ValueOf(n).Convert(reflect.TypeFor[int64]()).Int())
+}
 
 func formatCount(n any) string { return humanize.Commaf(math.Round(number(n))) }
 

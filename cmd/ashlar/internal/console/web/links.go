@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -20,12 +22,8 @@ import (
 // without a quorum and without TLS. Other processes print links with a new access key, which signing in revokes. The
 // token is in the URL fragment, so it reaches no server log, and a chat program's link preview does not consume it.
 
-const (
-	// LinkLifetime is how long an unused link is valid.
-	LinkLifetime = 15 * time.Minute
-	// linkKeyName is the name of the access keys that CreateLink creates for one-time sign-in links.
-	linkKeyName = "console sign-in"
-)
+// LinkLifetime is how long an unused link is valid.
+const LinkLifetime = 15 * time.Minute
 
 // links holds the hashes of the unused sign-in tokens that this process has issued, with their creation times.
 type links struct {
@@ -71,6 +69,19 @@ func CreateLink(ctx context.Context, c *client.Client, console string) (string, 
 	return formatLink(u.String(), made.GetKey().GetId()+":"+made.GetSecret()), nil
 }
 
+// SuggestOperatorLink returns the command that prints an operator's link for the address in this browser. It returns ""
+// unless the key may use all buckets of the default owner, as the first key of a server may.
+func (r *Request) SuggestOperatorLink() string {
+	holder := r.signIn.holder.Load()
+	coversAllBuckets := func(g *pb.Grant) bool {
+		return g.GetBucket() == "" && access.Verbs(g.GetVerbs())&access.All == access.All
+	}
+	if r.Who.Operator || holder.GetOwner() != "" || !slices.ContainsFunc(holder.GetGrants(), coversAllBuckets) {
+		return ""
+	}
+	return advice.Join("ashlar", "console", "link", r.findOrigin())
+}
+
 func refuseLink() error {
 	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes; `ashlar console link` prints a new one",
 		LinkLifetime.Minutes())
@@ -93,7 +104,7 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 	if info.GetName() != linkKeyName {
 		return nil, refuseLink()
 	}
-	made, err := operator.CreateKey(ctx, &pb.KeyCreateRequest{Name: "console session", Grants: info.GetGrants(), KeepMs: uint64(SignInLifetime.Milliseconds())})
+	made, err := operator.CreateKey(ctx, &pb.KeyCreateRequest{Name: sessionKeyName, Grants: info.GetGrants(), KeepMs: uint64(SignInLifetime.Milliseconds())})
 	if err != nil {
 		return nil, err
 	}

@@ -34,16 +34,18 @@ type Link struct {
 	Current   bool
 }
 
-// BucketPage returns the page for one tab of a bucket: objects, trash, snapshots or settings.
+// BucketPage returns the page for one tab of a bucket: objects, sizes, trash, snapshots or settings.
 func (r *Request) BucketPage(bucket, tab string) Page {
 	p := Page{Title: bucket, Nav: "buckets", Crumbs: []Link{{Text: "Buckets", URL: "/buckets"}}}
-	for _, text := range []string{"Objects", "Trash", "Snapshots", "Settings"} {
+	for _, text := range []string{"Objects", "Sizes", "Trash", "Snapshots", "Settings"} {
 		name := strings.ToLower(text)
 		p.Tabs = append(p.Tabs, Link{Text: text, URL: BucketURL(bucket, strings.TrimSuffix("/"+name, "/objects")), Current: name == tab})
 	}
+	if r.S3.Endpoint != "" {
+		p.Lead = "S3 endpoint `" + strings.TrimSuffix(r.S3.Endpoint, "/") + "`"
+	}
 	if !r.IsRefresh() {
-		read, _ := r.readPublicAccess(bucket) // An error shows as unknown.
-		p.Access = r.dropIgnoredACL(read.PublicAccess)
+		p.Access = r.ReadPublicAccess(bucket)
 	}
 	return p
 }

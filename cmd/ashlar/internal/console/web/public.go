@@ -38,6 +38,12 @@ func (r *Request) FindPublicAccess(listed client.Bucket) PublicAccess {
 	return r.dropIgnoredACL(r.findStoredAccess(listed))
 }
 
+// ReadPublicAccess describes a bucket as it is now. An error shows as Unknown.
+func (r *Request) ReadPublicAccess(bucket string) PublicAccess {
+	read, _ := r.readPublicAccess(bucket)
+	return r.dropIgnoredACL(read.PublicAccess)
+}
+
 // dropIgnoredACL applies --minio-access. The result is not cached, because that flag changes no bucket's version.
 func (r *Request) dropIgnoredACL(stored PublicAccess) PublicAccess {
 	if stored.onlyByACL && r.signIn.checked.Load().GetMinioAccess() {

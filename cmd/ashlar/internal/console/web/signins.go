@@ -50,7 +50,7 @@ type signIn struct {
 	isOperator atomic.Bool
 	// checked is the cluster's last description of the key, or nil.
 	checked atomic.Pointer[pb.KeyTicketAnswer]
-	// holder has the key's user and owner from the last delegation, or is nil.
+	// holder has the key's user, owner and grants from the last delegation, or is nil.
 	holder atomic.Pointer[pb.KeyTicketAnswer]
 	// toast is shown on the next page, and alert also at the next update of a page.
 	toast, alert atomic.Pointer[string]

@@ -1,0 +1,134 @@
+package browse
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/foldersize"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// sizeStepTime is how long each update of the page continues its scan.
+	sizeStepTime = time.Second
+	// maxPausedScans bounds the unfinished scans of one sign-in. A further one replaces the oldest.
+	maxPausedScans = 4
+)
+
+// sizeScans keeps unfinished scans between the updates of their pages. Only a request advances a scan, with the rights
+// of that request, so a scan stops when its page is closed.
+type sizeScans struct {
+	mu sync.Mutex
+	// paused has the scans of each sign-in, the oldest first. The key is the Done channel of web.Request.SignInContext.
+	paused map[<-chan struct{}][]pausedScan
+}
+
+type pausedScan struct {
+	cfg  foldersize.Config
+	scan *foldersize.Scan
+}
+
+// take removes a paused scan, so that only one request runs it. It returns nil if there is none.
+func (s *sizeScans) take(signIn context.Context, cfg foldersize.Config) *foldersize.Scan {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.paused[signIn.Done()]
+	at := slices.IndexFunc(own, func(p pausedScan) bool { return p.cfg == cfg })
+	if at < 0 {
+		return nil
+	}
+	scan := own[at].scan
+	s.paused[signIn.Done()] = slices.Delete(own, at, at+1)
+	return scan
+}
+
+func (s *sizeScans) pause(signIn context.Context, cfg foldersize.Config, scan *foldersize.Scan) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own, isKnown := s.paused[signIn.Done()]
+	if !isKnown {
+		context.AfterFunc(signIn, func() { s.forget(signIn) })
+	}
+	if len(own) == maxPausedScans {
+		own = slices.Delete(own, 0, 1)
+	}
+	s.paused[signIn.Done()] = append(own, pausedScan{cfg, scan})
+}
+
+func (s *sizeScans) forget(signIn context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.paused, signIn.Done())
+}
+
+// advance runs one step of a scan. Loading the page begins a new scan, and reads only one page of the listing.
+func (s *sizeScans) advance(r *web.Request, cfg foldersize.Config) (found foldersize.Result, isDone bool, err error) {
+	scan := s.take(r.SignInContext(), cfg)
+	if scan == nil || !r.IsRefresh() {
+		scan = foldersize.New(cfg)
+	}
+	end := time.Now().Add(sizeStepTime)
+	isDone, err = scan.Run(r.Context(), r.Client, func(client.Amount) bool { return r.IsRefresh() && time.Now().Before(end) })
+	if isRefusal(err) {
+		return found, false, err
+	}
+	found = scan.Result()
+	if !isDone {
+		s.pause(r.SignInContext(), cfg, scan)
+	}
+	return found, isDone, err
+}
+
+type sizesView struct {
+	place
+	foldersize.Result
+	Prefix    string
+	IsRunning bool
+	// Usage is zero for a folder, and if the key may not read it.
+	Usage client.Usage
+	// Refusal says why the key may not list the folder.
+	Refusal    string
+	OwnFolders []string
+}
+
+// Relative returns the name of a folder below that of the page.
+func (v sizesView) Relative(f foldersize.Folder) string {
+	return strings.TrimPrefix(f.Prefix, v.Prefix)
+}
+
+// OtherBytes returns what the bucket has beside its current objects.
+func (v sizesView) OtherBytes() int64 { return v.Usage.Total.Bytes - v.Usage.Current.Bytes }
+
+// Command returns the command that shows the same.
+func (v sizesView) Command() string {
+	return advice.Join(advice.WithName(v.Bucket+"/"+v.Prefix, "ashlar", "du", "--depth", "1")...)
+}
+
+func (s *sizeScans) show(r *web.Request) error {
+	p, err := openBucket(r)
+	if err != nil {
+		return err
+	}
+	v := sizesView{place: p, Prefix: param(r, "prefix")}
+	found, isDone, err := s.advance(r, foldersize.Config{Bucket: p.Bucket, Prefix: v.Prefix, Depth: 1, MaxFolders: web.PageRows})
+	switch {
+	case isRefusal(err):
+		v.Refusal, v.OwnFolders = protocol.AsError(err).Detail, listOwnFolders(r, p.Bucket)
+		return p.render(r, "sizes.html", "sizes", v)
+	case err != nil:
+		return err
+	case found.Total.Objects == 0 && p.Settings.State == client.BucketAbsent:
+		return noSuchBucket(p.Bucket)
+	}
+	v.Result, v.IsRunning = found, !isDone
+	if v.Prefix == "" {
+		v.Usage, _ = r.Client.Usage(r.Context(), p.Bucket) // It serves only the progress bar and a note.
+	}
+	return p.render(r, "sizes.html", "sizes", v)
+}
