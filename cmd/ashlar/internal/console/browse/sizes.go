@@ -75,11 +75,9 @@ func (s *sizeScans) advance(r *web.Request, cfg foldersize.Config) (found folder
 	}
 	end := time.Now().Add(sizeStepTime)
 	isDone, err = scan.Run(r.Context(), r.Client, func(client.Amount) bool { return r.IsRefresh() && time.Now().Before(end) })
-	if isRefusal(err) {
-		return found, false, err
-	}
 	found = scan.Result()
-	if !isDone {
+	// After an outage, the next update resumes the scan.
+	if !isDone && !isRefusal(err) && found.Total.Objects > 0 {
 		s.pause(r.SignInContext(), cfg, scan)
 	}
 	return found, isDone, err

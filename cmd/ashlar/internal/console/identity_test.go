@@ -1,4 +1,4 @@
-package identity_test
+package console_test
 
 import (
 	"fmt"
@@ -17,24 +17,14 @@ import (
 )
 
 const (
-	keep  = " {\"Version\": \"2012-10-17\",\n\"Statement\": [{\"Effect\": \"Deny\", \"Action\": \"s3:DeleteObject\", \"Resource\": \"arn:aws:s3:::docs/*\"}]}\n"
-	trust = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::ashlar:user/ann"}}]}`
+	keepPolicy  = " {\"Version\": \"2012-10-17\",\n\"Statement\": [{\"Effect\": \"Deny\", \"Action\": \"s3:DeleteObject\", \"Resource\": \"arn:aws:s3:::docs/*\"}]}\n"
+	trustPolicy = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::ashlar:user/ann"}}]}`
 )
 
 var (
-	must     = consoletest.Must
 	editForm = regexp.MustCompile(`(?s)<dialog id="edit".*?action="(.*?)"(.*?)</form>`)
 	inputs   = regexp.MustCompile(`(?s)<input ([^>]*?)name="(.*?)"(?: value="(.*?)")?([^>]*)>|<textarea name="(.*?)"[^>]*>(.*?)</textarea>`)
 )
-
-func find(t *testing.T, p *consoletest.Page, pattern string) string {
-	t.Helper()
-	found := regexp.MustCompile("(?s)" + pattern).FindStringSubmatch(p.Body)
-	if found == nil {
-		t.Fatalf("%s has no %s: %s", p.URL, pattern, p.Text())
-	}
-	return html.UnescapeString(found[1])
-}
 
 // edit sends the form of a page as a browser does, with some fields changed.
 func edit(b *consoletest.Browser, p *consoletest.Page, changed ...string) *consoletest.Page {
@@ -66,9 +56,9 @@ func TestIdentities(t *testing.T) {
 		op.Get("/"+kinds).Expect(200, "No "+kinds+" yet")
 	}
 
-	policy := create("policies", "keep", "document", keep).Expect(200, "Created the policy keep", "s3:DeleteObject")
+	policy := create("policies", "keep", "document", keepPolicy).Expect(200, "Created the policy keep", "s3:DeleteObject")
 	create("groups", "staff", "allow", "all:docs\r\nread:photos/a \r\n", "attach", "keep").Expect(200, "all:docs")
-	role := create("roles", "ci", "trust", trust, "attach", "readonly", "max-session", "").Expect(200, ":role/ci", "1h")
+	role := create("roles", "ci", "trust", trustPolicy, "attach", "readonly", "max-session", "").Expect(200, ":role/ci", "1h")
 	user := create("users", "ann", "groups", " staff ", "description", "<script>a").Expect(200, "<script>a")
 	if strings.Contains(user.Body, "<script>a") {
 		t.Error("the description has become markup")
@@ -101,7 +91,7 @@ func TestIdentities(t *testing.T) {
 
 	// A form that is sent as it came changes nothing, also not what it has no field for.
 	before, err := operator.UpdateIdentity(t.Context(), identities.Ref(read(identities.User, "ann")), func(x *pb.Identity) error {
-		x.Path, x.Tags, x.InlinePolicies = "/a/", []*pb.Meta{{Key: "k", Value: "v"}}, []*pb.InlinePolicy{{Name: "own", Document: keep}}
+		x.Path, x.Tags, x.InlinePolicies = "/a/", []*pb.Meta{{Key: "k", Value: "v"}}, []*pb.InlinePolicy{{Name: "own", Document: keepPolicy}}
 		return nil
 	})
 	must(t, err)
@@ -110,7 +100,7 @@ func TestIdentities(t *testing.T) {
 		t.Errorf("the user has become %v", after)
 	}
 	edit(op, user, "policy own", "", "name", "anna").Expect(200, "Saved the user anna").ExpectNo("Inline policy own")
-	policy = edit(op, policy, "document", strings.Replace(keep, "Delete", "Put", 1)).Expect(200, "Version 1")
+	policy = edit(op, policy, "document", strings.Replace(keepPolicy, "Delete", "Put", 1)).Expect(200, "Version 1")
 	edit(op, policy, "default-version", "1").Expect(200, "Version 2")
 	edit(op, role, "trust", "{").Expect(400, "Trust policy")
 	op.Post("/roles/revoke?name=ci").Expect(200, "Revoked the sessions of the role ci")

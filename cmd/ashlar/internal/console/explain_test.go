@@ -1,4 +1,4 @@
-package explain_test
+package console_test
 
 import (
 	"bytes"
@@ -19,8 +19,6 @@ import (
 )
 
 const blockSize = client.MinBlockSize
-
-var must = consoletest.Must
 
 // putBlocks stores an object whose blocks all differ. With too few, it would be inline.
 func putBlocks(t testing.TB, c *consoletest.Console, name string, blocks int) {

@@ -1,4 +1,4 @@
-package load_test
+package console_test
 
 import (
 	"crypto/rand"
@@ -72,7 +72,7 @@ func TestLimits(t *testing.T) {
 
 	const user = "/load/limit?scope=user&name=ann&owner=acme"
 	operator.Get(user).Expect(200, "There is no such user yet", "exempt are console pages").ExpectNo("Size quota")
-	operator.Post(user, "bandwidth", "2MiB/s").Expect(200, "user ann of acme off 2.0 MiB/s")
+	operator.Post(user, "bandwidth", "2MiB/s").Expect(200, "user ann of acme off 2 MiB/s")
 	operator.Post("/load/limit?scope=key&name="+key.ID, "requests", "50").Expect(200, "key "+key.ID+" 50/s off", "acme")
 	operator.Post(user, "bandwidth", "off").Expect(200, key.ID).ExpectNo("acme")
 	operator.Post("/load/limit?scope=owner&name=+", "requests", "1").Expect(400, "needs the name")

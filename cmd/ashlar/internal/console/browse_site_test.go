@@ -1,4 +1,4 @@
-package browse_test
+package console_test
 
 import (
 	"encoding/json"
@@ -29,8 +29,6 @@ func openSite(t testing.TB, bucket string, settings client.BucketChange) *site {
 	must(t, err)
 	return &site{c, c.SignInOperator(), t, bucket}
 }
-
-var must = consoletest.Must
 
 // as returns the site for a new key.
 func (s *site) as(grants ...string) *site {

@@ -1,4 +1,4 @@
-package overview_test
+package console_test
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package browse_test
+package console_test
 
 import (
 	"flag"
@@ -12,12 +12,12 @@ import (
 )
 
 var (
-	scaleObjects = flag.Int("objects", 1_000_000, "objects in the bucket of BenchmarkPages")
-	scaleBuckets = flag.Int("buckets", 10_000, "buckets in BenchmarkPages")
+	scaleObjects = flag.Int("objects", 1_000_000, "objects in the bucket of BenchmarkBrowsePages")
+	scaleBuckets = flag.Int("buckets", 10_000, "buckets in BenchmarkBrowsePages")
 )
 
-// BenchmarkPages measures whole requests, with a real cluster behind the console. Each page should take less than 200 ms.
-func BenchmarkPages(b *testing.B) {
+// BenchmarkBrowsePages measures whole requests, with a real cluster behind the console. Each page should take less than 200 ms.
+func BenchmarkBrowsePages(b *testing.B) {
 	const perFolder = 1000
 	s, ctx := openSite(b, "docs", withHistory), b.Context()
 	inParallel(b, perFolder, func(i int) error {

@@ -1,4 +1,4 @@
-package bucketsettings_test
+package console_test
 
 import (
 	"html"
@@ -13,7 +13,7 @@ import (
 )
 
 // addressOf returns the first link or form of the settings page whose address continues with suffix.
-func (s site) addressOf(suffix string) string {
+func (s settingsSite) addressOf(suffix string) string {
 	s.Helper()
 	p := s.Get(s.url("")).Expect(200)
 	found := regexp.MustCompile(`"(` + regexp.QuoteMeta(s.url(suffix)) + `[^"]*)"`).FindStringSubmatch(html.UnescapeString(p.Body))
@@ -23,7 +23,7 @@ func (s site) addressOf(suffix string) string {
 	return found[1]
 }
 
-func testPublicReading(s site) {
+func testPublicReading(s settingsSite) {
 	keys, err := s3.NewClusterKeys(s.Context(), s.client)
 	s.must(err)
 	gateway, err := s3.New(s3.Config{Client: s.client, Keys: keys, AllowPublic: true})
@@ -88,7 +88,7 @@ func testPublicReading(s site) {
 	expectReadable("img-private/a")
 }
 
-func testCORS(s site) {
+func testCORS(s settingsSite) {
 	stored, err := s3.OpenBucket(s.client, s.bucket)
 	s.must(err)
 	expect := func(want ...s3.CORSRule) {

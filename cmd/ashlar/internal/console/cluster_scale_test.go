@@ -1,4 +1,4 @@
-package cluster_test
+package console_test
 
 import (
 	"crypto/rand"
@@ -21,7 +21,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
-var scaleNodes = flag.Int("nodes", 300, "nodes in BenchmarkPages")
+var scaleNodes = flag.Int("nodes", 300, "nodes in BenchmarkClusterPages")
 
 // holdPort returns an address that stays the test's, and where nobody responds.
 func holdPort(t testing.TB) string {
@@ -49,9 +49,9 @@ func register(t testing.TB, c *consoletest.Console, certificate trust.Files, cou
 	}
 }
 
-// BenchmarkPages measures whole requests, with a real metaserver behind the console. All nodes are in the layout, and
+// BenchmarkClusterPages measures whole requests, with a real metaserver behind the console. All nodes are in the layout, and
 // all but three are silent. Each page should take less than 200 ms.
-func BenchmarkPages(b *testing.B) {
+func BenchmarkClusterPages(b *testing.B) {
 	var certificate trust.Files
 	c := consoletest.Start(b, func(cfg *embedded.Config) { certificate = cfg.BlockTLS })
 	_, err := c.Client.Put(b.Context(), "docs", "a", strings.NewReader(strings.Repeat(rand.Text(), 10_000)))

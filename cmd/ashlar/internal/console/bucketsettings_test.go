@@ -1,4 +1,4 @@
-package bucketsettings_test
+package console_test
 
 import (
 	"html"
@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
 
-// site is one bucket in the operator's browser.
-type site struct {
+// settingsSite is one bucket in the operator's browser.
+type settingsSite struct {
 	*testing.T
 	*consoletest.Browser
 	console *consoletest.Console
@@ -31,7 +31,7 @@ func TestSettings(t *testing.T) {
 	op := c.SignInOperator()
 	for _, part := range []struct {
 		bucket string
-		run    func(site)
+		run    func(settingsSite)
 	}{
 		{"plain", testPlainSettings},
 		{"coded", testCode},
@@ -47,7 +47,7 @@ func TestSettings(t *testing.T) {
 		t.Run(part.bucket, func(t *testing.T) {
 			b := consoletest.NewBrowser(t, c.URL)
 			b.HTTP = op.HTTP
-			s := site{t, b, c, c.Client, part.bucket}
+			s := settingsSite{t, b, c, c.Client, part.bucket}
 			_, err := c.Client.CreateBucket(t.Context(), s.bucket, client.BucketChange{})
 			s.must(err)
 			part.run(s)
@@ -55,28 +55,28 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-func (s site) must(err error) {
+func (s settingsSite) must(err error) {
 	if s.Helper(); err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s site) url(suffix string, query ...string) string {
+func (s settingsSite) url(suffix string, query ...string) string {
 	return web.BucketURL(s.bucket, "/settings"+suffix, query...)
 }
 
-func (s site) put(name string) {
+func (s settingsSite) put(name string) {
 	_, err := s.client.Put(s.Context(), s.bucket, name, strings.NewReader("12345"))
 	s.must(err)
 }
 
-func (s site) settings() client.Bucket {
+func (s settingsSite) settings() client.Bucket {
 	b, err := s.client.Bucket(s.Context(), s.bucket)
 	s.must(err)
 	return b
 }
 
-func (s site) expectRules(want lifecycle.Config) {
+func (s settingsSite) expectRules(want lifecycle.Config) {
 	s.Helper()
 	if got, err := s.client.Lifecycle(s.Context(), s.bucket); err != nil || !reflect.DeepEqual(got, want) {
 		s.Fatalf("the rules are %+v, not %+v: %v", got, want, err)
@@ -90,7 +90,7 @@ var (
 )
 
 // submit sends the page's editor as a browser would, after these fields were changed.
-func (s site) submit(p *consoletest.Page, changes ...string) *consoletest.Page {
+func (s settingsSite) submit(p *consoletest.Page, changes ...string) *consoletest.Page {
 	s.Helper()
 	found := editor.FindStringSubmatch(p.Expect(200).Body)
 	form := url.Values{}
@@ -108,7 +108,7 @@ func (s site) submit(p *consoletest.Page, changes ...string) *consoletest.Page {
 	return s.Do("POST", html.UnescapeString(found[1]), strings.NewReader(form.Encode()), "Content-Type", "application/x-www-form-urlencoded")
 }
 
-func testPlainSettings(s site) {
+func testPlainSettings(s settingsSite) {
 	s.put("a")
 	s.Get(s.url("")).Expect(200, "Total 5 B 1 object", "Nothing expires", "has no policy")
 	for _, c := range [][3]string{
@@ -142,7 +142,7 @@ func testPlainSettings(s site) {
 	}
 }
 
-func testCode(s site) {
+func testCode(s settingsSite) {
 	s.Post(s.url("/code"), "value", "6").Expect(400, "data blocks")
 	s.Post(s.url("/code"), "value", "off", "accept-zone-loss", "on").Expect(400, "together with an erasure code")
 	s.Post(s.url("/code"), "value", "2+1").Expect(200, "2+1: 1.5 times the size").ExpectNo("/settings/copies")
@@ -161,7 +161,7 @@ func testCode(s site) {
 	s.Post(s.url("/cut"), "value", "by-content").Expect(200, "earlier versions. Content-defined")
 }
 
-func testLock(s site) {
+func testLock(s settingsSite) {
 	s.Post(s.url("/lock"), "value", "true").Expect(400, "to confirm")
 	s.Post(s.url("/lock"), "value", "true", "confirm", s.bucket).Expect(200, "No default retention", "Fixed by the lock")
 	s.Post(s.url("/retention"), "value", "governance", "period", "30", "unit", "d").Expect(200, "30 days in governance mode")
@@ -170,7 +170,7 @@ func testLock(s site) {
 	s.Post(s.url("/retention"), "value", "none", "period", "1", "unit", "y").Expect(200, "No default retention")
 }
 
-func testDryRunFirst(s site) {
+func testDryRunFirst(s settingsSite) {
 	s.put("logs/<b>")
 	s.put("other")
 	empty := s.Get(s.url("/rule"))
@@ -196,7 +196,7 @@ func testDryRunFirst(s site) {
 	s.submit(yaml, "save", "").Expect(200, "the whole bucket unfinished uploads after 7 days")
 }
 
-func testNothingIsDropped(s site) {
+func testNothingIsDropped(s settingsSite) {
 	rules := lifecycle.Config{TransitionMinimum: "varies_by_storage_class", Rules: []lifecycle.Rule{
 		{
 			ID: `"><script>`, Prefix: " a&b ", Tags: []lifecycle.Tag{{Key: "a", Value: ""}, {Key: "b", Value: "c d"}}, LargerThan: new(int64(0)), SmallerThan: new(int64(1<<30 + 1)),
@@ -228,7 +228,7 @@ func testNothingIsDropped(s site) {
 	s.expectRules(rules)
 }
 
-func testNoLostUpdate(s site) {
+func testNoLostUpdate(s settingsSite) {
 	rule := s.submit(s.Get(s.url("/rule")), "id", "mine", "expire-after", "1")
 	policy := s.Get(s.url("/policy"))
 	theirs := lifecycle.Config{Rules: []lifecycle.Rule{{ID: "theirs", Days: 9}}}
@@ -243,18 +243,18 @@ func testNoLostUpdate(s site) {
 	s.expectPolicy(s.policy("Deny"))
 }
 
-func (s site) policy(effect string) string {
+func (s settingsSite) policy(effect string) string {
 	return "\n{\"Version\": \"2012-10-17\",\n\t\"Statement\": [{\"Effect\": \"" + effect + `", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::` + s.bucket + `/</textarea>&amp;*"}]}`
 }
 
-func (s site) expectPolicy(want string) {
+func (s settingsSite) expectPolicy(want string) {
 	s.Helper()
 	if got, err := s.client.BucketPolicy(s.Context(), s.bucket); err != nil || got != want {
 		s.Fatalf("the policy is %q, not %q: %v", got, want, err)
 	}
 }
 
-func testPolicy(s site) {
+func testPolicy(s settingsSite) {
 	empty := s.Get(s.url("/policy"))
 	s.submit(empty, "text", " ").Expect(400, "is empty")
 	s.submit(empty, "text", s.policy("Perhaps")).Expect(400, "line 3")
@@ -269,7 +269,7 @@ func testPolicy(s site) {
 	s.submit(empty, "text", html.UnescapeString(example), "public", "on").Expect(200, "Bucket policy Public")
 }
 
-func testRights(s site) {
+func testRights(s settingsSite) {
 	s.must(s.client.SetBucketPolicy(s.Context(), s.bucket, s.policy("Deny")))
 	signIn := func(grant string) *consoletest.Browser {
 		b := consoletest.NewBrowser(s.T, s.console.URL)

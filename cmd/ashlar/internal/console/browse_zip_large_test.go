@@ -1,4 +1,4 @@
-package browse_test
+package console_test
 
 import (
 	"archive/zip"

@@ -1,4 +1,4 @@
-package keys_test
+package console_test
 
 import (
 	"fmt"
@@ -18,9 +18,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const policy = "{\n\"Version\": \"2012-10-17\", \"Statement\": [{\"Effect\": \"Allow\", \"Action\": \"s3:GetObject\", \"Resource\": \"arn:aws:s3:::docs/*\"}]}"
-
-var must = consoletest.Must
+const keyPolicy = "{\n\"Version\": \"2012-10-17\", \"Statement\": [{\"Effect\": \"Allow\", \"Action\": \"s3:GetObject\", \"Resource\": \"arn:aws:s3:::docs/*\"}]}"
 
 // find returns what the group of a pattern matches in a page.
 func find(t *testing.T, p *consoletest.Page, pattern string) string {
@@ -96,7 +94,7 @@ func TestKeys(t *testing.T) {
 	}
 	expectSignIn(t, key, 200)
 
-	edit := []string{"version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "read:docs/a \r\n\r\nlist:photos\r\n", "policy", policy}
+	edit := []string{"version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "read:docs/a \r\n\r\nlist:photos\r\n", "policy", keyPolicy}
 	view = op.Post(address("edit"), edit...).Expect(200, "Saved the key app", "s3:GetObject")
 	if k := read(t, key.ID); !slices.Equal(k.Allow, []string{"read:docs/a ", "list:photos"}) || k.EndsUnixMs == 0 || k.Owner != "" {
 		t.Fatalf("after the edit, the key is %+v", k)
@@ -104,8 +102,8 @@ func TestKeys(t *testing.T) {
 	if p := op.Post(address("edit"), edit...); p.Status == 200 || !strings.Contains(p.Text(), "has changed since") {
 		t.Errorf("an old form gets %d: %s", p.Status, p.Text())
 	}
-	op.Post(address("edit"), "version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "read:docs", "policy", strings.ReplaceAll(policy, "\n", "\r\n  ")).Expect(200)
-	if k := read(t, key.ID); k.Policy != policy {
+	op.Post(address("edit"), "version", find(t, view, `name="version" value="(.*?)"`), "name", "app", "owner", "ashlar", "allow", "read:docs", "policy", strings.ReplaceAll(keyPolicy, "\n", "\r\n  ")).Expect(200)
+	if k := read(t, key.ID); k.Policy != keyPolicy {
 		t.Errorf("white space has changed the policy to %q", k.Policy)
 	}
 
@@ -133,8 +131,8 @@ func TestKeys(t *testing.T) {
 	op.Get("/keys").Expect(200, "No keys yet")
 
 	// Hidden fields give no rights.
-	key = copyKey(t, op.Post("/keys", "access", "custom", "verb", "write", "policy", policy, "owner", "finance"))
-	if k := read(t, key.ID); len(k.Allow) != 0 || k.Policy != policy || k.Owner != "finance" {
+	key = copyKey(t, op.Post("/keys", "access", "custom", "verb", "write", "policy", keyPolicy, "owner", "finance"))
+	if k := read(t, key.ID); len(k.Allow) != 0 || k.Policy != keyPolicy || k.Owner != "finance" {
 		t.Errorf("the key with a policy is %+v", k)
 	}
 	op.Post("/keys/revoke").Expect(400) // although only one key exists

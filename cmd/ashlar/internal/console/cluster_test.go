@@ -1,4 +1,4 @@
-package cluster_test
+package console_test
 
 import (
 	"fmt"
@@ -20,8 +20,6 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-var must = consoletest.Must
-
 var stampField = regexp.MustCompile(`name="plan" value="([^"]+)"`)
 
 func stampOf(t testing.TB, plan *consoletest.Page) string {
@@ -33,7 +31,7 @@ func stampOf(t testing.TB, plan *consoletest.Page) string {
 	return html.UnescapeString(found[1])
 }
 
-func TestPages(t *testing.T) {
+func TestClusterPages(t *testing.T) {
 	t.Parallel()
 	c := consoletest.Start(t, ashlartest.WithBlockservers(4), func(cfg *embedded.Config) {
 		const short = 100 * time.Millisecond
