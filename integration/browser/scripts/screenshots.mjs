@@ -56,9 +56,9 @@ await withBrowser(async (browser) => {
 
   // It ends above the charts, which would need an hour of requests.
   await take("overview", "/", 380);
-  await take("objects", "/buckets/releases", 690);
-  await take("versions", "/buckets/releases/object?name=config.yaml", 895, "dark");
-  await take("keys", "/keys", 590);
+  await take("objects", "/buckets/releases", 720);
+  await take("versions", "/buckets/releases/object?name=config.yaml", 925, "dark");
+  await take("keys", "/keys", 570);
   await take("cluster", "/cluster", 710);
 
   const { url } = await ashlar("share", "releases/CHANGELOG.txt", "--gateway", endpoint, "--use-key", resolve("build.key"));

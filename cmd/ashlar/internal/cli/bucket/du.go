@@ -48,8 +48,6 @@ func DuCommand(a *app.App) *cobra.Command {
 			}
 			hasDepth := cmd.Flags().Changed("depth")
 			switch {
-			case depth < 0:
-				return protocol.Errorf(protocol.InvalidArgument, "--depth must be 0 or more, not %d", depth)
 			case hasDepth && unique:
 				return protocol.Errorf(protocol.InvalidArgument, "--unique examines one prefix, and takes no --depth; name the folder, as in `ashlar du --unique docs/2024/`")
 			case hasDepth && len(args) == 0:

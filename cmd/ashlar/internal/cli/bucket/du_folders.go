@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/ashlar/ashlar/client"
@@ -83,7 +84,7 @@ func folderRows(o location.Object, found foldersize.Result) [][]string {
 	add := func(name string, x client.Amount) {
 		share := "-"
 		if found.Total.Bytes > 0 {
-			share = fmt.Sprintf("%.0f%%", 100*float64(x.Bytes)/float64(found.Total.Bytes))
+			share = fmt.Sprintf("%.0f%%", math.Floor(100*float64(x.Bytes)/float64(found.Total.Bytes)))
 		}
 		rows = append(rows, []string{sizeOf(x), share, strconv.FormatInt(x.Objects, 10), name})
 	}
