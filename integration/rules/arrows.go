@@ -37,7 +37,7 @@ var rooms = []room{
 	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein", program+"server/...")},
 	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"replicate", program+"server")},
+	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"foldersize", program+"minio", program+"miniomode", program+"replicate", program+"server")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
@@ -111,9 +111,9 @@ var rooms = []room{
 	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
-	{program + "console/web", withSDK()},
+	{program + "console/web", withSDK(program + "bucketsetting")},
 	{program + "console/audit", inConsole()},
-	{program + "console/browse", inConsole(program+"query", program+"transfer")},
+	{program + "console/browse", inConsole(program+"foldersize", program+"query", program+"transfer")},
 	{program + "console/bucketsettings", inConsole(program + "apply")},
 	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"giveup", program+"replicate")},
 	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival", program+"blockmap")},
@@ -135,6 +135,7 @@ var rooms = []room{
 	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},
+	{program + "foldersize", withSDK()},
 	{program + "keyfile", withSDK()},
 	{program + "query", withSDK()},
 	{program + "bandwidth", []string{"protocol"}},

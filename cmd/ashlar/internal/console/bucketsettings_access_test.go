@@ -78,7 +78,8 @@ func testPublicReading(s settingsSite) {
 	s.Get(s.url("")).Expect(200, "Some folders img/", "has other public statements").ExpectNo(`value="all" checked`)
 	set("all", "").Expect(200, `"Id": "mine"`, "<nobody>")
 	expectReadable("img/a", "img-private/a", "a b/<c>")
-	set("off", "").Expect(200, "is still public")
+	set("folders", "img").Expect(200, "is still public by another statement")
+	set("off", "").Expect(200, "is still public by another statement")
 	expectReadable("img-private/a")
 
 	address := s.addressOf("/public")

@@ -216,14 +216,25 @@ func savePublicReading(r *web.Request) error {
 			return err
 		}
 	}
-	return finish(r, "#access", describePublicReading(r, len(folders) > 0))
+	hasOthers, err := reading.IsOtherwisePublic()
+	if err != nil {
+		return err
+	}
+	return finish(r, "#access", describePublicReading(r, reading, hasOthers))
 }
 
-func describePublicReading(r *web.Request, isOn bool) string {
+// describePublicReading says what has been saved, and what may give more access than that.
+func describePublicReading(r *web.Request, saved *publicReading, hasOthers bool) string {
 	bucket := r.PathValue("bucket")
-	if !isOn {
-		if r.ReadPublicAccess(bucket).IsPublic {
-			return "The bucket is still public, by another statement of its policy or by its ACL"
+	if hasOthers && !saved.IsAll() {
+		return "Saved, but the bucket is still public by another statement of its policy, which may open more"
+	}
+	if len(saved.Folders) == 0 {
+		switch rest := r.ReadPublicAccess(bucket); {
+		case rest.IsPublic:
+			return "Saved, but the bucket is still public by its ACL"
+		case rest.Unknown != "":
+			return "The policy now allows no public reading, but the bucket's ACL could not be checked. " + rest.Unknown
 		}
 		return "Turned off public reading"
 	}

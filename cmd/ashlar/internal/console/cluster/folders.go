@@ -12,7 +12,6 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 )
 
 const (
@@ -20,6 +19,8 @@ const (
 	folderLifetime = time.Minute
 	// folderReaders limits the concurrent requests of one page load.
 	folderReaders = 12
+	// blocksFolder is the subfolder of a disk that `ashlar server` gives to its blockserver.
+	blocksFolder = "blocks"
 )
 
 // folderCache remembers the data folders of nodes. Only a node knows its own, and they matter most when it no longer
@@ -99,7 +100,7 @@ func (c *folderCache) locate(f *facts) {
 
 // nameFolder returns a blockserver's data folder as the operator has named it. `ashlar server` uses a subfolder of that.
 func (m *machine) nameFolder(folder string) string {
-	if m != nil && m.isServer && path.Base(folder) == disks.BlocksFolder {
+	if m != nil && m.isServer && path.Base(folder) == blocksFolder {
 		return path.Dir(folder)
 	}
 	return folder
