@@ -1,4 +1,4 @@
-package cluster_test
+package console_test
 
 import (
 	"fmt"
@@ -20,8 +20,6 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-var must = consoletest.Must
-
 var stampField = regexp.MustCompile(`name="plan" value="([^"]+)"`)
 
 func stampOf(t testing.TB, plan *consoletest.Page) string {
@@ -33,7 +31,7 @@ func stampOf(t testing.TB, plan *consoletest.Page) string {
 	return html.UnescapeString(found[1])
 }
 
-func TestPages(t *testing.T) {
+func TestClusterPages(t *testing.T) {
 	t.Parallel()
 	c := consoletest.Start(t, ashlartest.WithBlockservers(4), func(cfg *embedded.Config) {
 		const short = 100 * time.Millisecond
@@ -56,7 +54,8 @@ func TestPages(t *testing.T) {
 	t.Run("picture", func(t *testing.T) {
 		operator.Await("/cluster", "Every block is fully replicated").
 			Expect(200, "4 nodes on 1 machine, in 4 zones", "Metaserver: leader", "Node 4", "zone-4", "No bucket follows another cluster")
-		operator.Await(page, "Disks", c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
+		operator.Await("/cluster", c.Cluster.BlockDir(0), c.Cluster.BlockDir(1))
+		operator.Await(page, "Disks", c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0)+" on ", "Works")
 		operator.Get("/cluster/add").Expect(200, "ashlar token create --machine", "No node is waiting")
 	})
 
