@@ -88,6 +88,8 @@ type xmlGrantee struct {
 	DisplayName  string `xml:",omitempty"`
 	URI          string `xml:",omitempty"`
 	EmailAddress string `xml:",omitempty"`
+	// TypeElement is ignored. MinIO's responses repeat the attribute in it, and programs send them back.
+	TypeElement string `xml:"Type,omitempty"`
 }
 
 type xmlGrant struct {
@@ -197,7 +199,7 @@ func (q *request) readACL(ownerID string) (client.ACL, error) {
 		to := cmp.Or(g.Grantee.URI, g.Grantee.ID)
 		switch {
 		case g.Grantee.EmailAddress != "":
-			return nil, refuse("UnresolvableGrantByEmailAddress", "owners have no email addresses here; name their id")
+			return nil, refuse("UnresolvableGrantByEmailAddress", "owners have no EmailAddress here; name their ID")
 		case g.Grantee.URI != "" && to != protocol.Everybody && to != protocol.AnyKey:
 			return nil, refuse("InvalidArgument", "there is no group "+protocol.Quote(to))
 		case g.Grantee.URI == "" && to != ownerID:

@@ -23,7 +23,6 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 		XMLName            xml.Name `xml:"CreateBucketConfiguration"`
 		LocationConstraint string
 		Tags               tagset.Set
-		Other              *struct{ XMLName xml.Name } `xml:",any"`
 	}
 	body, err := q.openBody()
 	if err != nil || body.Size == 0 {
@@ -35,9 +34,6 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	}
 	if err != nil {
 		return tags, err
-	}
-	if wanted.Other != nil {
-		return tags, notImplemented("buckets with " + protocol.Quote(wanted.Other.XMLName.Local))
 	}
 	return tagging{TagSet: wanted.Tags}.toTags(protocol.MaxBucketTags)
 }

@@ -16,7 +16,8 @@
 //   - Whole or nothing. An upload is stored only if all of it has arrived, and if it agrees with
 //     everything that the client has said about it: length, hashes, checksums and signatures.
 //   - No false success. An operation that the gateway lacks responds with NotImplemented, and so does a header that
-//     asks for an unsupported guarantee (request_unsupported.go). Headers that S3 ignores are ignored.
+//     asks for an unsupported guarantee (request_unsupported.go). An XML element that nothing reads is refused
+//     (request_elements.go). Headers that S3 ignores are ignored.
 //   - Private by default. Every bucket has an owner. Others, and requests without a signature, can do
 //     only what a policy or an access control list allows. A new object or bucket never inherits a list.
 //   - No cached authorization. Each request is authorized by a metaserver, with that request's identity, action and

@@ -37,7 +37,7 @@ func (b *bucketImport) admitEncrypted(algorithm string) error {
 // checked instead.
 func (b *bucketImport) readEncryption(ctx context.Context) ([]importedSetting, error) {
 	var c encryptionConfiguration
-	switch err := b.readDocument(ctx, remote.Version{Bucket: b.place.Bucket}, "encryption", &c); {
+	switch err := b.readAndReport(ctx, remote.Version{Bucket: b.place.Bucket}, "encryption", &c); {
 	case isInterrupted(ctx, err):
 		return nil, err
 	case err != nil:

@@ -17,12 +17,9 @@ import (
 const notificationRoot = "NotificationConfiguration"
 
 // notificationDocument is a bucket's notification configuration, with webhooks represented as queues, as in MinIO.
-// Other collects unknown elements so that they can be refused: ignoring a misspelled filter would send more events than
-// requested.
 type notificationDocument struct {
 	XMLName xml.Name      `xml:"NotificationConfiguration"`
 	Queues  []queueConfig `xml:"QueueConfiguration"`
-	Other   []element     `xml:",any"`
 }
 
 type queueConfig struct {
@@ -30,15 +27,10 @@ type queueConfig struct {
 	Queue  string
 	Event  []string
 	Filter *keyFilter
-	Other  []element `xml:",any"`
 }
 
 type keyFilter struct {
-	S3Key struct {
-		FilterRule []filterRule
-		Other      []element `xml:",any"`
-	}
-	Other []element `xml:",any"`
+	S3Key struct{ FilterRule []filterRule }
 }
 
 type filterRule struct{ Name, Value string }
@@ -91,9 +83,6 @@ func (q *request) putNotifications() error {
 }
 
 func (d notificationDocument) toRules() (rules []client.NotificationRule, err error) {
-	if len(d.Other) > 0 {
-		return nil, notImplemented("the element " + protocol.Quote(d.Other[0].name()) + "; name a webhook in a QueueConfiguration")
-	}
 	for _, queue := range d.Queues {
 		r, err := queue.toRule()
 		if err != nil {
@@ -109,9 +98,6 @@ func (d notificationDocument) toRules() (rules []client.NotificationRule, err er
 
 func (c queueConfig) toRule() (r client.NotificationRule, err error) {
 	filter := cmp.Or(c.Filter, &keyFilter{})
-	if other := append(append(c.Other, filter.Other...), filter.S3Key.Other...); len(other) > 0 {
-		return r, refuse("MalformedXML", "a QueueConfiguration must not have the element "+protocol.Quote(other[0].name()))
-	}
 	r = client.NotificationRule{ID: c.ID, Events: c.Event, ARN: c.Queue}
 	fields := map[string]*string{"prefix": &r.Prefix, "suffix": &r.Suffix}
 	for _, f := range filter.S3Key.FilterRule {

@@ -75,7 +75,7 @@ func untoldProperties(h http.Header, told client.Object) (names []string) {
 	for p, shown := range map[*carry.VersionProperty]bool{
 		carry.Tags:      cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0",
 		carry.Retention: h.Get("X-Amz-Object-Lock-Mode") != "",
-		carry.LegalHold: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON",
+		carry.LegalHold: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON" || h.Get(eventHoldHeader) == "ON",
 	} {
 		if shown && !p.Has(told) {
 			names = append(names, p.Name)

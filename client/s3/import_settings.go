@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -79,7 +80,8 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	whole := remote.Version{Bucket: b.place.Bucket}
 	var versioning versioningConfiguration
 	var lock lockConfiguration
-	if err := b.readDocument(ctx, whole, "versioning", &versioning); err != nil {
+	dropped, err := b.readKnown(ctx, whole, "versioning", &versioning)
+	if err != nil {
 		return nil, fmt.Errorf("reading its versioning: %w", err)
 	}
 	for state, status := range versioningStatuses {
@@ -90,11 +92,13 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	if versioning.MfaDelete == "Enabled" {
 		b.fail(remote.Version{}, "its MFA delete is not imported; object lock protects versions here")
 	}
-	if versioning.Other != nil {
+	isException := func(e droppedElement) bool { return strings.HasPrefix(e.name, "Exclude") }
+	if slices.ContainsFunc(dropped, isException) {
 		b.fail(remote.Version{}, "its exceptions from versioning are not imported, so every name gets versions here; a lifecycle rule can expire them")
 	}
+	b.reportDropped(whole, slices.DeleteFunc(dropped, isException))
 	if b.versioning == client.VersioningEnabled {
-		if err := b.readDocument(ctx, whole, "object-lock", &lock); err != nil {
+		if err := b.readAndReport(ctx, whole, "object-lock", &lock); err != nil {
 			return nil, fmt.Errorf("reading its object lock: %w", err)
 		}
 	}
@@ -168,6 +172,37 @@ func (b *bucketImport) readDocument(ctx context.Context, v remote.Version, subre
 	return nil
 }
 
+// readKnown is readDocument for a document that is imported. It returns the elements that out cannot hold.
+func (b *bucketImport) readKnown(ctx context.Context, v remote.Version, subresource string, out any) ([]droppedElement, error) {
+	text, err := b.store.Document(ctx, v, subresource)
+	if text == nil {
+		return nil, err
+	}
+	dropped, err := decodeImported(text, out)
+	if err != nil {
+		return nil, fmt.Errorf("the source's response to ?%s cannot be read: %s", subresource, explainImport(err))
+	}
+	return dropped, nil
+}
+
+func (b *bucketImport) readAndReport(ctx context.Context, v remote.Version, subresource string, out any) error {
+	dropped, err := b.readKnown(ctx, v, subresource, out)
+	b.reportDropped(v, dropped)
+	return err
+}
+
+func decodeImported(text []byte, out any) ([]droppedElement, error) {
+	dropped, err := decodeKnownXML(bytes.NewReader(text), out, maxXML, maxXMLElements)
+	return dropped, asInvalid(err)
+}
+
+func (b *bucketImport) reportDropped(v remote.Version, dropped []droppedElement) {
+	for _, e := range dropped {
+		advice := cmp.Or(missingFeatures[e.parent+"/"+e.name], "check at the source what it does")
+		b.fail(v, "the element %s of its %s is not imported; %s", protocol.Quote(e.name), protocol.Quote(e.parent), advice)
+	}
+}
+
 func (b *bucketImport) reportLeftBehind(ctx context.Context, whole remote.Version) error {
 	for _, l := range leftBehind {
 		var root element
@@ -204,11 +239,13 @@ func (b *bucketImport) reportACL(ctx context.Context, v remote.Version) error {
 	return err
 }
 
-func (s bucketSetting[T]) convert(_ *bucketImport, text []byte) ([]byte, error) {
+func (s bucketSetting[T]) convert(b *bucketImport, text []byte) ([]byte, error) {
 	var v T
-	if err := decodeXML(bytes.NewReader(text), &v); err != nil {
-		return nil, asInvalid(err)
+	dropped, err := decodeImported(text, &v)
+	if err != nil {
+		return nil, err
 	}
+	b.reportDropped(remote.Version{}, dropped)
 	value, err := s.encode(v)
 	return value, asInvalid(err)
 }
@@ -271,11 +308,15 @@ func (b *bucketImport) convertLifecycle(text []byte) ([]byte, error) {
 // webhook addresses.
 func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 	var document notificationDocument
-	if err := decodeXML(bytes.NewReader(text), &document); err != nil {
-		return nil, asInvalid(err)
+	dropped, err := decodeImported(text, &document)
+	if err != nil {
+		return nil, err
 	}
-	for _, e := range document.Other {
-		b.fail(remote.Version{}, "its notification rule of the kind %s is not imported: only webhooks get events here", protocol.Quote(e.name()))
+	for _, e := range dropped {
+		if e.parent != notificationRoot { // Without a part of its filter, a rule would send more events.
+			return nil, asInvalid(e.refusal())
+		}
+		b.fail(remote.Version{}, "its notification rule of the kind %s is not imported: only webhooks get events here", protocol.Quote(e.name))
 	}
 	var kept []client.NotificationRule
 	for _, queue := range document.Queues {

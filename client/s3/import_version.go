@@ -233,26 +233,44 @@ func (b *bucketImport) readTagsAndLock(ctx context.Context, v remote.Version) (t
 	if told.Tags, err = b.readTags(ctx, v); err != nil {
 		return told, fmt.Errorf("reading its tags: %w", err)
 	}
+	if b.locks {
+		if told.Lock, err = b.readLock(ctx, v); err != nil {
+			return told, err
+		}
+	}
+	return told, b.reportACL(ctx, v)
+}
+
+// readLock returns the lock that a version gets here. An event hold becomes a legal hold, which has no end either.
+func (b *bucketImport) readLock(ctx context.Context, v remote.Version) (lock client.Lock, err error) {
 	var (
 		r    objectRetention
 		hold legalHold
 	)
-	if b.locks {
-		if err = b.readDocument(ctx, v, "retention", &r); err == nil {
-			err = b.readDocument(ctx, v, "legal-hold", &hold)
-		}
-		if err != nil {
-			return told, fmt.Errorf("reading its lock: %w", err)
-		}
+	dropped, err := b.readKnown(ctx, v, "retention", &r)
+	if err == nil {
+		err = b.readAndReport(ctx, v, "legal-hold", &hold)
 	}
-	if told.Lock.LegalHold = legalHolds[hold.Status]; r.Mode != "" {
-		until, err := time.Parse(time.RFC3339, r.RetainUntilDate)
-		if told.Lock.Mode = lockModes[r.Mode]; told.Lock.Mode == client.NoRetention || err != nil {
-			return told, fmt.Errorf("its retention %s until %s cannot be read", protocol.Quote(r.Mode), protocol.Quote(r.RetainUntilDate))
-		}
-		told.Lock.Until = time.UnixMilli(until.Add(time.Millisecond - 1).UnixMilli())
+	if err != nil {
+		return lock, fmt.Errorf("reading its lock: %w", err)
 	}
-	return told, b.reportACL(ctx, v)
+	lock.LegalHold = legalHolds[hold.Status] || r.hasEventHold()
+	if r.hasEventHold() {
+		b.fail(v, "its event hold is a legal hold here, which has no duration after its release; extend the retention before you remove that hold")
+		dropped = slices.DeleteFunc(dropped, func(e droppedElement) bool { return e.name == "EventHoldDuration" })
+	}
+	b.reportDropped(v, dropped)
+	isOnlyHeld := r.hasEventHold() && r.RetainUntilDate == ""
+	if r.Mode == "" || isOnlyHeld {
+		return lock, nil
+	}
+	until, err := time.Parse(time.RFC3339, r.RetainUntilDate)
+	lock.Mode = lockModes[r.Mode]
+	if lock.Mode == client.NoRetention || err != nil {
+		return lock, fmt.Errorf("its retention %s until %s cannot be read", protocol.Quote(r.Mode), protocol.Quote(r.RetainUntilDate))
+	}
+	lock.Until = time.UnixMilli(until.Add(time.Millisecond - 1).UnixMilli())
+	return lock, nil
 }
 
 // compareVersion updates the tags and object lock of an already imported version to match the source.

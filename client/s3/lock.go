@@ -21,6 +21,7 @@ const (
 	lockModeHeader    = "X-Amz-Object-Lock-Mode"
 	retainUntilHeader = "X-Amz-Object-Lock-Retain-Until-Date"
 	legalHoldHeader   = "X-Amz-Object-Lock-Legal-Hold"
+	eventHoldHeader   = "X-Amz-Object-Lock-Event-Hold"
 	bypassHeader      = "X-Amz-Bypass-Governance-Retention"
 
 	// keyLock is the metadata key under which a multipart upload's record stores the object lock for the future object.
@@ -56,7 +57,13 @@ type lockRule struct {
 	}
 }
 
-type objectRetention struct{ Mode, RetainUntilDate string }
+type objectRetention struct {
+	Mode, RetainUntilDate string
+	// EventHold must be OFF, if it is set.
+	EventHold string `xml:",omitempty"`
+}
+
+func (r objectRetention) hasEventHold() bool { return r.EventHold != "" && r.EventHold != "OFF" }
 
 type legalHold struct{ Status string }
 
@@ -151,7 +158,8 @@ func (q *request) getRetention() error {
 	if o.Lock.Mode == client.NoRetention {
 		return refuse("NoSuchObjectLockConfiguration", "the object has no such lock")
 	}
-	return q.writeSetting(inNamespace{"Retention", objectRetention{lockModeText(o.Lock.Mode), o.Lock.Until.UTC().Format(retainUntilLayout)}})
+	out := objectRetention{Mode: lockModeText(o.Lock.Mode), RetainUntilDate: o.Lock.Until.UTC().Format(retainUntilLayout)}
+	return q.writeSetting(inNamespace{"Retention", out})
 }
 
 func (q *request) getLegalHold() error {
@@ -170,6 +178,9 @@ func (q *request) putRetention() (err error) {
 	var wanted objectRetention
 	if err := q.requireSetting(&wanted); err != nil {
 		return err
+	}
+	if wanted.hasEventHold() {
+		return notImplemented("the element EventHold, unless it is OFF; " + useLegalHold)
 	}
 	r := &client.Retention{}
 	if wanted != (objectRetention{}) {
@@ -240,7 +251,8 @@ func (q *request) parseRetention(wanted objectRetention, code string) (*client.R
 
 // parseLock reads the headers of an upload.
 func (q *request) parseLock(h http.Header) (change client.LockChange, err error) {
-	if wanted := (objectRetention{listIn(h, lockModeHeader), listIn(h, retainUntilHeader)}); wanted != (objectRetention{}) {
+	wanted := objectRetention{Mode: listIn(h, lockModeHeader), RetainUntilDate: listIn(h, retainUntilHeader)}
+	if wanted != (objectRetention{}) {
 		change.Retention, err = q.parseRetention(wanted, "InvalidArgument")
 	}
 	if text := listIn(h, legalHoldHeader); text != "" {

@@ -75,6 +75,14 @@ func decodeParts(src io.Reader) ([]wantedPart, error) {
 	return request.Part, nil
 }
 
+type xmlPart struct {
+	PartNumber int
+	ETag       string
+	checksums
+	// Programs that resume an upload send back what ListParts has told them. The ETag identifies the part without these.
+	Size, LastModified string
+}
+
 type partList []wantedPart
 
 // UnmarshalXML adds one part. It fails as soon as there are too many, so that small elements cannot fill the memory.
@@ -82,11 +90,7 @@ func (l *partList) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 	if len(*l) == maxParts {
 		return refuse("MalformedXML", fmt.Sprintf("an upload must have at most %d parts", maxParts))
 	}
-	var p struct {
-		PartNumber int
-		ETag       string
-		checksums
-	}
+	var p xmlPart
 	if err := d.DecodeElement(&p, &start); err != nil {
 		return err
 	}

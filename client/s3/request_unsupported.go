@@ -9,8 +9,8 @@ import (
 )
 
 // A promise is a header that asks for a guarantee, such as encryption. The gateway refuses one that it does not
-// support, because ignoring it would mislead the client. It ignores what S3 ignores. TestModel compares this file with
-// S3's API model.
+// support, because ignoring it would mislead the client. It ignores what S3 ignores. request_elements.go does the
+// same for XML, and TestModel sends every member of S3's API model.
 
 // selectors are the query parameters with which S3 selects an operation. A request with one of them never falls back to
 // the default operation for its path, even if the gateway does not support the selected one.
@@ -60,6 +60,8 @@ var promises = []promise{
 	{prefix: "X-Amz-Server-Side-Encryption"},
 	// Locks.
 	{prefix: lockEnabledHeader, kept: []string{"false", "False"}},
+	{prefix: eventHoldHeader + "-"},
+	{prefix: eventHoldHeader, kept: []string{"OFF"}},
 	{prefix: "X-Amz-Object-Lock-"},
 	// Conditions and checks.
 	{prefix: "X-Amz-If-"},

@@ -21,12 +21,22 @@ const (
 	maxXMLRun = 16 << 10
 )
 
-// decodeXML decodes src into v. It reads to EOF, because the body's signature and checksums are verified only then.
+// decodeXML decodes src into v, and refuses an element that v cannot hold.
 func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML, maxXMLElements) }
 
 func decodeXMLUpTo(src io.Reader, v any, bytes int64, elements int) error {
+	dropped, err := decodeKnownXML(src, v, bytes, elements)
+	if len(dropped) > 0 {
+		return dropped[0].refusal()
+	}
+	return err
+}
+
+// decodeKnownXML decodes what v can hold, and returns the other elements of a valid document. It reads to EOF, because
+// the body's signature and checksums are verified only then.
+func decodeKnownXML(src io.Reader, v any, bytes int64, elements int) ([]droppedElement, error) {
 	limited := &io.LimitedReader{R: src, N: bytes}
-	tokens := &boundedTokens{src: limited, room: maxXMLRun, maxElements: elements}
+	tokens := &boundedTokens{src: limited, room: maxXMLRun, maxElements: elements, check: newElementCheck(v)}
 	tokens.raw = xml.NewDecoder(tokens)
 	d := xml.NewTokenDecoder(tokens)
 	err := d.Decode(v)
@@ -36,20 +46,21 @@ func decodeXMLUpTo(src io.Reader, v any, bytes int64, elements int) error {
 	var known *sigv4.Error
 	switch {
 	case errors.As(err, &known):
-		return err
+		return nil, err
 	case limited.N == 0:
-		return refuse("MalformedXML", "the XML is too long")
+		return nil, refuse("MalformedXML", "the XML is too long")
 	case err != io.EOF || tokens.raw.InputOffset() == 0:
-		return refuse("MalformedXML", "the body is not the XML that this operation expects: "+err.Error())
+		return nil, refuse("MalformedXML", "the body is not the XML that this operation expects: "+err.Error())
 	}
-	return nil
+	return tokens.check.dropped, nil
 }
 
 // boundedTokens wraps both the input and the output of an XML tokenizer, to limit the bytes read and the tokens
 // produced.
 type boundedTokens struct {
-	src io.Reader
-	raw *xml.Decoder
+	src   io.Reader
+	raw   *xml.Decoder
+	check *elementCheck
 	// room is how many bytes may be read before the next tag ends.
 	room                         int
 	depth, elements, maxElements int
@@ -74,8 +85,10 @@ func (b *boundedTokens) Token() (xml.Token, error) {
 			return nil, refuse("MalformedXML",
 				fmt.Sprintf("the XML has more than %d elements, %d levels, or %d attributes in a tag", b.maxElements, maxXMLDepth, maxXMLAttributes))
 		}
+		b.check.begin(t.Name.Local)
 	case xml.EndElement:
 		b.depth, b.room = b.depth-1, maxXMLRun
+		b.check.end()
 	}
 	return token, err
 }

@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"context"
-	"encoding/xml"
 	"errors"
 	"net/http"
 
@@ -23,8 +22,6 @@ var versioningStatuses = map[client.Versioning]string{client.VersioningEnabled: 
 type versioningConfiguration struct {
 	Status    string `xml:",omitempty"`
 	MfaDelete string `xml:",omitempty"`
-	// Other is an extension, such as the prefixes that MinIO can exclude.
-	Other *struct{ XMLName xml.Name } `xml:",any"`
 }
 
 func hasVersioning(b client.Bucket) bool { return b.Versioning != client.VersioningOff }
@@ -46,10 +43,8 @@ func (q *request) putVersioning() error {
 		}
 	}
 	switch {
-	case wanted.Other != nil:
-		return notImplemented("versioning with " + protocol.Quote(wanted.Other.XMLName.Local))
 	case cmp.Or(wanted.MfaDelete, "Disabled") != "Disabled":
-		return notImplemented("MFA delete; use object lock, or keys without the verb purge")
+		return notImplemented("MFA delete (MfaDelete); use object lock, or keys without the verb purge")
 	case change.Versioning == client.VersioningOff:
 		return refuse("IllegalVersioningConfigurationException", "the status of versioning must be Enabled or Suspended, not "+protocol.Quote(wanted.Status))
 	}
