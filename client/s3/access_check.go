@@ -17,6 +17,8 @@ import (
 // behalf of its clients. Then the access keys of the bucket's owner may do everything, and all others need an ACL
 // grant.
 
+const expectedOwnerHeader = "X-Amz-Expected-Bucket-Owner"
+
 // need is the ACL permission that an operation requires.
 type need struct{ level, permission string }
 
@@ -93,7 +95,7 @@ func (q *request) authorize(h http.Header) error {
 	} else if refusal != nil {
 		return refusal
 	}
-	if wanted := first(q.http.Header, "X-Amz-Expected-Bucket-Owner"); wanted != "" {
+	if wanted := cmp.Or(first(h, expectedOwnerHeader), first(q.http.Header, expectedOwnerHeader)); wanted != "" {
 		if err := q.freshRow(); err != nil {
 			return err
 		}

@@ -29,6 +29,13 @@ type defaultEncryption struct {
 	KMSMasterKeyID string `xml:",omitempty"`
 }
 
+func (d defaultEncryption) check() error {
+	if d.KMSMasterKeyID != "" {
+		return checkAlgorithm(d.SSEAlgorithm, "KMSMasterKeyID")
+	}
+	return checkAlgorithm(d.SSEAlgorithm, "")
+}
+
 // blocksSome reports whether the rule blocks an encryption type. SSE-C is the only type that can be blocked.
 func (r encryptionRule) blocksSome() bool {
 	return r.Blocked != nil && slices.ContainsFunc(r.Blocked.EncryptionType, func(kind string) bool { return kind != "NONE" })
@@ -59,7 +66,7 @@ var bucketEncryption = bucketSetting[encryptionConfiguration]{
 			return nil, notImplemented("BlockedEncryptionTypes; " + blockWithPolicy)
 		}
 		if d := rule.Default; d != nil {
-			if err := checkAlgorithm(d.SSEAlgorithm, d.KMSMasterKeyID != ""); err != nil {
+			if err := d.check(); err != nil {
 				return nil, err
 			}
 		}

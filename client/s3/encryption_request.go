@@ -97,28 +97,38 @@ func (q *request) parseEncryption(h http.Header) (err error) {
 			return err
 		}
 	}
-	kind, namesKMSKey := listIn(h, encryptionHeader), first(h, kmsKeyHeader) != "" || first(h, kmsContextHeader) != ""
+	kind, ofKMS := listIn(h, encryptionHeader), findKMSHeader(h)
 	switch {
-	case kind == "" && !namesKMSKey:
+	case kind == "" && ofKMS == "":
 		return nil
 	case q.operation.effects.IsRead():
 		return refuse("InvalidArgument", "only a request that stores an object may have x-amz-server-side-encryption; remove the header")
 	case q.encryption.key != nil:
 		return refuse("InvalidArgument", "a request must not have both an SSE-C key and x-amz-server-side-encryption")
 	}
-	if err := checkAlgorithm(kind, namesKMSKey); err != nil {
+	if err := checkAlgorithm(kind, ofKMS); err != nil {
 		return err
 	}
 	return q.requireEncryptedCluster()
 }
 
-// checkAlgorithm accepts only SSE-S3.
-func checkAlgorithm(algorithm string, namesKMSKey bool) error {
+// findKMSHeader returns the name of a header that only SSE-KMS has, or "".
+func findKMSHeader(h http.Header) string {
+	for _, name := range []string{kmsKeyHeader, kmsContextHeader} {
+		if first(h, name) != "" {
+			return strings.ToLower(name)
+		}
+	}
+	return ""
+}
+
+// checkAlgorithm accepts only SSE-S3. ofKMS is the name of the header or element with a KMS key or context, if any.
+func checkAlgorithm(algorithm, ofKMS string) error {
 	switch {
 	case isKMS(algorithm):
 		return notImplemented("SSE-KMS; use SSE-S3, whose algorithm is AES256")
-	case namesKMSKey:
-		return refuse("InvalidArgument", "a KMS key or context needs SSE-KMS, which this gateway does not support; remove it, and use SSE-S3 (AES256)")
+	case ofKMS != "":
+		return refuse("InvalidArgument", ofKMS+" needs SSE-KMS, which this gateway does not support; remove it, and use SSE-S3 (AES256)")
 	case algorithm != aes256:
 		return refuse("InvalidArgument", "the algorithm of server-side encryption must be AES256, not "+protocol.Quote(algorithm))
 	}

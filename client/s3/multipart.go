@@ -166,6 +166,9 @@ func (q *request) createUpload() error {
 		h.Set(checksumAlgorithm, a.name)
 		h.Set(checksumType, kind)
 	}
+	if err := q.checkConditionNow(); err != nil {
+		return err
+	}
 	id, err := q.gateway.newUploadID(q.ctx())
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // maxCompletion is the timeout of CompleteMultipartUpload, which keeps running if its client disconnects.
@@ -277,6 +278,9 @@ func (t *partTable) joinChecksums(kind string) *checksum {
 func (q *request) checkWhole(size int64, parts int, sum *checksum) error {
 	if text := q.http.Header.Get("X-Amz-Mp-Object-Size"); text != "" && text != strconv.FormatInt(size, 10) {
 		return refuse("InvalidRequest", fmt.Sprintf("the parts have %d bytes, not %s", size, text))
+	}
+	if kind := first(q.http.Header, checksumType); kind != "" && sum != nil && kind != sum.kind() {
+		return refuse("BadDigest", fmt.Sprintf("the upload began with the x-amz-checksum-type %s, not %s", sum.kind(), protocol.Quote(kind)))
 	}
 	for _, a := range algorithms {
 		want := q.http.Header.Get(a.header)

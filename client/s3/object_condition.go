@@ -140,6 +140,18 @@ func (q *request) readWriteCondition() (c writeCondition, err error) {
 	return c, nil
 }
 
+// checkConditionNow tests If-Match and If-None-Match at the start of a multipart upload. S3 has them only in the
+// completion, but a client that sends them here must not overwrite an object unawares.
+func (q *request) checkConditionNow() error {
+	if first(q.http.Header, "If-Match") == "" && first(q.http.Header, "If-None-Match") == "" {
+		return nil
+	}
+	if _, err := q.readWriteCondition(); err != nil {
+		return err
+	}
+	return q.checkAbsentEarly(longWork)
+}
+
 // explain returns the S3 error for a failed conditional write. If a concurrent writer stored identical content,
 // If-Match still holds, so the client is told to retry.
 func (q *request) explain(ctx context.Context, c writeCondition, err error) error {

@@ -191,7 +191,7 @@ func (q *request) deleteObjects() error {
 		case !q.key.allows(Delete, q.bucket, o.Key):
 			fail(o, refuse("AccessDenied", "the access key may not delete this object; `ashlar key can` says why"))
 		case o.LastModifiedTime+o.Size != "":
-			fail(o, notImplemented("deletes that depend on a time or a size; use the ETag"))
+			fail(o, notImplemented("deletes that depend on LastModifiedTime or Size; use the ETag"))
 		default:
 			names, allowed = append(names, o.Key), append(allowed, o)
 		}

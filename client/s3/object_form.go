@@ -82,6 +82,11 @@ func (q *request) postForm() error {
 	if err := q.limitAnonymous(q.row); err != nil {
 		return err
 	}
+	for name := range q.http.Header {
+		if q.isDroppedByForm(name, listIn(q.http.Header, name), h) {
+			return refuse("InvalidArgument", "the header "+strings.ToLower(name)+" has no effect on a form; send it as a field")
+		}
+	}
 	q.http.Header = h
 	if err := q.readEncryption(); err != nil {
 		return err
@@ -89,7 +94,11 @@ func (q *request) postForm() error {
 	if q.signature, err = sigv4.Unsigned(q.http); err != nil {
 		return err
 	}
-	q.http.Body, q.http.ContentLength = io.NopCloser(&limitedFile{file: file, policy: policy}), -1
+	checkEnd := func() error {
+		head.left = maxFormBytes
+		return q.checkLateFields(form, h)
+	}
+	q.http.Body, q.http.ContentLength = io.NopCloser(&limitedFile{file: file, policy: policy, checkEnd: checkEnd}), -1
 	o, sum, err := q.storeObject()
 	if err != nil {
 		return err
@@ -100,7 +109,7 @@ func (q *request) postForm() error {
 	return q.respondToForm(fields, etagOf(o))
 }
 
-// formHead reads the part of a form that precedes the file. It fails after left bytes, so that an unauthenticated
+// formHead reads the parts of a form before and after the file. It fails after left bytes, so that an unauthenticated
 // client cannot exhaust memory with fields or their headers.
 type formHead struct {
 	io.ReadCloser
@@ -109,7 +118,7 @@ type formHead struct {
 
 func (f *formHead) Read(p []byte) (int, error) {
 	if f.left <= 0 {
-		return 0, refuse("MaxPostPreDataLengthExceeded", "the fields before the file are too long")
+		return 0, refuse("MaxPostPreDataLengthExceeded", "the fields beside the file are too long")
 	}
 	n, err := f.ReadCloser.Read(p[:min(int64(len(p)), f.left)])
 	f.left -= int64(n)
@@ -212,9 +221,42 @@ func (q *request) headersOfForm(fields map[string]string) (http.Header, error) {
 			h.Set(taggingHeader, tags.Encode())
 		case isToken(name):
 			h.Set(name, value)
+		case isHoisted(name):
+			return nil, refuse("InvalidArgument", "the field "+protocol.Quote(name)+" has characters that the name of a header cannot have; rename it")
 		}
 	}
 	return h, q.refuseHeaders(h, formUpload.headers)
+}
+
+// isDroppedByForm reports whether a header or a late field asks for a guarantee that the fields in h do not ask for.
+func (q *request) isDroppedByForm(name, value string, h http.Header) bool {
+	holdsAnyway := name == encryptionHeader && value == aes256 && q.row.EncryptionRequired
+	if value == "" || value == listIn(h, name) || holdsAnyway {
+		return false
+	}
+	return q.refuseHeaders(http.Header{name: {value}}, nil) != nil || checksumOf(name) != nil
+}
+
+// checkLateFields reads the fields after the file, before the object is committed. S3 ignores them, because browsers
+// put the submit button there. But a second file or a lock must not get lost in silence.
+func (q *request) checkLateFields(form *multipart.Reader, h http.Header) error {
+	for { // formHead ends the loop.
+		part, err := form.NextPart()
+		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn {
+			return refusal
+		}
+		if err != nil { // The file is complete, even if the form does not end properly.
+			return nil
+		}
+		name := strings.ToLower(part.FormName())
+		value, _ := io.ReadAll(part) // NextPart returns the error again.
+		if name == "file" && len(value) > 0 {
+			return refuse("InvalidArgument", "the form has several fields named file; send one form for each file")
+		}
+		if q.isDroppedByForm(http.CanonicalHeaderKey(name), string(value), h) {
+			return refuse("InvalidArgument", "the field "+protocol.Quote(name)+" has no effect after the file; put it before the file")
+		}
+	}
 }
 
 // limitedFile reads the file of a form. It fails if the file is larger or smaller than the policy says.
@@ -222,15 +264,26 @@ type limitedFile struct {
 	file   io.Reader
 	policy *formPolicy
 	size   int64
+	// checkEnd is called once, after the last byte.
+	checkEnd func() error
+	// ended is the error that the first read at the end has returned.
+	ended error
 }
 
 func (f *limitedFile) Read(p []byte) (int, error) {
+	if f.ended != nil {
+		return 0, f.ended
+	}
 	n, err := f.file.Read(p)
 	if f.size += int64(n); f.size > f.policy.maxSize {
 		return 0, refuse("EntityTooLarge", "the file is larger than the policy of the form allows")
 	}
 	if err == io.EOF && f.size < f.policy.minSize {
 		return n, refuse("EntityTooSmall", "the file is smaller than the policy of the form allows")
+	}
+	if err == io.EOF {
+		f.ended = cmp.Or(f.checkEnd(), io.EOF)
+		return n, f.ended
 	}
 	return n, err
 }
