@@ -46,6 +46,7 @@ func TestImport(t *testing.T) {
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
 		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun),
+		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements),
 	})
 }
 

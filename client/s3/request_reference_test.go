@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ var SharedRoutes = map[string]string{
 
 const operationsIntroduction = `# S3 operations
 
-This table lists every operation of Amazon S3, and what Ashlar's S3-compatible gateway does with it. It is generated from the gateway's own table.
+This table lists every operation of Amazon S3, and what Ashlar's S3-compatible gateway does with it. It is generated from the gateway's own table. The gateway honours or refuses each member of their requests, except [those that it ignores](#ignored-members).
 
 | support | meaning |
 | --- | --- |
@@ -32,6 +33,53 @@ The next columns have the verb that a [grant](../use/keys.md) needs, and the act
 | operation | support | verb | action | reveals | changes |
 | --- | --- | --- | --- | --- | --- |
 `
+
+// IgnoredMembers are those of S3's model that the gateway accepts without an effect. An element is named by the end of
+// its path. In is a part of the names of the operations; empty means all.
+var IgnoredMembers = []struct{ Members, In, Reason string }{
+	{"x-amz-request-payer", "", "Nobody pays for requests."},
+	{"x-amz-mfa", "", "No bucket has MFA delete."},
+	{"x-amz-bucket-object-lock-token", "", "Object lock can be enabled without a token."},
+	{"x-amz-sdk-checksum-algorithm", "", "The checksum itself is verified, and names its algorithm."},
+	{"x-amz-optional-object-attributes", "", "It asks for the status of restores, and no object is archived."},
+	{"x-amz-confirm-remove-self-bucket-access", "", "An operator can always remove a policy."},
+	{"x-amz-skip-destination-validation", "", "No webhook gets a test event."},
+	{"LocationConstraint", "", "A cluster has one region."},
+	{"DisplayName @xsi:type", "Acl", "The ID or the URI identifies a grantee."},
+	{"?continuation-token ?max-annotation-results x-amz-checksum-mode", "Annotation", "No object has annotations."},
+}
+
+const membersIntroduction = `
+## Ignored members
+
+A *member* is a header, a query parameter, an XML element or a form field of a request. A member that asks for a missing feature, such as the event hold of a retention, fails the request with an error that names it. So does an unknown XML element, and a repeated one that has one value. These members are ignored:
+
+| member | why that is harmless |
+| --- | --- |
+`
+
+// otherIgnored has what S3's model lacks, or what is ignored only in some requests. ' stands for a backquote.
+const otherIgnored = `| 'Size', 'LastModified' and 'ChecksumType' of a 'Part'; 'Type' of a 'Grantee' | Programs send back what a response has told them. |
+| 'x-amz-checksum-type' in an upload without a checksum algorithm | The object has no checksum that could have a type. |
+| metadata and tags of a copy, without the directive 'REPLACE' | As in S3, the copy has those of its source. |
+| 'x-amz-acl' and 'x-amz-grant-*' under MinIO's rules of access | As in MinIO, only policies give access. |
+| form fields after the file | S3 ignores them too. A second file, a lock, encryption or a checksum there is refused. |
+| headers, parameters and form fields that S3 does not have | S3 [ignores them too](s3-differences.md#requests-and-errors). |
+
+S3 has no conditions in 'CreateMultipartUpload'. The gateway tests 'If-Match' and 'If-None-Match' there when the upload begins. To exclude a concurrent write, send them with 'CompleteMultipartUpload'.
+`
+
+func describeIgnored() string {
+	text := membersIntroduction
+	for _, ignored := range IgnoredMembers {
+		names := "`" + strings.NewReplacer(" ", "`, `", "?", "", "@", "").Replace(ignored.Members) + "`"
+		if ignored.In != "" {
+			names += " in `*" + ignored.In + "*`"
+		}
+		text += "| " + names + " | " + ignored.Reason + " |\n"
+	}
+	return text + regexp.MustCompile(`\B'(\S+?)'\B`).ReplaceAllString(otherIgnored, "`$1`")
+}
 
 // describeRights returns the last columns of an operation.
 func describeRights(op operation) string {
@@ -87,6 +135,7 @@ func TestOperationsReferenceIsFresh(t *testing.T) {
 		}
 	}
 	want += "| " + formUpload.name + " (a browser's form) | yes | " + describeRights(formUpload) + " |\n"
+	want += describeIgnored()
 
 	const page = "../../docs/reference/s3.md"
 	if os.Getenv("UPDATE") != "" {

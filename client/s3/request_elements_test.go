@@ -1,0 +1,87 @@
+package s3_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// testDroppedElements has the XML that S3's model does not describe. TestModel has the rest.
+func testDroppedElements(t *testing.T, w *world) {
+	w.must(200, "PUT", "/elements", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	w.must(200, "PUT", "/elements/a", "content", "X-Amz-Object-Lock-Event-Hold", "OFF")
+	id := w.beginUpload("/elements/parts")
+	part := "<PartNumber>1</PartNumber><ETag>" + w.putPart("/elements/parts", id, 1, "part") + "</ETag>"
+	retention := "<Mode>GOVERNANCE</Mode><RetainUntilDate>" + inYears(1) + "</RetainUntilDate>"
+	const deleteA = "<Delete><Object><Key>a</Key></Object></Delete>"
+	for _, c := range []struct{ method, path, body, want string }{
+		{"POST", "?delete", "<Delete><Object><Key>a</Key><VersionID>null</VersionID></Object></Delete>", "the elements are ETag, Key,"},
+		{"POST", "?delete", "<Delete><Object><Key>b</Key><Key>a</Key></Object></Delete>", "appears twice"},
+		{"POST", "?delete", "<Delete><Object><Key>a<Suffix/></Key></Object></Delete>", "must have a value"},
+		{"POST", "?delete", deleteA + deleteA, "one root element"},
+		{"POST", "?delete", "</Delete>" + deleteA, "not the XML"},
+		{"POST", "/parts?uploadId=" + id, "<CompleteMultipartUpload><Part>" + part + "<ChecksumNew>x</ChecksumNew></Part></CompleteMultipartUpload>", "ChecksumNew"},
+		{"PUT", "/a?retention", "<LegalHold><Status>ON</Status></LegalHold>", "Status"},
+		{"PUT", "/a?retention", "<Retention><EventHold>OFF</EventHold></Retention>", "must have the mode"},
+		{"PUT", "/a?retention", "<Retention><Mode>COMPLIANCE</Mode>" + retention + "</Retention>", "appears twice"},
+		{"PUT", "/a?tagging", "<Tagging><Tag><Key>a</Key></Tag></Tagging>", "the elements are TagSet"},
+		{"PUT", "?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicACLs>true</BlockPublicACLs></PublicAccessBlockConfiguration>", "BlockPublicACLs"},
+		{"PUT", "?acl", "<AccessControlPolicy><AccessControlList><Deny/></AccessControlList></AccessControlPolicy>", "Deny"},
+		{"PUT", "?website", "<WebsiteConfiguration><RoutingRules><RoutingRule><When/></RoutingRule></RoutingRules></WebsiteConfiguration>", "When"},
+		{
+			"PUT", "?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
+				strings.Repeat("<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>", 2) + "</ObjectLockConfiguration>",
+			"appears twice",
+		},
+	} {
+		w.has(w.refusesWith("MalformedXML", c.method, "/elements"+c.path, c.body), c.want)
+	}
+	w.has(w.must(501, "PUT", "/elements/a?retention", "<Retention>"+retention+"<EventHold>ON</EventHold></Retention>"), "EventHold", "legal hold")
+	if got := w.must(200, "GET", "/elements/a", ""); got.header.Get("X-Amz-Object-Lock-Mode") != "" {
+		t.Errorf("a refused request has set a retention: %v", got.header)
+	}
+	// A damaged body is reported as that, whatever it has.
+	w.refusesWith("BadDigest", "PUT", "/elements/a?tagging", "<Tagging><Other/></Tagging>", "Content-Md5", base64Of(md5Of("")))
+
+	w.must(200, "PUT", "/elements/a?retention", "<Retention>"+retention+"<EventHold>OFF</EventHold></Retention>")
+	w.must(200, "POST", "/elements/parts?uploadId="+id,
+		"<CompleteMultipartUpload><Part>"+part+"<Size>4</Size><LastModified/><ChecksumType/></Part>,</CompleteMultipartUpload>")
+	w.must(200, "PUT", "/elements/a?tagging", "<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet><TagSet><Tag><Key>b</Key></Tag></TagSet></Tagging>")
+	acl := w.must(200, "GET", "/elements?acl", "").body
+	w.must(200, "PUT", "/elements?acl", strings.Replace(acl, "</Grantee>", "<Type>CanonicalUser</Type></Grantee>", 1))
+}
+
+// testDroppedFields: a form does not lose a guarantee that is in the wrong place.
+func testDroppedFields(_ *testing.T, w *world) {
+	w = w.openBucket("fields")
+	post := func(header []string, fields ...string) reply {
+		body := ""
+		for i := 0; i < len(fields); i += 2 {
+			body += "--line\r\nContent-Disposition: form-data; name=\"" + fields[i] + "\"\r\n\r\n" + fields[i+1] + "\r\n"
+		}
+		return w.anonymous("POST", "/fields", body+"--line--\r\n", append(header, "Content-Type", "multipart/form-data; boundary=line")...)
+	}
+	const checksum = "x-amz-checksum-sha256"
+	w.has(post(nil, "key", "a", "file", "content", "x-amz-object-lock-legal-hold", "ON"), "x-amz-object-lock-legal-hold", "before the file")
+	w.has(post(nil, "key", "a", "file", "", "submit", "Go", checksum, sha256Of("other")), checksum, "before the file")
+	w.has(post(nil, "key", "a", "file", "content", "file", "second"), "one form for each file")
+	w.has(post(nil, "key", "a", "file", "content", "note", strings.Repeat("x", 100<<10)), "MaxPostPreDataLengthExceeded")
+	w.has(post(nil, "key", "a", "x-amz-meta-a b", "c", "file", "content"), "x-amz-meta-a b")
+	w.has(post([]string{sseHeader, "AES256"}, "key", "a", "file", "content"), "send it as a field")
+	w.must(404, "GET", "/fields/a", "")
+
+	sum := []string{checksum, sha256Of("content")}
+	w.lacks(post(sum, "key", "a", sum[0], sum[1], "file", "content", "file", "", "submit", "Go", "Content-Type", "text/html"), "<Error>")
+	w.has(w.must(200, "GET", "/fields/a", ""), "content")
+}
+
+// TestConditionAtStartOfUpload uses a key that may only write.
+func TestConditionAtStartOfUpload(t *testing.T) {
+	g := newGranted(t)
+	g.must(200, "PUT", "/start", "")
+	etag := g.must(200, "PUT", "/start/a", "content").header.Get("ETag")
+	w := g.as(g.newKeyWithPolicy("", `{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::start/*"}]}`))
+	w.must(412, "POST", "/start/a?uploads", "", "If-None-Match", "*")
+	w.must(412, "POST", "/start/a?uploads", "", "If-Match", `"other"`)
+	w.must(200, "POST", "/start/a?uploads", "", "If-Match", etag)
+	w.must(200, "POST", "/start/b?uploads", "", "If-None-Match", "*")
+}
