@@ -207,6 +207,7 @@ func TestGateway(t *testing.T) {
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
 		"DeleteBatches": testDeleteBatches,
+		"Spelling":      testSpelling,
 		"Listen":        testListen,
 		"Notifications": testNotifications, "CopyEvents": testCopyEvents, "MinIORecords": testMinIORecords,
 		"QuotaRace": testQuotaRace, "QuotaAndParts": testQuotaAndParts, "QuotaBeforeBody": testQuotaBeforeBody,

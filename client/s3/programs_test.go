@@ -32,6 +32,7 @@ func TestPrograms(t *testing.T) {
 		"rclone.conf":  "[a]\ntype = s3\nprovider = Other\nendpoint = " + w.server.URL + "\naccess_key_id = " + w.key.ID + "\nsecret_access_key = " + w.key.Secret + "\n",
 		"s3cfg":        "host_base = " + w.server.Listener.Addr().String() + "\nhost_bucket = " + w.server.Listener.Addr().String() + "\nuse_https = False\naccess_key = " + w.key.ID + "\nsecret_key = " + w.key.Secret + "\n",
 		"boto.py":      botoScript,
+		"reads.sam":    "@SQ\tSN:one\tLN:99\nread\t0\tone\t1\t9\t4M\t*\t0\t0\tACGT\tIIII\n",
 		"page.py":      readExample(t, "boto3", "python"),
 		"tofu/main.tf": readExample(t, "OpenTofu and Terraform", "hcl") + tofuResource,
 	} {
@@ -129,6 +130,12 @@ func TestPrograms(t *testing.T) {
 			restic check --read-data
 			restic restore latest --target back-restic
 			diff -r back-restic/changing changing`,
+		// It searches for the letters ETag. Without them, it stores nothing and exits with 0.
+		"samtools": `
+			export HTS_S3_HOST=${AWS_ENDPOINT_URL#http://} HTS_S3_ADDRESS_STYLE=path
+			aws s3 mb s3://samtools
+			samtools view --no-PG -b -o s3+http://samtools/reads.bam reads.sam
+			samtools view --no-PG -h s3+http://samtools/reads.bam | cmp - reads.sam`,
 		"python3": `python3 boto.py`,
 	}
 	goFolder := "src/cmd"
@@ -163,7 +170,7 @@ func TestPrograms(t *testing.T) {
 		t.Run(program, func(t *testing.T) { run(t, program, scripts[program], w.server.URL, program) })
 	}
 	for _, program := range slices.Backward(programs) { // several examples make the same bucket
-		if program != "python3" {
+		if program != "python3" && program != "samtools" {
 			t.Run("page about "+program, func(t *testing.T) { run(t, program, readExample(t, program, "bash"), w.server.URL, program) })
 		}
 	}
@@ -228,7 +235,7 @@ func isRequired(program string) bool {
 		_, err := exec.LookPath("micromamba") // they come from conda-forge
 		return err == nil
 	}
-	return slices.Contains([]string{"ansible-playbook", "aws", "python3", "rclone", "restic", "s3cmd"}, program)
+	return slices.Contains([]string{"ansible-playbook", "aws", "python3", "rclone", "restic", "s3cmd", "samtools"}, program)
 }
 
 // tofuScript lets ten runs take the state lock at once. Exactly one gets it, and the state has its change.

@@ -40,10 +40,14 @@ func (g *Gateway) beginResponse(w http.ResponseWriter, r *http.Request) *respons
 		// misread the next response on the connection, and wait a minute for its end.
 		w.WriteHeader(http.StatusContinue)
 	}
-	return &responseWriter{ResponseWriter: w, control: control, timeout: g.cfg.StallTimeout, last: first(w.Header(), "Connection") == "close"}
+	return &responseWriter{
+		ResponseWriter: w, control: control, timeout: g.cfg.StallTimeout,
+		last: first(w.Header(), "Connection") == "close", spells: goesToConnection(w, r),
+	}
 }
 
 // responseWriter is a ResponseWriter that records whether the status was sent, and times out clients that stop reading.
+// It has no ReadFrom, so every body passes through Write and WriteHeader. Flush only after one of these.
 type responseWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
@@ -60,6 +64,8 @@ type responseWriter struct {
 	// last means that the connection closes after this response. It is tracked separately from the Connection header,
 	// because an error response resets the headers.
 	last bool
+	// spells means that header names are sent in S3's spelling.
+	spells bool
 	// failed is the error of the connection, if a write has had one.
 	failed error
 }
@@ -73,6 +79,10 @@ func (a *responseWriter) WriteHeader(status int) {
 		a.Header().Set("Connection", "close")
 	}
 	a.extendDeadline()
+	if a.spells {
+		writeSpelledHeader(a.ResponseWriter, status)
+		return
+	}
 	a.ResponseWriter.WriteHeader(status)
 }
 
@@ -130,6 +140,9 @@ func (a *responseWriter) isShort(method string) bool {
 // means that the connection will be closed.
 func (q *request) finishResponse(err error, abort bool) Cut {
 	a := q.response
+	if !a.written { // Otherwise net/http would send the status, with its own spelling of the headers.
+		a.WriteHeader(cmp.Or(a.status, http.StatusOK))
+	}
 	if a.failed == nil && a.sent > flushFrom {
 		span := a.watch.Begin(trace.Client)
 		if err := a.control.Flush(); !errors.Is(err, http.ErrNotSupported) {
@@ -138,7 +151,7 @@ func (q *request) finishResponse(err error, abort bool) Cut {
 		span.End()
 	}
 	incomplete := a.failed != nil || abort || a.isShort(q.http.Method) || q.keptAlive && q.ctx().Err() != nil
-	if !a.written || !incomplete {
+	if !incomplete {
 		return ""
 	}
 	cut, level := CutByFault, slog.LevelWarn
