@@ -12,9 +12,21 @@ import (
 
 // authenticate checks the signature, before anything of the body is read.
 func (q *request) authenticate() error {
+	lacksHash, err := q.adaptSignature()
+	if err != nil {
+		return err
+	}
 	if sigv2.IsUsed(q.http) {
 		return q.authenticateV2()
 	}
+	if err := q.authenticateV4(); err != nil || !lacksHash || q.http.ContentLength == 0 {
+		return err
+	}
+	return q.takeBodyUnsigned()
+}
+
+// authenticateV4 also handles a request without a signature.
+func (q *request) authenticateV4() error {
 	s, err := sigv4.Parse(q.http)
 	if err != nil {
 		return err

@@ -199,7 +199,7 @@ func (q *request) preflight() error {
 	q.operation.name = "Preflight"
 	q.bucket, q.name = q.gateway.splitPath(q.http)
 	if q.http.Header.Get("Origin") == "" || q.http.Header.Get("Access-Control-Request-Method") == "" {
-		return refuse("BadRequest", "a CORS preflight request needs the headers Origin and Access-Control-Request-Method")
+		return q.respondToPlainOptions()
 	}
 	allowed, err := q.allowOrigin(q.bucket)
 	if !allowed && q.visit == nil && q.isSTSPreflight() {
@@ -211,6 +211,19 @@ func (q *request) preflight() error {
 	}
 	if err != nil {
 		return err
+	}
+	q.response.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// respondToPlainOptions handles an OPTIONS request that is no preflight. MinIO accepts it, and HAProxy sends it as its
+// default health check.
+func (q *request) respondToPlainOptions() error {
+	if err := q.findDialect(); err != nil {
+		return err
+	}
+	if !q.isLikeMinIO || q.visit != nil {
+		return refuse("BadRequest", "a CORS preflight request needs the headers Origin and Access-Control-Request-Method")
 	}
 	q.response.WriteHeader(http.StatusOK)
 	return nil

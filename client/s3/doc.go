@@ -46,8 +46,8 @@
 // A file's name begins with its feature:
 //
 //	gateway    configuration, memory and rate limits, health checks, proxies and the request log
-//	request    routing, the table of operations, bodies, and what is refused as unsupported
-//	response   status, headers, XML and keep-alive
+//	request    routing, names, the table of operations, bodies, MinIO's dialect, and what is refused as unsupported
+//	response   status, headers and their spelling, XML and keep-alive
 //	error      S3's error codes and messages
 //	auth       who sends a request: signatures, keys, tickets and presigned URLs
 //	access     what the sender may do: policies and access control lists

@@ -64,6 +64,9 @@ type Config struct {
 	// MinIOAccess applies MinIO's rules of access. Above all, the ACL of a new object or bucket is accepted and dropped,
 	// and stored ACLs allow nothing.
 	MinIOAccess bool
+	// MinIORequests reads requests as MinIO does. Above all, /a//b names the object a/b. MinIOAccess implies it, and so do
+	// MinIO's rules of access in the cluster.
+	MinIORequests bool
 	// CORSOrigins are the origins whose pages may send any request to buckets without CORS rules. Each may contain one *.
 	CORSOrigins []string
 	// NoSignatureV2 refuses Signature Version 2, which signs less of a request than version 4, with HMAC-SHA1.
@@ -226,6 +229,10 @@ type request struct {
 	visit *visit
 	// hasImportedPolicy is set by findImportedPolicy.
 	hasImportedPolicy bool
+	// isLikeMinIO is set by findDialect.
+	isLikeMinIO bool
+	// originals is the metadata that keeps the bytes of headers which are not plain UTF-8 (replaceUnstorable).
+	originals map[string]string
 }
 
 func (q *request) ctx() context.Context { return q.http.Context() }
@@ -345,6 +352,9 @@ func (q *request) run() error {
 	}
 	if err == nil {
 		err = q.limitSigned()
+	}
+	if err == nil {
+		err = q.resolveNames(q.http.Header)
 	}
 	if err != nil {
 		// Refusals get CORS headers too, so that a web page can read them. The refusal matters more than an error in reading the CORS

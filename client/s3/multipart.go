@@ -148,7 +148,7 @@ func (q *request) createUpload() error {
 	if err := refuseSnowball(h); err != nil {
 		return err
 	}
-	metadata, err := readMetadata(h)
+	metadata, err := readMetadataWith(h, q.originals)
 	if err != nil {
 		return err
 	}
@@ -202,8 +202,16 @@ func (q *request) createUpload() error {
 	return nil
 }
 
-// abortUpload deletes an upload and its parts.
+// abortUpload deletes an upload and its parts. For MinIO, a missing one counts as aborted.
 func (q *request) abortUpload() error {
+	if err := q.deleteUpload(); err != nil && (!q.isLikeMinIO || asS3(err).Code != "NoSuchUpload") {
+		return err
+	}
+	q.response.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (q *request) deleteUpload() error {
 	upload, id, err := q.openUpload()
 	if err != nil {
 		return err
@@ -215,11 +223,7 @@ func (q *request) abortUpload() error {
 		return err
 	}
 	// The parts no longer count for a quota, so a client must not be able to keep them by disconnecting.
-	if err := q.gateway.deleteParts(context.WithoutCancel(q.ctx()), id); err != nil {
-		return err
-	}
-	q.response.WriteHeader(http.StatusNoContent)
-	return nil
+	return q.gateway.deleteParts(context.WithoutCancel(q.ctx()), id)
 }
 
 // EndUploads deletes a bucket's multipart uploads that began at or before log version upTo, with their parts. Call it

@@ -82,6 +82,7 @@ func (q *request) completeUpload() error {
 	}
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
+	q.showETagLikeMinIO(o)
 	q.writeXML(http.StatusOK, completeResult{
 		Location: q.endpoint() + q.http.URL.EscapedPath(), Bucket: q.bucket, Key: q.name, ETag: etagOf(o), checksums: storedChecksum(q.reveal(o)).forXML(),
 	})

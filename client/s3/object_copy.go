@@ -145,6 +145,7 @@ func (q *request) copyObject() error {
 	}
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
+	q.showETagLikeMinIO(o)
 	q.writeCopy("CopyObjectResult", o, storedChecksum(q.reveal(o)))
 	return nil
 }
@@ -287,7 +288,7 @@ func (q *request) copyMetadata(from client.Object) (metadata map[string]string, 
 		setStorageClass(metadata, h)
 		return metadata, from.ContentType, setRedirect(metadata, h)
 	case "REPLACE":
-		if metadata, err = readMetadata(h); err != nil {
+		if metadata, err = readMetadataWith(h, q.originals); err != nil {
 			return nil, "", err
 		}
 		// Copy the ETag and checksums explicitly. Objects from older gateways lack protocol.GatewayMark, so the SDK

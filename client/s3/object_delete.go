@@ -180,6 +180,9 @@ func (q *request) deleteObjects() error {
 	if len(wanted.Object) == 0 {
 		return refuseCount()
 	}
+	if err := q.resolveDeleted(wanted.Object); err != nil {
+		return err
+	}
 	var out deleteResult
 	fail := func(o wantedObject, err error) { out.addError(q, o, err) }
 	var names []string

@@ -34,7 +34,10 @@ func isForm(r *http.Request) bool {
 func (q *request) postForm() error {
 	q.operation = formUpload
 	q.bucket, q.name = q.gateway.splitPath(q.http)
-	if q.http.URL.RawQuery != "" || q.name != "" || q.bucket == "" {
+	if err := q.findDialect(); err != nil {
+		return err
+	}
+	if !q.isFormTarget() {
 		return notImplemented("forms that are not sent to /BUCKET")
 	}
 	if err := checkOpenBucket(q.bucket); err != nil {
@@ -58,9 +61,6 @@ func (q *request) postForm() error {
 	if q.name == "" {
 		return refuse("InvalidArgument", "the form must have a field named key")
 	}
-	if len(q.name) > protocol.MaxNameLength {
-		return refuse("KeyTooLongError", "the name of an object must be at most 1024 bytes long")
-	}
 	fields["key"], fields["bucket"] = q.name, q.bucket
 	policy, err := q.authenticateForm(fields)
 	if err != nil {
@@ -74,6 +74,13 @@ func (q *request) postForm() error {
 	}
 	h, err := q.headersOfForm(fields)
 	if err != nil {
+		return err
+	}
+	if q.isLikeMinIO {
+		h.Set("Content-Type", cmp.Or(h.Get("Content-Type"), minioContentType))
+		q.adaptUpload(h)
+	}
+	if err := q.resolveNames(h); err != nil {
 		return err
 	}
 	if err := q.authorize(h); err != nil {
@@ -239,7 +246,7 @@ func (f *limitedFile) Read(p []byte) (int, error) {
 func (q *request) respondToForm(fields map[string]string, etag string) error {
 	h := q.response.Header()
 	h.Set("Etag", etag)
-	location := q.endpoint() + strings.TrimSuffix(q.http.URL.EscapedPath(), "/") + "/" + sigv4.Escape(q.name, true)
+	location := q.endpoint() + strings.TrimRight(q.http.URL.EscapedPath(), "/") + "/" + sigv4.Escape(q.name, true)
 	h.Set("Location", location)
 	if to, err := url.Parse(cmp.Or(fields["success_action_redirect"], fields["redirect"])); err == nil && to.Host != "" {
 		// Append the parameters in the same order as S3, and leave the redirect URL's existing query unchanged.

@@ -268,6 +268,10 @@ func (q *request) describeObject(o client.Object) (_ client.Object, err error) {
 		return o, err
 	}
 	writeMetadata(h, o)
+	if q.isLikeMinIO {
+		writeOriginals(h, o)
+		h.Set("X-Content-Type-Options", "nosniff") // Sites that serve their users' uploads rely on it.
+	}
 	q.describeVersion(o)
 	describeLock(h, o.Lock)
 	q.showExpiration(o)

@@ -41,8 +41,11 @@ const (
 	defaultContentType = "binary/octet-stream"
 )
 
-// keptHeaders are stored with an object and returned with it. Each has its key in the metadata beside it.
-var keptHeaders = []struct{ name, key string }{
+// keptHeader is a header and its key in the metadata.
+type keptHeader struct{ name, key string }
+
+// keptHeaders are stored with an object and returned with it.
+var keptHeaders = []keptHeader{
 	{"Cache-Control", own + "cache-control"},
 	{"Content-Disposition", own + "content-disposition"},
 	{"Content-Encoding", own + "content-encoding"},
@@ -64,8 +67,12 @@ func storageClassOf(o client.Object) string {
 }
 
 // readMetadata returns the metadata in the headers of an upload.
-func readMetadata(h http.Header) (map[string]string, error) {
+func readMetadata(h http.Header) (map[string]string, error) { return readMetadataWith(h, nil) }
+
+// readMetadataWith is readMetadata with further keys of the gateway, which count for its limit.
+func readMetadataWith(h http.Header, more map[string]string) (map[string]string, error) {
 	out, user := map[string]string{}, 0
+	maps.Copy(out, more)
 	for name, values := range h {
 		key, isMeta := strings.CutPrefix(name, metaHeader)
 		if !isMeta {

@@ -25,7 +25,7 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err := refuseSnowball(h); err != nil {
 		return o, nil, err
 	}
-	metadata, err := readMetadata(h)
+	metadata, err := readMetadataWith(h, q.originals)
 	if err != nil {
 		return o, nil, err
 	}

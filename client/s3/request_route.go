@@ -44,6 +44,9 @@ func (q *request) route() error {
 	if err := q.takeHoistedHeaders(); err != nil {
 		return err
 	}
+	if err := q.adaptToMinIO(); err != nil {
+		return err
+	}
 	q.bucket, q.name = q.gateway.splitPath(q.http)
 	level := levelOf(q.bucket, q.name)
 	var subs []string
@@ -70,13 +73,7 @@ func (q *request) route() error {
 	if q.bucket == "" {
 		return nil
 	}
-	if err := checkOpenBucket(q.bucket); err != nil {
-		return err
-	}
-	if len(q.name) > protocol.MaxNameLength {
-		return refuse("KeyTooLongError", "the name of an object must be at most 1024 bytes long")
-	}
-	return nil
+	return checkOpenBucket(q.bucket)
 }
 
 // parseQuery reads a query as the signature does: a semicolon is a character like any other.

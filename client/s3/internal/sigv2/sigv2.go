@@ -112,6 +112,9 @@ func (s *Signature) readHeader(h http.Header) (date string, err error) {
 	if s.signed, err = http.ParseTime(stamp); err != nil {
 		s.signed, err = mail.ParseDate(stamp) // It also knows zones such as +0000.
 	}
+	if err != nil {
+		s.signed, err = time.Parse("20060102T150405Z", stamp) // Some programs write it as in version 4.
+	}
 	if err != nil || s.signed.Unix() < 0 {
 		return "", refuse("AccessDenied", "a signed request needs the header x-amz-date or Date with a valid time")
 	}

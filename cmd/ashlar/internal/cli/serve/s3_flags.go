@@ -35,6 +35,8 @@ type gatewayFlags struct {
 	keepUploads, stallTimeout             time.Duration
 	allowHTTP, allowPublic, noSignatureV2 bool
 	minioAccess                           bool
+	// minioRequests has no flag. MinIO mode sets it, so that names keep their meaning with minio-access=false.
+	minioRequests bool
 
 	// The method check fills in the defaults of limits, and sets the fields below.
 	limits gateway.Limits
@@ -133,7 +135,7 @@ func (f *gatewayFlags) config(logger *slog.Logger) server.GatewayConfig {
 		S3: s3.Config{
 			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, MinIOAccess: f.minioAccess, Logger: logger,
 			StallTimeout: f.stallTimeout, NoSignatureV2: f.noSignatureV2, TrustedProxies: f.proxies, CORSOrigins: f.corsOrigins,
-			Websites: s3.Websites{Domain: cmp.Or(f.websiteDomain, f.domain), Reserved: f.websiteExclude},
+			Websites: s3.Websites{Domain: cmp.Or(f.websiteDomain, f.domain), Reserved: f.websiteExclude}, MinIORequests: f.minioRequests,
 		},
 		Limits: f.limits, Certificate: f.certificate, AllowHTTP: f.allowHTTP, AccessLog: f.accessLog, MetricsListen: f.metricsListen,
 		WebsiteListen: f.websiteListen, URL: f.s3URL, WebsiteURL: f.websiteURL, HTTPSHosts: f.httpsHosts,

@@ -192,6 +192,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, MaxMemoryBudget: f.gateway.maxBudget, Logger: logger}
 	app.LimitMemory(f.gateway.heapTarget)
 	f.cfg.MinIOAccess, f.cfg.NoMinIOAccess = f.gateway.minioAccess, config.IsTurnedOff(cmd, "minio-access")
+	f.gateway.minioRequests = f.minio != nil
 	f.logMinIO(a, logger)
 	cfg := server.Config{
 		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),

@@ -1,0 +1,93 @@
+package s3
+
+import (
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// MinIO stores and returns the bytes of a header as they came: ISO 8859-1 from Python or Java, a tab, a Content-Type
+// with a file name. Ashlar's metadata is plain UTF-8. So the gateway stores the nearest such text in the usual place,
+// which the SDK and other gateways show, and the original bytes beside it.
+
+// originalPrefix and a header's name in lower case are the key of its original value, in URL encoding.
+const originalPrefix = own + "original:"
+
+// isContentHeader reports whether a standard header is stored with an object.
+func isContentHeader(name string) bool {
+	return name == "Content-Type" || slices.ContainsFunc(keptHeaders, func(kept keptHeader) bool { return kept.name == name })
+}
+
+// toStorable returns the text that stands for a header's value.
+func toStorable(name, value string) string {
+	if !utf8.ValidString(value) {
+		latin1 := make([]rune, len(value))
+		for i := range latin1 {
+			latin1[i] = rune(value[i])
+		}
+		value = string(latin1)
+	}
+	value = strings.ReplaceAll(value, "\t", " ")
+	if name == "Content-Type" && protocol.CheckContentType(value) != nil {
+		value, _, _ = strings.Cut(value, ";")
+	}
+	return value
+}
+
+// replaceUnstorable replaces the values in h that cannot be stored, and returns the metadata that keeps their bytes.
+func replaceUnstorable(h http.Header) (originals map[string]string) {
+	for name := range h {
+		if !strings.HasPrefix(name, metaHeader) && !isContentHeader(name) {
+			continue
+		}
+		value := listIn(h, name)
+		if name == "Content-Type" {
+			value = first(h, name)
+		}
+		text := toStorable(name, value)
+		if text == value || !fitsHeader(value) {
+			continue
+		}
+		if originals == nil {
+			originals = map[string]string{}
+		}
+		h[name], originals[originalPrefix+strings.ToLower(name)] = []string{text}, url.QueryEscape(value)
+	}
+	return originals
+}
+
+// fitsHeader reports whether HTTP can carry a value. A form or the SDK can send any bytes.
+func fitsHeader(value string) bool { return !protocol.HasControl(strings.ReplaceAll(value, "\t", "")) }
+
+// writeOriginals follows writeMetadata, and sets the values of the headers as they were uploaded. It skips an original
+// whose text has been changed since.
+func writeOriginals(h http.Header, o client.Object) {
+	for key, value := range o.UserMetadata {
+		encoded := mime.BEncoding.Encode("UTF-8", value)
+		if encoded == value {
+			continue
+		}
+		if name := strings.ToLower(metaHeader + strings.TrimPrefix(key, escaped)); first(h, name) == encoded {
+			h[name] = []string{value}
+		}
+	}
+	for key, value := range o.UserMetadata {
+		name, isOriginal := strings.CutPrefix(key, originalPrefix)
+		if !isOriginal {
+			continue
+		}
+		if canonical := http.CanonicalHeaderKey(name); isContentHeader(canonical) {
+			name = canonical
+		}
+		original, err := url.QueryUnescape(value)
+		if err == nil && h[name] != nil && fitsHeader(original) && toStorable(name, original) == first(h, name) {
+			h[name] = []string{original}
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package s3_test
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/inorder"
+)
+
+// TestLikeMinIO has what a real MinIO cannot show in integration/miniowire. plain is a gateway that keeps all slashes,
+// as that of release 0.6 did. Neither gateway may read objects itself.
+func TestLikeMinIO(t *testing.T) {
+	shared := newGranted(t)
+	for name, part := range inorder.Of(map[string]func(t *testing.T, plain, minio *granted){
+		"OldNames": testOldNames, "OldVersions": testOldVersions, "OldUploads": testOldUploads,
+		"PoliciesOnShortNames": testPoliciesOnShortNames, "OriginalBytes": testOriginalBytes, "OnlyInMinIOMode": testOnlyInMinIOMode,
+	}) {
+		t.Run(name, func(t *testing.T) {
+			plain, minio := shared.in(t), shared.in(t)
+			minio.server = minio.listen(minio.gateway(s3.Config{AllowPublic: true, MinIORequests: true}))
+			part(t, plain, minio)
+		})
+	}
+}
+
+func (w *world) hasContent(path, want string) {
+	w.t.Helper()
+	if got := w.must(200, "GET", path, ""); got.body != want {
+		w.t.Errorf("%s has %q, not %q", path, got.body, want)
+	}
+}
+
+func deletionOf(name string) string {
+	return "<Delete><Object><Key>" + name + "</Key></Object></Delete>"
+}
+
+func testOldNames(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/old-names", "")
+	for _, name := range []string{"a", "b"} {
+		plain.must(200, "PUT", "/old-names/"+name, "short")
+		plain.must(200, "PUT", "/old-names//"+name, "long")
+	}
+	minio.hasContent("/old-names//a", "long")
+	minio.hasContent("/old-names///a", "short")
+	minio.as(plain.newKey("", "write:old-names")).must(200, "PUT", "/old-names//a", "newer")
+	plain.hasContent("/old-names//a", "newer")
+	plain.hasContent("/old-names/a", "short")
+
+	minio.must(200, "PUT", "/old-names/a", "", "X-Amz-Copy-Source", "/old-names//a")
+	minio.must(204, "DELETE", "/old-names//a", "")
+	plain.must(404, "HEAD", "/old-names//a", "")
+	minio.hasContent("/old-names//a", "newer")
+
+	minio.must(200, "POST", "/old-names?delete", deletionOf("/b"))
+	plain.must(404, "HEAD", "/old-names//b", "")
+	plain.hasContent("/old-names/b", "short")
+}
+
+func testOldVersions(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/old-versions", "")
+	plain.must(200, "PUT", "/old-versions?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	plain.must(200, "PUT", "/old-versions/a", "short")
+	id := plain.must(200, "PUT", "/old-versions//a", "long").header.Get("X-Amz-Version-Id")
+	minio.must(204, "DELETE", "/old-versions//a", "")
+	minio.must(404, "GET", "/old-versions//a", "")
+	minio.hasContent("/old-versions//a?versionId="+id, "long")
+	minio.hasContent("/old-versions/a", "short")
+}
+
+func testOldUploads(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/old-uploads", "")
+	begun := plain.must(200, "POST", "/old-uploads//a?uploads", "")
+	id := regexp.MustCompile(`<UploadId>(.*)</UploadId>`).FindStringSubmatch(begun.body)[1]
+	part := minio.must(200, "PUT", "/old-uploads//a?partNumber=1&uploadId="+id, "part")
+	minio.must(200, "POST", "/old-uploads//a?uploadId="+id, completion(part.header.Get("Etag")))
+	plain.hasContent("/old-uploads//a", "part")
+}
+
+func testPoliciesOnShortNames(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/short-names", "")
+	plain.must(200, "PUT", "/short-names/secret/a", "secret")
+	plain.must(200, "PUT", "/short-names/secret/a b", "secret")
+	plain.must(200, "PUT", "/short-names//hidden", "secret")
+	plain.setPolicy("short-names",
+		`{"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"], "Resource": "BUCKET/*"}`,
+		`{"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": ["BUCKET/secret/*", "BUCKET//hidden"]}`)
+	const form = "--line\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\n%s\r\n" +
+		"--line\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\nnew\r\n--line--\r\n"
+	post := func(name string) reply {
+		return minio.anonymous("POST", "/short-names", fmt.Sprintf(form, name), "Content-Type", "multipart/form-data; boundary=line")
+	}
+	for _, name := range []string{"/secret/a", "//secret//a"} {
+		for _, method := range []string{"GET", "PUT", "DELETE"} {
+			minio.responses(minio.anonymous(method, "/short-names/"+name, ""), 403, "AccessDenied")
+			minio.responses(minio.do(method, "/short-names/"+name, ""), 403, "AccessDenied")
+		}
+		minio.responses(minio.do("PUT", "/short-names/copy", "", "X-Amz-Copy-Source", "short-names/"+name), 403, "AccessDenied")
+		minio.responses(post(name), 403, "AccessDenied")
+		if got := minio.do("POST", "/short-names?delete", deletionOf(name)); !strings.Contains(got.body, "AccessDenied") {
+			t.Errorf("the deletion of %s: %s", name, got.body)
+		}
+	}
+	minio.responses(minio.do("PUT", "/short-names/copy", "", "X-Amz-Copy-Source", "short-names//secret/a+b"), 403, "AccessDenied")
+	minio.responses(minio.do("GET", "/short-names//hidden", ""), 404, "NoSuchKey")
+	minio.responses(post("/open/form"), 204, "")
+	plain.hasContent("/short-names/open/form", "new")
+
+	narrow := minio.as(plain.newKey("", "read,write:other-names/open/"))
+	plain.must(200, "PUT", "/other-names", "")
+	narrow.must(200, "PUT", "/other-names//open//a", "open")
+	narrow.hasContent("/other-names//open/a", "open")
+	narrow.must(403, "PUT", "/other-names//closed/a", "")
+}
+
+func testOriginalBytes(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/originals", "")
+	headers := []string{"X-Amz-Meta-Name", "M\xfcller", "Content-Type", "text/plain; name=é", "Content-Disposition", "inline;\tx=\xe9"}
+	minio.must(200, "PUT", "/originals/a", "a", headers...)
+	minio.must(200, "PUT", "/originals/copy", "", "X-Amz-Copy-Source", "originals/a")
+	minio.hasHeaders(minio.must(200, "HEAD", "/originals/copy", ""), headers...)
+	plain.hasHeaders(plain.must(200, "HEAD", "/originals/a", ""), "Content-Type", "text/plain", "Content-Disposition", "inline; x=é")
+
+	o := plain.check(plain.c.Stat(t.Context(), "originals", "a"))
+	if o.UserMetadata["name"] != "Müller" {
+		t.Errorf("the SDK sees %q", o.UserMetadata)
+	}
+	o.UserMetadata["name"] = "Meier"
+	plain.check(plain.c.Put(t.Context(), "originals", "a", strings.NewReader("b"), client.WithUserMetadata(o.UserMetadata)))
+	minio.hasHeaders(minio.must(200, "HEAD", "/originals/a", ""), "X-Amz-Meta-Name", "Meier")
+}
+
+func testOnlyInMinIOMode(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/only-minio", "")
+	withUnsigned := func(w *granted, name, value string) reply {
+		r := w.request(http.MethodPut, "/only-minio/a", "")
+		sign(r, w.key, time.Now(), "")
+		r.Header.Set(name, value)
+		return w.send(r)
+	}
+	plain.responses(withUnsigned(plain, "X-Amz-Acl", "public-read"), 403, "AccessDenied")
+	minio.responses(withUnsigned(minio, "X-Amz-Acl", "public-read"), 200, "")
+	minio.responses(minio.anonymous("GET", "/only-minio/a", ""), 403, "AccessDenied")
+	minio.responses(withUnsigned(minio, "X-Amz-Copy-Source", "only-minio/a"), 403, "AccessDenied")
+	plain.must(404, "GET", "/only-minio//a", "")
+	plain.must(404, "DELETE", "/only-minio/a?uploadId=none", "")
+	plain.must(400, "PUT", "/only-minio/a", "", "X-Amz-Meta-Name", "M\xfcller")
+}

@@ -1,0 +1,5 @@
+// Package miniowire sends the same seeded requests to a real MinIO and to `ashlar minio`, and compares the bytes that come
+// back: status, the names and values of headers, and what is stored afterwards. It writes and reads HTTP itself, because
+// Go's client and the large SDKs hide such differences. Each difference must be one that the manual lists, and each one
+// that it lists must occur.
+package miniowire
