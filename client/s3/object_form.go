@@ -77,7 +77,7 @@ func (q *request) postForm() error {
 		return err
 	}
 	if q.isLikeMinIO {
-		h.Set("Content-Type", cmp.Or(h.Get("Content-Type"), minioContentType))
+		h.Set("Content-Type", cmp.Or(h.Get("Content-Type"), guessContentType(q.name)))
 		q.adaptUpload(h)
 	}
 	if err := q.resolveNames(h); err != nil {

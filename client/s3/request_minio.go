@@ -1,14 +1,18 @@
 package s3
 
 import (
+	"cmp"
 	"maps"
+	"mime"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
 	"github.com/ashlar/ashlar/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/website"
 )
 
 // MinIO takes requests that S3 refuses, and its applications depend on that. Where the gateway follows MinIO, it rewrites
@@ -18,8 +22,6 @@ import (
 const (
 	contentHashHeader = "X-Amz-Content-Sha256"
 	hashOfNothing     = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	// minioContentType is what MinIO stores for an empty Content-Type, and for a form without one.
-	minioContentType = "application/octet-stream"
 )
 
 // findDialect sets q.isLikeMinIO. That depends on the gateway and the cluster, but never on the key, because a name
@@ -125,6 +127,7 @@ func (q *request) adaptQuery(isRead bool) {
 	for _, name := range slices.Sorted(maps.Keys(q.query)) {
 		lower, header := strings.ToLower(name), http.CanonicalHeaderKey(name)
 		switch {
+		case isV2 && name == "Expires": // It belongs to the signature.
 		case isV2 && (overridable[lower] != "" || header == "Content-Type"):
 			// Version 2 signs these only in S3's form. In another, whoever has the URL could add them.
 		case overridable[lower] != "" && !q.query.Has(lower):
@@ -138,7 +141,7 @@ func (q *request) adaptQuery(isRead bool) {
 // adaptUpload rewrites the headers of a write, or the fields of a form.
 func (q *request) adaptUpload(h http.Header) {
 	if types := h["Content-Type"]; types != nil && types[0] == "" {
-		h.Set("Content-Type", minioContentType)
+		h.Set("Content-Type", guessContentType(q.name))
 	}
 	for name, values := range h {
 		if checksumOf(name) == nil {
@@ -150,6 +153,13 @@ func (q *request) adaptUpload(h http.Header) {
 		}
 	}
 	q.originals = replaceUnstorable(h)
+}
+
+// guessContentType returns what MinIO stores for an empty Content-Type, and for a form without one.
+func guessContentType(name string) string {
+	known := cmp.Or(mime.TypeByExtension(path.Ext(name)), website.AssetType(name), "application/octet-stream")
+	withoutCharset, _, _ := strings.Cut(known, ";")
+	return withoutCharset
 }
 
 // isFormTarget reports whether a form is sent to its bucket. MinIO ignores further slashes, and parameters that select

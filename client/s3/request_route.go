@@ -44,10 +44,10 @@ func (q *request) route() error {
 	if err := q.takeHoistedHeaders(); err != nil {
 		return err
 	}
+	q.bucket, q.name = q.gateway.splitPath(q.http)
 	if err := q.adaptToMinIO(); err != nil {
 		return err
 	}
-	q.bucket, q.name = q.gateway.splitPath(q.http)
 	level := levelOf(q.bucket, q.name)
 	var subs []string
 	for name, values := range q.query {

@@ -139,12 +139,16 @@ func (c *comparison) play(s story, how signing) {
 	c.minio.bucket = fmt.Sprintf("story-%d", c.stories)
 	c.ashlar.bucket = c.minio.bucket
 	var listing response
-	for _, r := range slices.Concat([]request{call("PUT", "/$BUCKET")}, s.steps, []request{call("GET", "/$BUCKET").signed(headerV4)}) {
+	for i, r := range slices.Concat([]request{call("PUT", "/$BUCKET")}, s.steps, []request{call("GET", "/$BUCKET").signed(headerV4)}) {
 		if r.signing == "" {
-			r.signing = how
+			r.signing = r.chooseSigning(how)
+		}
+		expected := s
+		if i < len(s.steps) { // The difference must be in the last step, or in what it has stored.
+			expected.may = ""
 		}
 		var isSame bool
-		if listing, isSame = c.compare(s, r); !isSame {
+		if listing, isSame = c.compare(expected, r); !isSame {
 			return
 		}
 	}
@@ -206,7 +210,8 @@ func (c *comparison) compareHeaders(there, here response) (unexplained []string)
 
 func (c *comparison) fail(s story, format string, args ...any) {
 	c.t.Fail()
-	if c.faults++; c.faults <= maxReported {
-		c.t.Errorf("story %d, %v: %s", c.stories, s.steps, fmt.Sprintf(format, args...))
+	c.faults++
+	if c.faults <= maxReported {
+		c.t.Errorf("story %d: %s\nits steps: %v", c.stories, fmt.Sprintf(format, args...), s.steps)
 	}
 }

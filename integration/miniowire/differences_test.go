@@ -43,8 +43,8 @@ func TestManualListsDifferences(t *testing.T) {
 var (
 	onlyMinIO = regexp.MustCompile(`^(Server|Vary|Strict-Transport-Security|X-Xss-Protection|X-Ratelimit-.*|(?i:x-minio-.*)):`)
 	// ofContent are the headers that MinIO sends with every response, and Ashlar with those to which they apply.
-	ofContent = regexp.MustCompile(`^(Accept-Ranges: bytes|X-Content-Type-Options: nosniff|Content-Type: application/xml)$`)
-	onlyS3    = regexp.MustCompile(`^(x-amz-(abort-date|abort-rule-id|bucket-region|checksum-type)|Expires: 0)(:|$)`)
+	ofContent = regexp.MustCompile(`^(Accept-Ranges: bytes|X-Content-Type-Options: nosniff|Content-Type: application/xml|Content-Length: 0)$`)
+	onlyS3    = regexp.MustCompile(`^(x-amz-(abort-date|abort-rule-id|bucket-region|checksum-type|request-id|id-2)|Expires: 0)(:|$)`)
 	// capitalized are the headers that S3 writes in lower case, and MinIO does not.
 	capitalized = regexp.MustCompile(`^X-Amz-(Request-Id|Id-2|Checksum-.*|Storage-Class):`)
 )

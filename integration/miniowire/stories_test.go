@@ -81,6 +81,15 @@ func (r request) signed(how signing) request {
 	return r
 }
 
+// chooseSigning returns the signing of the story, unless MinIO would refuse the request for it.
+func (r request) chooseSigning(ofStory signing) signing {
+	needsHeader := r.method == http.MethodPost || strings.HasSuffix(r.target, "?versioning") || strings.Contains(r.target, "uploadId=")
+	if ofStory == presignedV2 && needsHeader {
+		return headerV2
+	}
+	return ofStory
+}
+
 // upload returns the steps of a multipart upload.
 func (t teller) upload(name string, headers ...string) []request {
 	const parts = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"` + contentMD5 + `"</ETag></Part></CompleteMultipartUpload>`
@@ -116,6 +125,7 @@ func (t teller) tellOfNames() (all []story) {
 	folder.body = ""
 	all = append(all,
 		tell("", call("POST", t.path("a")+"?uploads"), abort, abort),
+		tell("", put(t.path("a.png"), "Content-Type:"), put(t.path("b.png")), post("/$BUCKET", "c.png"), post("/$BUCKET", "d.html")),
 		tell("", folder, call("HEAD", t.path("folder/"))),
 		tell("", put("/$BUCKET/"+strings.Repeat("/", 30)+strings.Repeat(strings.Repeat("x", 199)+"/", 5)+"a")),
 		tell("", put("/$BUCKET/a"), call("PUT", "/$BUCKET//a", "x-amz-copy-source: $BUCKET/a")),
@@ -251,6 +261,7 @@ func (t teller) tellOfSignatures() (all []story) {
 		add("", how, "x-amz-user-agent: a")
 		add(unsigned, how, "x-amz-tagging: a=b")
 	}
+	all = append(all, tell(takesMore, call("POST", t.path("a")+"?uploads").signed(presignedV2)))
 	add(unsigned, headerV4, "x-amz-meta-a: b")
 	add("", headerV2, "x-amz-meta-a: b")
 	add("", presignedV2, "Authorization: Basic eA==")

@@ -72,7 +72,8 @@ func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.stallTimeout, "stall-timeout", s3.DefaultStallTimeout, "abort a request whose client sends or receives nothing for this `time`")
 	flags.DurationVar(&f.keepUploads, "keep-uploads", s3.DefaultKeepUploads, "delete multipart uploads that began this long ago and were never completed")
 	flags.BoolVar(&f.allowPublic, "allow-public", false, "let bucket policies and ACLs such as public-read give access to everybody, without a key")
-	flags.BoolVar(&f.minioAccess, "minio-access", false, "apply MinIO's rules of access: ACLs are ignored, and public bucket policies give users nothing")
+	flags.BoolVar(&f.minioAccess, "minio-access", false,
+		"apply MinIO's rules of access: ACLs are ignored, and public bucket policies give users nothing; names lose their leading slashes")
 	flags.StringSliceVar(&f.corsOrigins, "cors-origins", nil,
 		"`origins` whose pages may use buckets that have no CORS rules, such as https://app.example.com, or * for all")
 	flags.BoolVar(&f.noSignatureV2, "no-signature-v2", false, "refuse Signature Version 2, which boto3 uses for presigned URLs and forms by default")
