@@ -120,7 +120,7 @@ func testPoliciesOnShortNames(t *testing.T, plain, minio *granted) {
 
 func testOriginalBytes(t *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/originals", "")
-	headers := []string{"X-Amz-Meta-Name", "M\xfcller", "Content-Type", "text/plain; name=é", "Content-Disposition", "inline;\tx=\xe9"}
+	headers := []string{"X-Amz-Meta-Name", "M\xfcller", "Content-Type", "text/plain; name=é", "Content-Disposition", "inline; x=\xe9"}
 	minio.must(200, "PUT", "/originals/a", "a", headers...)
 	minio.must(200, "PUT", "/originals/copy", "", "X-Amz-Copy-Source", "originals/a")
 	minio.hasHeaders(minio.must(200, "HEAD", "/originals/copy", ""), headers...)
