@@ -81,10 +81,12 @@ func (r request) signed(how signing) request {
 	return r
 }
 
-// chooseSigning returns the signing of the story, unless MinIO would refuse the request for it.
+// chooseSigning returns the signing of the story, unless MinIO would refuse it: a presigned URL of version 2 must have
+// a value for each parameter.
 func (r request) chooseSigning(ofStory signing) signing {
-	needsHeader := r.method == http.MethodPost || strings.HasSuffix(r.target, "?versioning") || strings.Contains(r.target, "uploadId=")
-	if ofStory == presignedV2 && needsHeader {
+	_, query, hasQuery := strings.Cut(r.target, "?")
+	lacksValue := hasQuery && slices.ContainsFunc(strings.Split(query, "&"), func(pair string) bool { return !strings.Contains(pair, "=") })
+	if ofStory == presignedV2 && lacksValue {
 		return headerV2
 	}
 	return ofStory
