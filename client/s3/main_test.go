@@ -208,7 +208,7 @@ func TestGateway(t *testing.T) {
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
 		"DeleteBatches": testDeleteBatches,
 
-		"DroppedElements": testDroppedElements, "DroppedFields": testDroppedFields,
+		"DroppedElements": testDroppedElements, "DroppedFields": testDroppedFields, "Spelling": testSpelling,
 
 		"Listen":        testListen,
 		"Notifications": testNotifications, "CopyEvents": testCopyEvents, "MinIORecords": testMinIORecords,
