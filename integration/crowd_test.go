@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -59,7 +58,7 @@ func TestOneClientStopsNobody(t *testing.T) {
 	}
 	t.Run("large requests", func(t *testing.T) {
 		sendLargeRequests(t, ctx, meta.Address, func() { useCluster(t, ctx, c) })
-		if used := cluster.PeakMiB(meta.Pid()); used > 900 || used == 0 && runtime.GOOS == "linux" {
+		if used := cluster.PeakMiB(meta.Pid()); used > 900 || used == 0 {
 			t.Errorf("the metaserver took up to %d MiB", used)
 		}
 	})

@@ -21,7 +21,8 @@ const (
 	// maxBlocks is the number of under-replicated blocks that writes cannot explain.
 	maxBlocks = 1000
 	pause     = 50 * time.Millisecond
-	// classRedundancy is the class of work that has one row for each under-replicated block.
+	// classRedundancy is the class of work that has one row for each under-replicated block. Imports point down, so a test of
+	// package findings compares it with state.ClassRedundancy.
 	classRedundancy = 1
 )
 

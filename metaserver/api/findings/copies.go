@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -75,7 +76,7 @@ func (j *judge) judgeCopies() {
 		return // no repair helps these
 	}
 	why, next := j.whyTooFew()
-	if j.Status.GetPausedClasses()&(1<<classRedundancy) != 0 {
+	if j.Status.GetPausedClasses()&(1<<state.ClassRedundancy) != 0 {
 		next = resume("re-replication is paused; resume it")
 	}
 	switch {

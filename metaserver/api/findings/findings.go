@@ -491,15 +491,6 @@ func (j *judge) noteRefusedJoins() {
 	}
 }
 
-// These are the classes of background work that findings mention. The numbers are those of
-// package schedule.
-const (
-	classRedundancy = 1
-	classDelete     = 3
-	classRebuild    = 10
-	classSeal       = 12
-)
-
 // classes has the name of each class by number, and what it does. Lifecycle rules are left out.
 var classes = []struct{ name, work string }{
 	1: {"redundancy", "re-replication"}, 2: {"move", "rebalancing"},
@@ -523,7 +514,7 @@ func (j *judge) notePauses() {
 	switch {
 	case j.Status.GetLocks().GetRestored():
 		next = steps{advice.Read("the restored metadata may lack locked versions. If no newer backup exists, turn on break-glass mode with `ashlar cluster last-resort`, then run `ashlar gc resume`").See("docs/recover/restore.md")}
-	case j.Status.GetPausedClasses()&(1<<classDelete) != 0:
+	case j.Status.GetPausedClasses()&(1<<state.ClassDelete) != 0:
 		next = steps{advice.Run("resume it, unless you have restored the metadata and still miss objects", "gc", "resume")}
 	}
 	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(works, "; "))

@@ -56,7 +56,7 @@ func (j *judge) judgeStripes() {
 		return
 	}
 	next := awaitWork("shards are rebuilt automatically, the weakest stripes first", "--class", "rebuild")
-	if j.Status.GetPausedClasses()&(1<<classRebuild) != 0 {
+	if j.Status.GetPausedClasses()&(1<<state.ClassRebuild) != 0 {
 		next = resume("rebuilding is paused; resume it", "rebuild")
 	} else if silent := j.silentNodes(); len(silent) > 0 {
 		next = append(j.reviveNodes(silent).likely, next...)
@@ -96,7 +96,7 @@ func (j *judge) judgeUnverifiedStripes() {
 		return
 	}
 	next := steps{advice.Show("see what they wait for", "resync", "list", "--class", "seal")}
-	if j.Status.GetPausedClasses()&(1<<classSeal) != 0 {
+	if j.Status.GetPausedClasses()&(1<<state.ClassSeal) != 0 {
 		next = resume("the checks are paused; resume them", "seal")
 	}
 	j.add(advice.ParityUnchecked, "", next, "%d new stripes wait for a check of their parity, so gateways write copies", unverified)

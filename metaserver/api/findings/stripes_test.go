@@ -57,7 +57,7 @@ func TestStripes(t *testing.T) {
 			f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7, 2, 1}, []uint64{0, 1, 2, 7}
 		}, "stripes-degraded", "3 stripes have lost", "automatically"},
 		{"a pause", "aabbcc", func(f *Facts) {
-			f.Status.Counters.StripesByLack, f.Status.PausedClasses = []uint64{0, 1}, 1<<classRebuild
+			f.Status.Counters.StripesByLack, f.Status.PausedClasses = []uint64{0, 1}, 1<<state.ClassRebuild
 		}, "stripes-degraded paused", "1 stripe has lost", "`ashlar resync resume rebuild`"},
 		{"too many lost pieces", "aabbcc", func(f *Facts) {
 			f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7, 0, 0, 1}, []uint64{1, 0, 0, 7}

@@ -17,19 +17,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// The numbers of the background work classes for garbage collection (delete, condemn, reap) and for the deletion of
-// objects (names). A metadata restore pauses all of them.
-const (
-	classDelete  = 3
-	classCondemn = 4
-	classReap    = 5
-	pausedNames  = 7
-	reclamation  = 1<<classDelete | 1<<classCondemn | 1<<classReap
-)
+// reclamation has the classes of background work that collect garbage. A metadata restore pauses them, and state.PausedNames.
+const reclamation = 1<<state.ClassDelete | 1<<state.ClassCondemn | 1<<state.ClassReap
 
 // GCCommand makes `ashlar gc`.
 func GCCommand(a *app.App) *cobra.Command {
@@ -134,7 +128,7 @@ func gcRunCommand(a *app.App) *cobra.Command {
 			"number of blocks, so run it again for more. If they wait for a backup of the metadata, the leader\n" +
 			"starts one now.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, class := range []uint32{classCondemn, classDelete, classReap} {
+			for _, class := range []uint32{state.ClassCondemn, state.ClassDelete, state.ClassReap} {
 				if err := retryWork(cmd.Context(), a, &pb.WorkRetryRequest{Class: class}); err != nil {
 					return err
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -33,7 +34,7 @@ func gcResumeCommand(a *app.App) *cobra.Command {
 					return err
 				}
 			}
-			return cmdutil.ChangeWorkSettings(cmd.Context(), a, &pb.WorkSetRequest{Resume: reclamation | 1<<pausedNames})
+			return cmdutil.ChangeWorkSettings(cmd.Context(), a, &pb.WorkSetRequest{Resume: reclamation | 1<<state.PausedNames})
 		},
 	}
 	cmd.Flags().BoolVar(&withoutSalvage, "without-salvage", false, "resume even if that deletes parity that blocks still need")
@@ -46,7 +47,7 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 	ctx := cmd.Context()
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		status, err := c.Status(ctx)
-		if err != nil || status.GetPausedClasses()&(1<<pausedNames) == 0 || !mayLackCopies(status) {
+		if err != nil || status.GetPausedClasses()&(1<<state.PausedNames) == 0 || !mayLackCopies(status) {
 			return err
 		}
 		var silent []uint32

@@ -10,10 +10,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-const classRedundancy = 1
 
 // ResyncCommand makes `ashlar resync`.
 func ResyncCommand(a *app.App) *cobra.Command {
@@ -121,13 +120,13 @@ func resyncPauseCommand(a *app.App, verb, short string) *cobra.Command {
 				mask |= 1 << n
 			}
 			if len(args) == 0 {
-				mask = 1 << classRedundancy
+				mask = 1 << state.ClassRedundancy
 			}
 			q := &pb.WorkSetRequest{Pause: mask}
 			if verb == "resume" {
 				q = &pb.WorkSetRequest{Resume: mask}
 			}
-			if q.GetResume()&(1<<classDelete) != 0 {
+			if q.GetResume()&(1<<state.ClassDelete) != 0 {
 				if err := checkParityMayGo(cmd, a); err != nil {
 					return err
 				}
