@@ -39,17 +39,17 @@ var (
 	})
 	ImportIncomplete = define(Kind{
 		code: "import-incomplete", severity: warning, topic: topicSites, page: "use/import.md",
-		cause:  "An import has left out objects or settings.",
-		remedy: "Repeat it. Keep the source until nothing that you need is missing.",
+		cause:  "An import or the move from MinIO has left out objects or settings.",
+		remedy: "Repeat an import only before clients use the bucket, because it brings back what they have deleted. Keep the source until nothing that you need is missing.",
 	})
 	ImportWarned = define(Kind{
 		code: "import-warned", severity: note, topic: topicSites, page: "use/import.md",
-		cause:  "An import has ended with warnings.",
+		cause:  "An import or the move from MinIO has ended with warnings.",
 		remedy: "Read them, then accept them with `ashlar import --forget`.",
 	})
 	ImportUnfinished = define(Kind{
 		code: "import-unfinished", severity: note, topic: topicSites, page: "use/import.md",
-		cause:  "An import runs, or was interrupted.",
+		cause:  "An import or the move from MinIO runs, or was interrupted.",
 		remedy: "The same command resumes it.",
 	})
 	ImportClosed = define(Kind{

@@ -9,16 +9,66 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 )
 
+// importKind has the words for one kind of import, and what to do in each state.
+type importKind struct {
+	subject                        string
+	incomplete, warned, unfinished string
+	reword                         func(example string) string
+}
+
+var (
+	plainImport = importKind{
+		subject: "the import",
+		incomplete: "the same `ashlar import`, without --quick, lists everything that is missing and copies what it can, but it also brings back what clients have deleted here; " +
+			"differences found by --verify are reported until --verify passes",
+		warned:     "the same `ashlar import` with --dry-run lists the warnings",
+		unfinished: "if it is not running, the same `ashlar import` resumes it, and also brings back what clients have deleted here",
+		reword:     func(example string) string { return example },
+	}
+	moveFromMinIO = importKind{
+		subject: "the move from MinIO",
+		incomplete: "the log of the move lists everything, and it is still in MinIO's files; set missing settings by hand, " +
+			"because copying the folders again would bring back what clients have deleted",
+		warned:     "the log of the move lists the warnings",
+		unfinished: "`ashlar minio server` resumes its move by itself; repeat an interrupted copy of MinIO's folders only if clients have deleted nothing here since",
+		reword:     importrecord.RewordForMove,
+	}
+)
+
 // noteImports reports buckets with an incomplete import, which look usable but contain only some of the source's
 // objects.
 func (j *judge) noteImports() {
+	kinds := map[string]*importKind{}
+	for _, bucket := range j.Importing {
+		kinds[bucket] = &plainImport
+	}
+	for _, c := range j.ImportCursors {
+		if importrecord.IsOfMove(c.GetName()) {
+			kinds[c.GetBucket()] = &moveFromMinIO
+		} else if kinds[c.GetBucket()] == nil {
+			kinds[c.GetBucket()] = &plainImport
+		}
+	}
+	for _, kind := range []*importKind{&moveFromMinIO, &plainImport} {
+		j.noteImportsOf(kind, func(bucket string) bool { return kinds[bucket] == kind })
+	}
+	if buckets := j.ClosedBuckets; len(buckets) > 0 {
+		next := steps{advice.Read("if it is not running, repeat the same `ashlar import`, which finishes each bucket or says why it stays closed; or delete the bucket")}
+		j.add(advice.ImportClosed, "", next,
+			"the import of an export has closed %s to all but operators: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
+	}
+}
+
+func (j *judge) noteImportsOf(kind *importKind, isOfKind func(bucket string) bool) {
 	var incomplete, warned []string
 	var problem, caution string
 	ended := map[string]bool{}
 	for _, c := range j.ImportCursors {
 		r, bucket := importrecord.Decode(c.GetValue()), c.GetBucket()
 		all, seen := ended[bucket]
-		switch ended[bucket] = r.Ended && (all || !seen); {
+		ended[bucket] = r.Ended && (all || !seen)
+		switch {
+		case !isOfKind(bucket):
 		case r.Problems > 0:
 			if incomplete = append(incomplete, bucket); len(incomplete) == 1 {
 				problem = r.Example
@@ -30,33 +80,19 @@ func (j *judge) noteImports() {
 		}
 	}
 	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
-		next := steps{
-			advice.Read("the same `ashlar import`, without --quick, lists everything that is missing and copies what it can; differences found by --verify are reported until --verify passes"),
-			advice.Run("if you do not need the rest, accept that", "import", "--forget", buckets[0]).Else(),
-		}
-		j.add(advice.ImportIncomplete, "", next,
-			"the import into %s has left something out: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), problem)
+		next := steps{advice.Read(kind.incomplete), advice.Run("if you do not need the rest, accept that", "import", "--forget", buckets[0]).Else()}
+		j.add(advice.ImportIncomplete, "", next, "%s into %s has left something out: %s; for example %q",
+			kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(problem))
 	}
 	if buckets := slices.Compact(warned); len(buckets) > 0 {
-		next := steps{
-			advice.Read("the same `ashlar import` with --dry-run lists the warnings"),
-			advice.Run("then accept them", "import", "--forget", buckets[0]),
-		}
-		j.add(advice.ImportWarned, "", next,
-			"the import into %s has ended with warnings: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), caution)
+		next := steps{advice.Read(kind.warned), advice.Run("then accept them", "import", "--forget", buckets[0])}
+		j.add(advice.ImportWarned, "", next, "%s into %s has ended with warnings: %s; for example %q",
+			kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(caution))
 	}
-	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] }); len(buckets) > 0 {
-		next := steps{
-			advice.Read("if it is not running, the same `ashlar import` resumes it"),
-			advice.Run("or give it up", "import", "--forget", buckets[0]).Else(),
-		}
+	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] || !isOfKind(bucket) }); len(buckets) > 0 {
+		next := steps{advice.Read(kind.unfinished), advice.Run("or give it up", "import", "--forget", buckets[0]).Else()}
 		j.add(advice.ImportUnfinished, "", next,
-			"the import into %s is not finished: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
-	}
-	if buckets := j.ClosedBuckets; len(buckets) > 0 {
-		next := steps{advice.Read("if it is not running, repeat the same `ashlar import`, which finishes each bucket or says why it stays closed; or delete the bucket")}
-		j.add(advice.ImportClosed, "", next,
-			"the import of an export has closed %s to all but operators: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
+			"%s into %s is not finished: %s", kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
 }
 

@@ -32,7 +32,8 @@ const (
 	// AddKeyLater is the advice for a store that has moved in without MinIO's KMS key.
 	AddKeyLater = "rename " + StoreFolder + " in each data folder to " + OldStorePrefix + "unencrypted, and start with the key; " +
 		"the move begins again, without what clients have written to Ashlar"
-	goBack = "To go back, start MinIO again. Its files are unchanged."
+	goBack        = "To go back, start MinIO again. Its files are unchanged."
+	importWarning = "Without --dry-run, it would bring back the objects, buckets and users that clients have deleted"
 )
 
 var choicePattern = regexp.MustCompile(`^(|anyway|(accept|skip|keep|again)-[0-9a-f]{8})$`)

@@ -183,7 +183,7 @@ func (r *run) remind() {
 		r.log.Info("MinIO's files stay as a way back; when you trust the copy, verify it and free their space", "command", free)
 	}
 	if r.record.Problems > 0 && !r.record.IsFreed {
-		r.log.Warn("the move from MinIO has left something out; this command lists how the two stores differ",
-			"problems", r.record.Problems, "command", r.command("import", "--verify"))
+		r.log.Warn("the move from MinIO has left something out; this command lists it, and copies nothing. "+importWarning,
+			"problems", r.record.Problems, "command", r.command("import", "--dry-run"))
 	}
 }

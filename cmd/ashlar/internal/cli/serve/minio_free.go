@@ -57,7 +57,8 @@ func minioFreeCommand(a *app.App) *cobra.Command {
 				printFreed(a, freedFiles{freed, !yes}, source.Folders)
 				if freed.Kept > 0 {
 					return app.WithHint(&app.Partial{Failed: int(freed.Kept), All: int(freed.Kept + freed.Verified + freed.Superseded)},
-						"`ashlar import DIR... BUCKET/NAME` copies an object that can be read; delete the others by hand when you no longer need them")
+						"clients may have deleted these objects on purpose. To get one that can be read, run `ashlar import DIR... BUCKET/NAME`, first with --dry-run, "+
+							"because it copies all names that begin with NAME; delete the others by hand when you no longer need them")
 				}
 				return nil
 			})

@@ -1,0 +1,42 @@
+package findings
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/lastcopies"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestNoAdviceRepeatsAMove(t *testing.T) {
+	const example = "its notification rule is not imported yet; run `ashlar webhook set a URL` before the last import"
+	for source, isMove := range map[string]bool{"minio-5d41402a-bc4b-4a76-b971-9d911017c592": true, "minio-": true, "minio-1": false, "minio-1:9000": false} {
+		for _, r := range []importrecord.Record{{}, {Ended: true, Problems: 1, Example: example}, {Ended: true, Warnings: 1, Example: example}} {
+			j := &judge{Facts: healthyFacts()}
+			j.Importing = []string{"docs"}
+			j.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Name: protocol.UnfinishedImportCursor + source + "/docs", Value: r.Encode()}}
+			j.noteImports()
+			said := fmt.Sprint(j.out)
+			advisesImport := strings.Contains(said, "the same `ashlar import`") || strings.Contains(said, "last import")
+			if len(j.out) != 1 || advisesImport == isMove || strings.Contains(said, "the move from MinIO into") != isMove {
+				t.Errorf("%s, %+v: %s", source, r, said)
+			}
+		}
+	}
+}
+
+func TestLastCopiesListsTheClassOfRedundancy(t *testing.T) {
+	var class uint32
+	list := func(_ context.Context, q *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
+		class = q.GetClass()
+		return &pb.WorkListAnswer{}, nil
+	}
+	if _, err := new(lastcopies.Waiter).Await(t.Context(), &pb.ClusterStatus{AtRiskIsListed: true}, list, 0); err != nil || class != state.ClassRedundancy {
+		t.Errorf("class %d, %v", class, err)
+	}
+}
