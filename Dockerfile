@@ -29,7 +29,8 @@ COPY --from=tools /tools/ /
 # It runs as root, because the volumes of MinIO's setups belong to root.
 # It has no HEALTHCHECK, which would fail wherever --address names another port.
 # mc must write its configuration, even for a health check with a read-only root or a user without a home.
-ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm MC_CONFIG_DIR=/dev/shm/.mc
+# It then no longer looks for CAs in the home folders of MinIO's and Bitnami's images, so those join the system's.
+ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm MC_CONFIG_DIR=/dev/shm/.mc SSL_CERT_DIR=/etc/ssl/certs:/root/.mc/certs/CAs:/.mc/certs/CAs
 VOLUME /data
 EXPOSE 9000
 ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]

@@ -371,7 +371,7 @@ func sortLists(value any) {
 // otherwise those applied before.
 func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		isHeld := b.HoldLifecycle && (s.BucketProperty == carry.Lifecycle || s.BucketProperty == carry.Quota)
+		isHeld := b.HoldLifecycle && slices.Contains([]*carry.BucketProperty{carry.Lifecycle, carry.Quota, carry.Notifications}, s.BucketProperty)
 		if s.followsObjects(b.before) != afterObjects || isHeld {
 			continue
 		}

@@ -162,6 +162,10 @@ func TestMinIOImage(t *testing.T) {
 				"mc admin group add store staff test\n"+becomeUser+putGreeting+readAnonymously))
 		m.server.expect("podman run --rm --pull never "+minioImage+" mc alias list local", "localhost:9000")
 	})
+	m.run("Bitnami's alias", func(m minioMachines) {
+		m.start(minioSetup{options: rootVariables, inside: "mc ready local"})
+		m.server.await("podman exec minio mc mb --ignore-existing local/app")
+	})
 	m.run("no volume", func(m minioMachines) {
 		m.start(minioSetup{options: rootVariables, command: "server /forgotten"})
 		m.server.await("podman logs minio 2>&1 | grep '^API: http'")

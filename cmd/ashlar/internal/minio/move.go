@@ -62,7 +62,7 @@ func (m Move) Run(ctx context.Context) (out Outcome, err error) {
 	buckets.Problem = func(p s3.ImportProblem) {
 		switch {
 		case p.OfCluster:
-			stop(fmt.Errorf("the import into %s is not finished: %s", text.SafeName(p.Bucket), p.What))
+			stop(fmt.Errorf("the bucket %s is not finished: %s", text.SafeName(p.Bucket), p.What))
 		case p.LacksData:
 			out.Lost++
 		case !p.Warning:

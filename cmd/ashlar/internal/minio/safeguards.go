@@ -95,11 +95,15 @@ func (s serverSettings) findSafeguards() (found Safeguards) {
 }
 
 func (s serverSettings) get(subsystem, target, key string) string {
+	return cmp.Or(s.variables[variableOf(subsystem, target, key)], s.stored[subsystem][target][key])
+}
+
+func variableOf(subsystem, target, key string) string {
 	variable := "MINIO_" + strings.ToUpper(subsystem+"_"+key)
 	if target != miniofolder.DefaultTarget {
 		variable += "_" + target
 	}
-	return cmp.Or(s.variables[variable], s.stored[subsystem][target][key])
+	return variable
 }
 
 func (s serverSettings) hasTarget(subsystem, key string) bool {

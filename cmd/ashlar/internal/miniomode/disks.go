@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/mount"
 )
 
@@ -59,12 +60,13 @@ func findBitnamiData() []string {
 	hasData := func(dir string) bool {
 		return exists(filepath.Join(dir, storeFolder)) || exists(filepath.Join(dir, disks.MinIOFolder))
 	}
+	hasOrphan := func(dir string) bool { return miniofolder.FindOrphan(dir).Path != "" }
 	isOnVolume := func(dir string) bool {
 		point, err := mount.PointOf(dir)
 		return err == nil && point != "/"
 	}
 	dirs := []string{bitnamiData, oldBitnamiData}
-	for _, fits := range []func(string) bool{hasData, isOnVolume, exists} {
+	for _, fits := range []func(string) bool{hasData, hasOrphan, isOnVolume, exists} {
 		if at := slices.IndexFunc(dirs, fits); at >= 0 {
 			return dirs[at : at+1]
 		}

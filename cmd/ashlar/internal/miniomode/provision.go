@@ -55,11 +55,19 @@ func (s *Start) readDefaultBuckets(_ CommandLine, v *variables) error {
 	return nil
 }
 
-// Provision creates the root user, moves in MinIO's data, and creates the buckets. It is idempotent. c needs the role admin.
+// Provision creates the root user and the webhooks, moves in MinIO's data, and creates the buckets.
+// It is idempotent. c needs the role admin.
 func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logger) error {
+	if err := s.writeAlias(); err != nil {
+		log.Warn("mc has not got the alias local; set it with `mc alias set`", "error", err)
+	}
 	if err := s.root.ensure(ctx, admin.New(c), log); err != nil {
 		return err
 	}
+	if err := s.checkOrphans(ctx, c, log); err != nil {
+		return err
+	}
+	s.registerWebhooks(ctx, admin.New(c), log)
 	if err := s.Mover.Run(ctx, c, log); err != nil {
 		return err
 	}
@@ -125,7 +133,7 @@ func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *
 			} else if err := s3.CheckBucketName(e.Name()); err != nil {
 				log.Warn("a folder does not become a bucket", "folder", path, "error", err)
 			} else if hasFiles(path) {
-				log.Warn("a folder with files is not served; upload them with `ashlar sync` or an S3 client", "folder", path)
+				log.Warn("a folder with files is not served; if they are ordinary files, upload them with `ashlar sync` or an S3 client", "folder", path)
 			} else if err := (defaultBucket{name: e.Name()}).create(ctx, c, log); err != nil {
 				return err
 			} else if point, _ := mount.PointOf(path); point == path {

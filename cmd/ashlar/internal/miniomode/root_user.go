@@ -40,6 +40,10 @@ func (s *Start) readRootUser(line CommandLine, v *variables) error {
 	case v.empty["MINIO_ROOT_PASSWORD"] || v.empty["MINIO_SECRET_KEY"]:
 		s.warn("the variable with root's password is set but empty, so the default credentials apply; check the environment file that should fill it")
 	}
+	if v.passwordWithComment != "" {
+		s.warn("MINIO_CONFIG_ENV_FILE: the # in %s and the text after it are part of the password, as in MinIO; if they are a comment, put the password in quotes",
+			v.passwordWithComment)
+	}
 	s.root = rootUser{cmp.Or(id, defaultID), cmp.Or(secret, defaultSecret), secret == ""}
 	if _, err := access.NewKey(s.root.id, s.root.secret); err != nil {
 		return refuse("MINIO_ROOT_USER and MINIO_ROOT_PASSWORD: %s", protocol.AsError(err).Detail)

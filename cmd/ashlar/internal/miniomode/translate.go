@@ -1,7 +1,7 @@
 // Package miniomode translates MinIO's command line, variables and data folders into a start of `ashlar server`.
 //
 // [Translate] only reads, so a refused start leaves the data folders untouched. [Start.Provision] adds what the server
-// has no flags for: the root user, MinIO's data, and the buckets that folders and variables ask for.
+// has no flags for: the root user, webhooks, MinIO's data, and the buckets that folders and variables ask for.
 //
 // Invariant: each MINIO_* variable that has a value is used, is named in a warning, or stops the start.
 package miniomode
@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -56,6 +57,10 @@ type Start struct {
 	move    movein.Config
 	root    rootUser
 	buckets []defaultBucket
+	// webhooks are those of the variables. A move adds those of MinIO's stored settings.
+	webhooks []minio.Webhook
+	// caFolder has the CAs that MinIO trusts. mcFolder has the configuration of mc, or is empty if that gets no alias.
+	caFolder, mcFolder string
 	// unencrypted are those of Disks that have a store without encryption.
 	unencrypted []string
 	// watched are the data folders whose subfolders become buckets. seen has the subfolders that were handled.
@@ -73,8 +78,8 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 	s := &Start{Flags: map[string]string{"allow-public": "true", "minio-access": "true"}, seen: map[string]bool{}}
 	s.move.Variables = maps.Clone(v.unused)
 	for _, step := range []func(CommandLine, *variables) error{
-		s.findDisks, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity, s.readDefaultBuckets,
-		s.prepareMove,
+		s.findDisks, s.refuseOrphans, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity,
+		s.readDefaultBuckets, s.readWebhooks, s.findAlias, s.prepareMove,
 	} {
 		if err := cmp.Or(step(line, v), v.err); err != nil {
 			return nil, cmp.Or(v.err, err)
@@ -160,6 +165,7 @@ func (s *Start) findCertificate(line CommandLine, v *variables) error {
 	if named == "" && (line.Bitnami || scheme == "https") && exists("/certs") {
 		dir = "/certs"
 	}
+	s.caFolder = filepath.Join(dir, "CAs")
 	certificate, key := filepath.Join(dir, "public.crt"), filepath.Join(dir, "private.key")
 	_, err := os.Lstat(certificate)
 	switch {

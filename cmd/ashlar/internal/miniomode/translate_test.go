@@ -22,6 +22,9 @@ func TestTranslate(t *testing.T) {
 		"swarm/run/secrets/access_key": "swarm\n", "swarm/run/secrets/secret_key": "from-a-secret\n",
 		"swarm/run/secrets/kms_master_key": "name:" + strings.Repeat("A", 43) + "=\n",
 		"blank/run/secrets/kms_master_key": "", "one/run/secrets/secret_key": "from-a-secret",
+		"commented":                "MINIO_ROOT_USER=ann # who\nMINIO_ROOT_PASSWORD='pass #word' # it's long\nMINIO_BROWSER=off\t# no\nMINIO_REGION= # none\n",
+		"unquoted":                 "MINIO_ROOT_USER=ann\nMINIO_ROOT_PASSWORD=pass #word\nMINIO_REGION=a#b\n",
+		"copied/files/a/b/xl.meta": "", "plain/files/a": "", "above/minio/.minio.sys/format.json": "", "freed/_minio-settings-1/pool.bin/xl.meta": "",
 		"mounted/config.env": strings.ReplaceAll(ann, " ", "\n"), "empty/config.env": "# comment\nMINIO_ROOT_PASSWORD=\n",
 	} {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -49,6 +52,14 @@ func TestTranslate(t *testing.T) {
 		{folders: "data", environ: "MINIO_NOVELTY=hush", want: "MINIO_NOVELTY", never: "hush"},
 		{folders: "data", environ: "MINIO_KMS_AUTO_ENCRYPTION=off", want: "MINIO_KMS_AUTO_ENCRYPTION"},
 		{folders: "a b c d", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:2", want: "replication factor is 3"},
+		{folders: "data", environ: "MINIO_CONFIG_ENV_FILE=commented", want: "no-console:true s3-listen::9000] {ann pass #word false} []"},
+		{folders: "data", environ: "MINIO_CONFIG_ENV_FILE=unquoted", want: "region:a#b s3-listen::9000] {ann pass #word false} [MINIO_CONFIG_ENV_FILE: the #"},
+		{folders: "data", environ: ann + "MINIO_NOTIFY_WEBHOOK_ENABLE_a=on MINIO_NOTIFY_WEBHOOK_ENDPOINT_a=http://localhost", never: "NOTIFY"},
+		{folders: "data", environ: "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://localhost/hush", want: "ENABLE=on", never: "hush"},
+		{folders: "plain freed", want: "moves:false"},
+		{folders: "copied old", want: "moves:true"},
+		{isRefused: true, folders: "data copied", want: "but not the hidden folder .minio.sys"},
+		{isRefused: true, folders: "above", want: "MinIO's data is in " + filepath.Join("above", "minio")},
 		{environ: "MINIO_DATA_DIR=data", want: "{minio miniosecret"},
 		{environ: "MINIO_DATA_DIR=data MINIO_API_PORT_NUMBER=9100", want: "console-listen::9001 cors-origins:* minio-access:true s3-listen::9100"},
 

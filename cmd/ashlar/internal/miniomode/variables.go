@@ -24,9 +24,13 @@ type variables struct {
 	// empty has the variables that are set, but have no value.
 	empty      map[string]bool
 	home, root string
+	// mcFolder is the value of MC_CONFIG_DIR.
+	mcFolder string
 	// envFile is the file of MINIO_CONFIG_ENV_FILE, if any. envFileHasValues is set if it gives a MINIO_* variable a value.
 	envFile          string
 	envFileHasValues bool
+	// passwordWithComment is the variable in that file whose value includes what looks like a comment, if any.
+	passwordWithComment string
 	// These are the results of applyPreset.
 	foundPresets, absentPresets []string
 	closedFolder                string
@@ -51,6 +55,8 @@ func parseEnviron(environ []string) *variables {
 func (v *variables) add(name, value string) {
 	if name == "HOME" {
 		v.home = value
+	} else if name == "MC_CONFIG_DIR" {
+		v.mcFolder = value
 	} else if value == "" {
 		v.empty[name] = true
 	} else if strings.HasPrefix(name, variablePrefix) {
@@ -98,15 +104,39 @@ func (v *variables) readEnvFile(path string) error {
 		if !found {
 			return refuse("MINIO_CONFIG_ENV_FILE: line %d of %s must have the form NAME=VALUE", i+1, path)
 		}
-		value = strings.TrimSpace(value)
-		if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1:last]
-		}
-		v.add(strings.TrimSpace(name), value)
-		v.envFileHasValues = v.envFileHasValues || value != "" && strings.HasPrefix(strings.TrimSpace(name), variablePrefix)
+		name = strings.TrimSpace(name)
+		value = v.parseValue(name, value)
+		v.add(name, value)
+		v.envFileHasValues = v.envFileHasValues || value != "" && strings.HasPrefix(name, variablePrefix)
 	}
 	v.envFile = path
 	return nil
+}
+
+var (
+	quotedWithComment = regexp.MustCompile(`^\s*("[^"]*"|'[^']*')\s+#`)
+	comment           = regexp.MustCompile(`\s#`)
+)
+
+// parseValue removes the quotes and a trailing comment. An unquoted password keeps what looks like a comment, as in MinIO,
+// because cutting it could lock clients out and leave root a shorter password.
+func (v *variables) parseValue(name, text string) string {
+	if match := quotedWithComment.FindStringSubmatch(text); match != nil {
+		text = match[1]
+	}
+	value := strings.TrimSpace(text)
+	if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
+		return value[1:last]
+	}
+	at := comment.FindStringIndex(text)
+	if at == nil {
+		return value
+	}
+	if name == "MINIO_ROOT_PASSWORD" || name == "MINIO_SECRET_KEY" {
+		v.passwordWithComment = name
+		return value
+	}
+	return strings.TrimSpace(text[:at[0]])
 }
 
 // take returns the value of the first name that is set, and marks it as used. NAME_FILE takes precedence over NAME.
@@ -172,7 +202,10 @@ var unsupported = []struct {
 	{`WORM`, true, "create buckets with object lock"},
 	{`CERT_PASSWD`, true, "provide private.key without a password"},
 	{`IDENTITY_`, false, "`ashlar provider` sets up single sign-on with OIDC"},
-	{`NOTIFY_`, false, "`ashlar webhook set NAME URL --format minio` registers a webhook"},
+	{`NOTIFY_WEBHOOK_QUEUE_`, false, "events wait in their bucket's change feed, and those that are still in MinIO's queue are not sent"},
+	{`NOTIFY_WEBHOOK_CLIENT_`, false, "it shows webhooks no client certificate, so let the receiver check a token in MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN"},
+	{`NOTIFY_WEBHOOK_`, false, "a webhook needs both ENABLE=on and an ENDPOINT; `ashlar webhook rm NAME` removes one that was registered earlier"},
+	{`NOTIFY_`, false, "it sends events only to webhooks"},
 	{`PROMETHEUS_`, false, "Ashlar has its own metrics, at the address in ASHLAR_SERVER_METRICS_LISTEN"},
 	{`COMPRESS`, false, "Ashlar compresses by default"},
 	{`OPTS$`, false, "its flags count only if the command line expands it"},

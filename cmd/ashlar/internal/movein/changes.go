@@ -18,6 +18,12 @@ import (
 // exceeds the time for which miniofolder.Open looks for a running MinIO.
 const openTimeout = 45 * time.Second
 
+// HasMoved reports whether a move from MinIO has begun in this store.
+func HasMoved(ctx context.Context, c *client.Client) (bool, error) {
+	rec, err := loadRecord(ctx, c)
+	return err == nil && rec.Phase != "", err
+}
+
 // checkFinished refuses to serve a partial copy whose source is gone.
 func (r *run) checkFinished(ctx context.Context) error {
 	if r.record.Phase == "" || r.record.Phase == serving {
@@ -56,7 +62,7 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	case !hasChanged:
 		r.log.Info("MinIO may have run on these folders, and has changed nothing")
 	case r.cfg.Choice == keep:
-		r.log.Warn("serving Ashlar's store without MinIO's changes; this command lists what an import would copy, also objects that were deleted in Ashlar",
+		r.log.Warn("serving Ashlar's store without MinIO's changes; this command lists them, and copies nothing. "+importWarning,
 			"command", r.command("import", "--dry-run"))
 	default:
 		return r.refuseChanged(keep)
@@ -71,7 +77,7 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 
 func (r *run) refuseChanged(keep string) error {
 	choices := []string{
-		offer("serve Ashlar's store, and leave MinIO's changes in its files, from where `ashlar import` can copy them", keep),
+		offer("serve Ashlar's store, and leave MinIO's changes in its files, from where single objects can be copied later", keep),
 	}
 	if !r.record.IsFreed {
 		choices = append(choices, offerAgain(r.client.Cluster()), "To stay with MinIO, start it again. It lacks what clients have written to Ashlar.")
@@ -98,9 +104,12 @@ func (r *run) openIfStarted(ctx context.Context) (*miniofolder.Store, sourceStat
 
 // findChanges reads all of MinIO's metadata, and adds its fingerprint to now.
 func (r *run) findChanges(ctx context.Context, store *miniofolder.Store, now sourceState) (_ sourceState, hasChanged bool, err error) {
-	seen := r.record.Seen
-	if now.Fingerprint, err = r.fingerprint(ctx, store); err != nil || now.Fingerprint == seen.Fingerprint {
+	if err := r.fingerprint(ctx, store, &now); err != nil {
 		return now, false, err
+	}
+	seen := r.record.Seen
+	if now.Fingerprint == seen.Fingerprint {
+		return now, false, nil
 	}
 	if now.Missing > seen.Missing {
 		return now, false, fmt.Errorf("its data differs, but %d of its drives are missing", now.Missing)
@@ -109,10 +118,20 @@ func (r *run) findChanges(ctx context.Context, store *miniofolder.Store, now sou
 	return now, !isEmptyExpected || !r.addsNothing(ctx, store), ctx.Err()
 }
 
-func (r *run) fingerprint(ctx context.Context, store *miniofolder.Store) (string, error) {
+// fingerprint completes now. If only what no client can see has changed, it makes the record say the same of the new files
+// as of the old ones.
+func (r *run) fingerprint(ctx context.Context, store *miniofolder.Store, now *sourceState) (err error) {
 	stop := repeat(func() { r.log.Info("reading the metadata of MinIO's objects, to notice changes") })
 	defer stop()
-	return store.Fingerprint(ctx)
+	now.Fingerprint, now.Visible, err = store.Fingerprints(ctx)
+	if err != nil || now.Visible == "" || now.Visible != r.record.Seen.Visible {
+		return err
+	}
+	if r.record.Complete == r.record.Seen.Fingerprint {
+		r.record.Complete = now.Fingerprint
+	}
+	r.record.Seen.Fingerprint = now.Fingerprint
+	return nil
 }
 
 // addsNothing reports whether MinIO is known to have no object, no key, and no bucket that Ashlar lacks.

@@ -10,7 +10,8 @@
 //
 //   - Nothing partial is served: no client is served and no lifecycle rule runs until all is copied, or explicitly skipped.
 //   - No wider access: a setting of MinIO's server that restricted access stops the start, until its loss is accepted.
-//   - Only once: a finished move is never repeated, because that would bring back what clients have deleted.
+//   - No lost events: the same holds for a notification rule whose target would get no events.
+//   - Only once: a finished move is never repeated, and no advice repeats it, because that would bring back what clients have deleted.
 //   - A way back: only Free changes MinIO's files.
 //   - Only what was copied: Free deletes the files of an object only if it has compared each version with its copy, or if
 //     the record proves that the version was copied before a client removed it.

@@ -223,7 +223,7 @@ func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record)
 			return err
 		}
 		// A later start of MinIO must not make this deletion look like its own change.
-		if rec.Seen.Fingerprint, err = store.Fingerprint(ctx); err != nil {
+		if rec.Seen.Fingerprint, rec.Seen.Visible, err = store.Fingerprints(ctx); err != nil {
 			return err
 		}
 		begun.IsExecuted = true

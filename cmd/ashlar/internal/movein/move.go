@@ -1,7 +1,6 @@
 package movein
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -29,7 +29,7 @@ func (r *run) move(ctx context.Context) error {
 	if err := r.survey(ctx, store, r.log, isNew && r.cfg.Choice != anyway); err != nil {
 		return err
 	}
-	if now.Fingerprint, err = r.fingerprint(ctx, store); err != nil {
+	if err := r.fingerprint(ctx, store, &now); err != nil {
 		return r.refuseUnreadable(ctx, err)
 	}
 	if seen := r.record.Seen; now.Fingerprint != seen.Fingerprint {
@@ -49,8 +49,8 @@ func (r *run) move(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.checkSafeguards(ctx, minio.FindSafeguards(ctx, store, r.cfg.Variables)); err != nil {
-		return cmp.Or(ctx.Err(), err)
+	if err := r.takeOverSettings(ctx, store); err != nil {
+		return err
 	}
 	if r.record.Phase == copying {
 		if err := r.copyObjects(ctx); err != nil {
@@ -124,7 +124,8 @@ func (m *Mover) checkLosses(out outcome, skip string) error {
 	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
 		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
 		"If you can fix the cause, start again. The move resumes.",
-		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), goBack)
+		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), goBack,
+		"If only MinIO can read them, or a bucket needs another name, "+OnlineImport+".")
 }
 
 type outcome struct {
@@ -149,6 +150,7 @@ func (o *outcome) addLoss(item, what string) {
 // runImport logs the progress and each problem.
 func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err error) {
 	report := func(item, what string, isWarning, isLost bool) {
+		what = importrecord.RewordForMove(what)
 		level, message := slog.LevelError, "not moved in from MinIO"
 		if isWarning {
 			level, message = slog.LevelWarn, "differs from MinIO"

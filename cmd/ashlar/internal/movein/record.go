@@ -51,7 +51,9 @@ type record struct {
 type sourceState struct {
 	LastStart   string `json:"last_start"`
 	Fingerprint string `json:"fingerprint"`
-	Missing     int    `json:"missing,omitempty"`
+	// Visible is the fingerprint of what clients can see. It is empty if that is unknown, as in a record of release 0.6.
+	Visible string `json:"visible,omitempty"`
+	Missing int    `json:"missing,omitempty"`
 }
 
 // freeing commits a plan, which is valid until MinIO starts again.

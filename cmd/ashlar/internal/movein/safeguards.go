@@ -43,5 +43,5 @@ func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error
 	if !r.record.IsFreed {
 		choices = append(choices, goBack)
 	}
-	return refuse("MinIO has settings that protect its data, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), choices...)
+	return refuse("MinIO has settings that protect its data or report its changes, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), choices...)
 }

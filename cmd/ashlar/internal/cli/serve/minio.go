@@ -66,6 +66,9 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			if f.minio, err = miniomode.Translate(line, listEnviron(a)); err != nil {
 				return err
 			}
+			if err := f.minio.TrustCAs(); err != nil {
+				return err
+			}
 			for _, name := range slices.Concat(ignoredMinIOSwitches, ignoredMinIOValues) {
 				if cmd.Flags().Changed(name) {
 					f.minio.Warnings = append(f.minio.Warnings, "Ashlar ignores MinIO's flag --"+name)

@@ -1,0 +1,78 @@
+package miniomode
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// refuseOrphans keeps a new store from starting empty beside MinIO's objects that no move would find.
+func (s *Start) refuseOrphans(CommandLine, *variables) error {
+	if s.move.HasMinIOData || disks.HasAnyStore(s.Disks) {
+		return nil
+	}
+	for _, w := range s.watched {
+		if orphan := miniofolder.FindOrphan(w.dir); orphan.Path != "" {
+			return describeOrphan(w.dir, orphan)
+		}
+	}
+	return nil
+}
+
+// checkOrphans is for a store that is older than the objects beside it. If clients use the store, it only logs them.
+func (s *Start) checkOrphans(ctx context.Context, c *client.Client, log *slog.Logger) error {
+	if s.move.HasMinIOData {
+		return nil
+	}
+	for _, w := range s.watched {
+		// The server reports a failed disk, and runs without it.
+		orphan, _ := hung.Call(&hung.Guard{}, folderTimeout, func() (miniofolder.Orphan, error) { return miniofolder.FindOrphan(w.dir), nil })
+		if orphan.Path == "" {
+			continue
+		}
+		if hasMoved, err := movein.HasMoved(ctx, c); hasMoved || err != nil {
+			return err
+		}
+		switch isUsed, err := hasObjects(ctx, c); {
+		case err != nil:
+			return err
+		case !isUsed:
+			return describeOrphan(w.dir, orphan)
+		}
+		log.Error("MinIO's objects are not served", "error", describeOrphan(w.dir, orphan))
+		break
+	}
+	return nil
+}
+
+func hasObjects(ctx context.Context, c *client.Client) (bool, error) {
+	for b, err := range c.ListBuckets(ctx) {
+		if err != nil {
+			return false, err
+		}
+		if b.Name == protocol.GatewayBucket || b.Name == protocol.BackupBucket {
+			continue
+		}
+		for range c.ListVersions(ctx, b.Name, client.WithPageSize(1)) {
+			return true, nil // A bucket whose policy refuses the listing is in use too.
+		}
+	}
+	return false, nil
+}
+
+func describeOrphan(dir string, orphan miniofolder.Orphan) error {
+	cause := fmt.Sprintf("%s has objects of MinIO, such as %s, but not the hidden folder %s with their settings and users, which `cp -r OLD/*` leaves out; "+
+		"copy that from MinIO's volume. If it is lost, start MinIO once with its former command line, which creates it without settings and users",
+		dir, orphan.Path, disks.MinIOFolder)
+	if orphan.IsDrive {
+		cause = fmt.Sprintf("MinIO's data is in %s, not in %s; name that as the data folder, or mount it there", orphan.Path, dir)
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "%s. To start without this data, move it out of %s", cause, dir)
+}
