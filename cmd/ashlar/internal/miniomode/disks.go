@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
@@ -72,6 +73,13 @@ func findBitnamiData() []string {
 		}
 	}
 	return nil
+}
+
+// HasStoreOf reports whether one of MinIO's data folders also holds a disk of this cluster.
+func HasStoreOf(cluster protocol.ID, folders []string) bool {
+	return cluster != protocol.ID{} && slices.ContainsFunc(folders, func(folder string) bool {
+		return disks.ClusterOf(filepath.Join(folder, storeFolder)) == cluster
+	})
 }
 
 func isUnencrypted(disk string) bool {

@@ -15,7 +15,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -58,19 +57,13 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 	cmdutil.UseAllDisks(a)
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		m.Client, m.Source.MinIO, m.BytesPerSecond = c, &folders, f.source.BytesPerSecond
-		if hasStoreOf(c.Cluster(), drives) {
+		if miniomode.HasStoreOf(c.Cluster(), drives) {
 			a.Screen.Notef("this store has moved in from these folders, so what clients have deleted since counts as missing, and an import brings it back")
 		}
 		if len(places) > 0 {
 			return runImport(cmd.Context(), a, m, places)
 		}
 		return f.runMove(cmd.Context(), a, m, variables)
-	})
-}
-
-func hasStoreOf(cluster protocol.ID, drives []string) bool {
-	return cluster != protocol.ID{} && slices.ContainsFunc(drives, func(drive string) bool {
-		return disks.ClusterOf(filepath.Join(drive, miniofolder.AshlarFolder)) == cluster
 	})
 }
 
