@@ -10,7 +10,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
@@ -59,17 +61,25 @@ func findBitnamiData() []string {
 	hasData := func(dir string) bool {
 		return exists(filepath.Join(dir, storeFolder)) || exists(filepath.Join(dir, disks.MinIOFolder))
 	}
+	hasOrphan := func(dir string) bool { return miniofolder.FindOrphan(dir).Path != "" }
 	isOnVolume := func(dir string) bool {
 		point, err := mount.PointOf(dir)
 		return err == nil && point != "/"
 	}
 	dirs := []string{bitnamiData, oldBitnamiData}
-	for _, fits := range []func(string) bool{hasData, isOnVolume, exists} {
+	for _, fits := range []func(string) bool{hasData, hasOrphan, isOnVolume, exists} {
 		if at := slices.IndexFunc(dirs, fits); at >= 0 {
 			return dirs[at : at+1]
 		}
 	}
 	return nil
+}
+
+// HasStoreOf reports whether one of MinIO's data folders also holds a disk of this cluster.
+func HasStoreOf(cluster protocol.ID, folders []string) bool {
+	return cluster != protocol.ID{} && slices.ContainsFunc(folders, func(folder string) bool {
+		return disks.ClusterOf(filepath.Join(folder, storeFolder)) == cluster
+	})
 }
 
 func isUnencrypted(disk string) bool {
