@@ -32,6 +32,8 @@ func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
 	level, message := slog.LevelInfo, "an S3 request was refused"
 	switch {
 	case errors.Is(err, ratelimit.ErrExceeded): // The operator has asked for these refusals.
+	case q.operation.name == healthOperation && q.gateway.client == nil:
+		level = slog.LevelDebug // The server logs itself why it is not ready yet.
 	case isStatusOfFault(status):
 		level, message = slog.LevelWarn, "an S3 request failed"
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:

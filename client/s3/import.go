@@ -66,6 +66,10 @@ type Import struct {
 	// are never called concurrently.
 	Progress func(ImportProgress)
 	Problem  func(ImportProblem)
+	// BeforeName may be nil. It is called for each name of the source in turn, with the size of all its versions, and the
+	// name waits for it. await returns when all earlier names are imported or reported as problems. Its result is false if
+	// the bucket's import has failed instead.
+	BeforeName func(bucket, name string, size int64, await func() bool)
 }
 
 // ImportSource says how to reach the other store.
@@ -96,6 +100,8 @@ type ImportPlace struct {
 	Bucket, Prefix string
 	// Into is the bucket in this cluster; empty means the same name.
 	Into string
+	// After resumes an import of MinIOFolders that has got as far as this name.
+	After string
 }
 
 // ImportProgress counts object versions and delete markers of one bucket. In a dry run, it says what would happen.

@@ -8,6 +8,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -94,7 +96,7 @@ func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
 
 // ownNames iterates over the object names in the destination bucket, yielding all versions of each, as
 // remote.Store.Names does for the source.
-func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]ownVersion, error] {
+func (b *bucketImport) ownNames(ctx context.Context, prefix, after string) iter.Seq2[[]ownVersion, error] {
 	return func(yield func([]ownVersion, error) bool) {
 		var ofName []ownVersion
 		pass := func() bool {
@@ -103,7 +105,7 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 			slices.Reverse(done)
 			return len(done) == 0 || yield(done, nil)
 		}
-		for e, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPrefix(prefix)) {
+		for e, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPrefix(prefix), client.StartAfter(after)) {
 			if err == nil && len(ofName) > remote.MaxVersionsOfName {
 				err = protocol.Errorf(protocol.LimitExceeded, "%s has more than %d versions here; delete some",
 					protocol.Quote(ofName[0].Name), remote.MaxVersionsOfName)
@@ -126,14 +128,14 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 
 func (b *bucketImport) listing() remote.Listing {
 	return remote.Listing{
-		Bucket: b.place.Bucket, Prefix: b.place.Prefix, Versions: b.versioning != client.VersioningOff,
+		Bucket: b.place.Bucket, Prefix: b.place.Prefix, After: b.place.After, Versions: b.versioning != client.VersioningOff,
 		Attributes: !b.Quick && !b.Verify && b.before.State != client.BucketAbsent,
 	}
 }
 
 // pairNames calls fn for each object name in the source or the destination, with its versions in both.
 func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn func([]remote.Version, []ownVersion)) error {
-	next, stop := iter.Pull2(b.ownNames(ctx, b.place.Prefix))
+	next, stop := iter.Pull2(b.ownNames(ctx, b.place.Prefix, b.place.After))
 	defer stop()
 	ours, ownErr, _ := next()
 	highest := ""
@@ -168,7 +170,7 @@ func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn
 
 func (b *bucketImport) findOwnName(ctx context.Context, name string) ([]ownVersion, error) {
 	if protocol.CheckName(name) == nil {
-		for ours, err := range b.ownNames(ctx, name) {
+		for ours, err := range b.ownNames(ctx, name, "") {
 			if err != nil || ours[0].Name == name {
 				return ours, err
 			}
@@ -182,6 +184,9 @@ func (b *bucketImport) findOwnName(ctx context.Context, name string) ([]ownVersi
 type nameGroup struct {
 	ctx   context.Context
 	group *errgroup.Group
+	// running and hasFailed are for drain, because group can be waited for only once.
+	running   sync.WaitGroup
+	hasFailed atomic.Bool
 }
 
 func (b *bucketImport) newNameGroup(ctx context.Context) *nameGroup {
@@ -192,8 +197,11 @@ func (b *bucketImport) newNameGroup(ctx context.Context) *nameGroup {
 }
 
 func (g *nameGroup) start(work func(context.Context) error) {
+	g.running.Add(1)
 	g.group.Go(func() error {
+		defer g.running.Done()
 		if err := work(g.ctx); endsImport(g.ctx, err) {
+			g.hasFailed.Store(true)
 			return err
 		}
 		return nil
@@ -201,6 +209,23 @@ func (g *nameGroup) start(work func(context.Context) error) {
 }
 
 func (g *nameGroup) wait() error { return g.group.Wait() }
+
+// drain waits for the names that were started, and reports whether more may follow.
+func (g *nameGroup) drain() bool {
+	g.running.Wait()
+	return !g.hasFailed.Load() && g.ctx.Err() == nil
+}
+
+func (b *bucketImport) announceName(versions []remote.Version, work *nameGroup) {
+	if b.BeforeName == nil {
+		return
+	}
+	var size int64
+	for _, v := range versions {
+		size += v.Size
+	}
+	b.BeforeName(b.place.Bucket, versions[0].Name, size, work.drain)
+}
 
 // maxNamedOutvoted bounds the warnings of one bucket, since a drive that was offline causes one for every change that it missed.
 const maxNamedOutvoted = 100
@@ -223,6 +248,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 		case len(theirs) > 0:
 			delete(unlisted, theirs[0].Name)
 			b.names.Add(1)
+			b.announceName(theirs, work)
 		case !b.isWholeSource() || !slices.ContainsFunc(ours, func(o ownVersion) bool { return o.imported }):
 		case len(unlisted) < maxNotedNames:
 			unlisted[ours[0].Name] = true

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/miniofolder"
@@ -45,7 +46,7 @@ func (from ImportSource) Walk(ctx context.Context, places []ImportPlace, visit f
 			failed(place, err)
 			continue
 		}
-		for versions, err := range store.Names(ctx, remote.Listing{Bucket: place.Bucket, Prefix: place.Prefix, Versions: versioned}) {
+		for versions, err := range store.Names(ctx, remote.Listing{Bucket: place.Bucket, Prefix: place.Prefix, After: place.After, Versions: versioned}) {
 			if err != nil {
 				failed(place, err)
 			}
@@ -101,6 +102,10 @@ func (from ImportSource) open(ctx context.Context) (remote.Source, error) {
 
 // placesOrAll returns places, or all buckets of the store if there are none.
 func placesOrAll(ctx context.Context, store remote.Source, places []ImportPlace) ([]ImportPlace, error) {
+	_, isFolders := store.(remote.Folders)
+	if !isFolders && slices.ContainsFunc(places, func(p ImportPlace) bool { return p.After != "" }) {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "ImportPlace.After applies only to MinIO's folders; leave it empty")
+	}
 	if len(places) > 0 {
 		return places, nil
 	}

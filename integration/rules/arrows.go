@@ -37,7 +37,7 @@ var rooms = []room{
 	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein", program+"server/...")},
 	{program + "cli/object", inCLI()},
-	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"replicate", program+"server")},
+	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"movein", program+"replicate", program+"server")},
 	{program + "cli/access", inCLI("metaserver/...", program+"identitysetting", program+"server/...")},
 	{program + "cli/cluster", inCLI(
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
@@ -61,7 +61,7 @@ var rooms = []room{
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minio", withSDK(program + "apply")},
 	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"minio", program+"movein", program+"server/disks", program+"server/ports")},
-	{program + "movein", withSDK("blockserver/durable", "blockserver/store", program+"minio", program+"server/disks")},
+	{program + "movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minio", program+"server/disks")},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
 	{program + "transfer/filter", withSDK()},
 	{program + "transfer/location", withSDK()},

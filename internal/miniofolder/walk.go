@@ -26,8 +26,13 @@ var errStopped = errors.New("the caller has ended the walk")
 // which MinIO's listing omits. An error ends the iteration; a problem of one object is in its Err. A folder that cannot be
 // listed is an object with Err, whose name is the prefix of those that may be missing.
 func (s *Store) Objects(ctx context.Context, bucket, prefix string) iter.Seq2[Object, error] {
+	return s.ObjectsAfter(ctx, bucket, prefix, "")
+}
+
+// ObjectsAfter is Objects for the names that sort after a given one. It reads no metadata of the others.
+func (s *Store) ObjectsAfter(ctx context.Context, bucket, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		w := walk{store: s, ctx: ctx, bucket: bucket, prefix: prefix, yield: yield}
+		w := walk{store: s, ctx: ctx, bucket: bucket, prefix: prefix, after: after, yield: yield}
 		err := s.checkBucket(bucket)
 		if err == nil {
 			err = w.enter("", s.sets)
@@ -45,6 +50,7 @@ type walk struct {
 	store          *Store
 	ctx            context.Context
 	bucket, prefix string
+	after          string
 	yield          func(Object, error) bool
 	// dataFolders has the folders with the parts of the last object. Not entering them saves seeks.
 	dataFolders map[string]bool
@@ -139,7 +145,7 @@ func (w *walk) plan(folder string, entry fs.DirEntry, add func(step string)) {
 	if w.dataFolders[folder+name] || !w.store.layout.FS && entry.Type().IsRegular() {
 		return
 	}
-	if below := folder + name + "/"; entry.IsDir() && (strings.HasPrefix(below, w.prefix) || strings.HasPrefix(w.prefix, below)) {
+	if entry.IsDir() && w.mayHaveNames(folder+name+"/") {
 		add(name + "/" + enterFolder)
 	}
 	switch stem, isMarker := strings.CutSuffix(name, folderSuffix); {
@@ -148,9 +154,15 @@ func (w *walk) plan(folder string, entry fs.DirEntry, add func(step string)) {
 	case !w.store.layout.FS && isMarker:
 		name = stem + "/"
 	}
-	if strings.HasPrefix(folder+name, w.prefix) {
+	if strings.HasPrefix(folder+name, w.prefix) && folder+name > w.after {
 		add(name + visitObject)
 	}
+}
+
+func (w *walk) mayHaveNames(folder string) bool {
+	fitsPrefix := strings.HasPrefix(folder, w.prefix) || strings.HasPrefix(w.prefix, folder)
+	isAhead := folder > w.after || strings.HasPrefix(w.after, folder)
+	return fitsPrefix && isAhead
 }
 
 func (w *walk) take(step string, sets []set) error {

@@ -2,6 +2,7 @@ package parity
 
 import (
 	"crypto/subtle"
+	"sync"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -18,13 +19,30 @@ type sums struct {
 	count int
 }
 
+// coders has a reedsolomon.Encoder for each valid protocol.Code that was used, so that its matrix is built only once.
+var coders sync.Map
+
+func findCoder(code protocol.Code) (reedsolomon.Encoder, error) {
+	coder, isKnown := coders.Load(code)
+	if !isKnown {
+		// The cache of inverted matrices would grow with each combination of lost shards.
+		built, err := reedsolomon.New(code.Data(), code.Parity(),
+			reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1), reedsolomon.WithInversionCache(false))
+		if err != nil {
+			return nil, wrapLibraryError(err)
+		}
+		coder, _ = coders.LoadOrStore(code, built)
+	}
+	return coder.(reedsolomon.Encoder), nil
+}
+
 func newSums(code protocol.Code) (*sums, error) {
 	if err := code.Check(); err != nil {
 		return nil, err
 	}
-	coder, err := reedsolomon.New(code.Data(), code.Parity(), reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1))
+	coder, err := findCoder(code)
 	if err != nil {
-		return nil, wrapLibraryError(err)
+		return nil, err
 	}
 	return &sums{code: code, coder: coder, rows: make([][]byte, code.Parity()), added: make([]bool, code.Pieces())}, nil
 }

@@ -3,6 +3,7 @@ package parity
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"math/big"
 	"math/rand/v2"
 	"slices"
@@ -169,5 +170,17 @@ func BenchmarkChecksum(b *testing.B) {
 	b.SetBytes(int64(len(frames)))
 	for b.Loop() {
 		must(c.Sum(DataShard, frames))
+	}
+}
+
+func BenchmarkVerify(b *testing.B) {
+	for _, code := range [][2]int{{2, 2}, {12, 4}} {
+		b.Run(fmt.Sprint(code[0], "+", code[1]), func(b *testing.B) {
+			s, shards := encodeRandom(b, code[0], code[1], 5000)
+			stripe := claimShards(s, shards, keysIn(1))
+			for b.Loop() {
+				must(Verify(stripe, keysIn(1)))
+			}
+		})
 	}
 }

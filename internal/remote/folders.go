@@ -45,7 +45,7 @@ func (f Folders) Buckets(ctx context.Context) ([]string, error) { return f.Store
 // Names implements Source. A name whose versions are unknown has one entry, with Err.
 func (f Folders) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, error] {
 	return func(yield func([]Version, error) bool) {
-		for o, err := range f.Store.Objects(ctx, l.Bucket, l.Prefix) {
+		for o, err := range f.Store.ObjectsAfter(ctx, l.Bucket, l.Prefix, l.After) {
 			if err != nil {
 				yield(nil, markUnreadable(err))
 				return

@@ -85,6 +85,8 @@ type Listing struct {
 	OtherBorders bool
 	// Attributes asks for tags and locks too. Only MinIO lists them.
 	Attributes bool
+	// After makes Folders leave out the names up to and including it.
+	After string
 	// Outvoted may be nil. Folders calls it for each name of which a minority of the drives has other versions.
 	Outvoted func(name string)
 }

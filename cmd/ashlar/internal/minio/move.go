@@ -16,6 +16,8 @@ import (
 // With Verify, it compares both.
 type Move struct {
 	s3.Import
+	// Places are all buckets, if there are none.
+	Places []s3.ImportPlace
 	// Variables are MinIO's environment variables, which override its stored settings.
 	Variables map[string]string
 	// AcceptWiderAccess is as in Import. It includes AcceptStoredPolicies, which imports the identities even if a plugin
@@ -72,7 +74,7 @@ func (m Move) Run(ctx context.Context) (out Outcome, err error) {
 			m.Problem(p)
 		}
 	}
-	err = buckets.Run(ctx)
+	err = buckets.Run(ctx, m.Places...)
 	return out, cmp.Or(err, store.CheckStopped(), context.Cause(ctx))
 }
 

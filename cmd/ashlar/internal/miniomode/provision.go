@@ -55,8 +55,12 @@ func (s *Start) readDefaultBuckets(_ CommandLine, v *variables) error {
 	return nil
 }
 
-// Provision creates the root user, moves in MinIO's data, and creates the buckets. It is idempotent. c needs the role admin.
+// Provision chooses a new store's erasure code, creates the root user, moves in MinIO's data, and creates the buckets. It is
+// idempotent. c needs the role admin.
 func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logger) error {
+	if err := s.SetRedundancy(ctx, c, log); err != nil {
+		return err
+	}
 	if err := s.root.ensure(ctx, admin.New(c), log); err != nil {
 		return err
 	}

@@ -212,20 +212,20 @@ func (s *Start) readEncryption(_ CommandLine, v *variables) (err error) {
 	return nil
 }
 
-// checkParity compares the disk failures that a storage class asks for with those that replication survives.
+// checkParity refuses a storage class that asks for more protection than a store on these disks can give.
 func (s *Start) checkParity(_ CommandLine, v *variables) error {
-	const name = "MINIO_STORAGE_CLASS_STANDARD"
+	const name = movein.ParityVariable
 	class := v.take(name)
 	if class == "" {
 		return nil
 	}
-	copies := min(len(s.Disks), movein.MaxCopies)
-	switch parity, err := strconv.ParseUint(strings.TrimPrefix(class, "EC:"), 10, 8); {
-	case err != nil:
+	most := movein.MaxParity(len(s.Disks))
+	switch parity, isValid := movein.ParseParity(class); {
+	case !isValid:
 		return refuse("%s must have the form EC:NUMBER, not %s", name, protocol.Quote(class))
-	case int(parity) >= copies:
-		return refuse("%s=%s asks for more protection than the replication factor %d gives; lower it to EC:%d, or unset it", name, class, copies, copies-1)
+	case parity > most:
+		return refuse("%s=%s asks for more protection than Ashlar gives on these drives; lower it to EC:%d, or unset it", name, class, most)
 	}
-	s.warn("%s=%s selects no erasure code: the replication factor is %d, unless you set ASHLAR_SERVER_CODE", name, class, copies)
+	s.move.Parity = class
 	return nil
 }

@@ -48,7 +48,7 @@ func TestTranslate(t *testing.T) {
 		{folders: "data", environ: "HOME=half", want: "https-cert:", never: "allow-http"},
 		{folders: "data", environ: "MINIO_NOVELTY=hush", want: "MINIO_NOVELTY", never: "hush"},
 		{folders: "data", environ: "MINIO_KMS_AUTO_ENCRYPTION=off", want: "MINIO_KMS_AUTO_ENCRYPTION"},
-		{folders: "a b c d", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:2", want: "replication factor is 3"},
+		{folders: "a b c d e f g h", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:4", never: "MINIO_STORAGE_CLASS_STANDARD"},
 		{environ: "MINIO_DATA_DIR=data", want: "{minio miniosecret"},
 		{environ: "MINIO_DATA_DIR=data MINIO_API_PORT_NUMBER=9100", want: "console-listen::9001 cors-origins:* minio-access:true s3-listen::9100"},
 

@@ -32,10 +32,9 @@ const (
 	// AddKeyLater is the advice for a store that has moved in without MinIO's KMS key.
 	AddKeyLater = "rename " + StoreFolder + " in each data folder to " + OldStorePrefix + "unencrypted, and start with the key; " +
 		"the move begins again, without what clients have written to Ashlar"
-	goBack = "To go back, start MinIO again. Its files are unchanged."
 )
 
-var choicePattern = regexp.MustCompile(`^(|anyway|(accept|skip|keep|again)-[0-9a-f]{8})$`)
+var choicePattern = regexp.MustCompile(`^(|anyway|(accept|skip|keep|again|free)-[0-9a-f]{8})$`)
 
 // choiceFor returns the value that chooses verb in the situation that facts describe.
 func choiceFor(verb string, facts ...any) string {
@@ -49,6 +48,13 @@ func offer(purpose, choice string) string {
 
 func offerAgain(cluster protocol.ID) string {
 	return offer("set Ashlar's store aside and copy MinIO's data again", choiceFor("again", cluster))
+}
+
+func (m *Mover) describeWayBack() string {
+	if HasFreed(m.disks()) {
+		return "Do not start MinIO, and keep " + strings.Join(m.disks(), " ") + ": some originals are freed, so that has their only copies."
+	}
+	return "To go back, start MinIO again. Its files are unchanged."
 }
 
 // Refusal is the error of a start that needs a decision.
@@ -79,7 +85,7 @@ func (m *Mover) SetAside() error {
 			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but that is no longer in " + m.where() + "; unset the variable")
 		}
 		if HasFreed(m.disks()) {
-			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but after `ashlar minio free` Ashlar's store has the only complete copy; unset the variable")
+			return refuse(ChoiceVariable + " asks to copy MinIO's data again, but originals are freed, so Ashlar's store has the only complete copy; unset the variable")
 		}
 		name := OldStorePrefix + strings.TrimPrefix(m.cfg.Choice, "again-")
 		if err := disks.RenameDisk(disk, filepath.Join(filepath.Dir(disk), name)); err != nil {

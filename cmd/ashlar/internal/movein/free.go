@@ -29,7 +29,7 @@ const SettingsPrefix = "_minio-settings-"
 // lastCopiesTimeout bounds the wait for copies that clients are writing.
 const lastCopiesTimeout = 20 * time.Second
 
-// HasFreed reports whether Free has begun to delete the originals of the store on these disks.
+// HasFreed reports whether the deletion of the originals of the store on these disks has begun.
 func HasFreed(disks []string) bool { return slices.ContainsFunc(disks, miniofolder.HasFreedMarker) }
 
 // markFreed repeats record.IsFreed for decisions that are made without this cluster.
@@ -66,6 +66,8 @@ type Counts struct {
 	Bytes int64 `json:"bytes"`
 	// Kept counts the objects and empty buckets whose files stay.
 	Kept int64 `json:"kept"`
+	// Weakened counts the verified versions that survive more failed drives than their copies do.
+	Weakened int64 `json:"weakened,omitempty"`
 }
 
 // Freed is the result of Free.
@@ -120,8 +122,10 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	return f.describe(counts), err
 }
 
+const nothingDeleted = "nothing was deleted: "
+
 func refuseFree(format string, args ...any) error {
-	return protocol.Errorf(protocol.PreconditionFailed, "nothing was deleted: "+format, args...)
+	return protocol.Errorf(protocol.PreconditionFailed, nothingDeleted+format, args...)
 }
 
 // resolveFolders returns the real paths in a fixed order. It checks that they belong to the cluster which has the copy.
@@ -153,7 +157,7 @@ func (f Free) checkRedundancy(ctx context.Context) error {
 	if err == nil {
 		status, err = f.Client.Status(ctx) // A disk may have failed meanwhile.
 	}
-	lacking := max(status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+	lacking := countLacking(status)
 	switch {
 	case err != nil:
 		return err
@@ -163,6 +167,17 @@ func (f Free) checkRedundancy(ctx context.Context) error {
 		return nil
 	}
 	return refuseFree("Ashlar has too few copies of %s; wait for the repair, which `ashlar doctor` shows", text.Count(lacking, "block"))
+}
+
+// countLacking returns a lower bound for the blocks that lack a copy, or whose stripe lacks a shard.
+func countLacking(status *pb.ClusterStatus) uint64 {
+	var stripes uint64
+	for lack, count := range status.GetCounters().GetStripesByLack() {
+		if lack > 0 {
+			stripes += count
+		}
+	}
+	return max(stripes, status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
 }
 
 // plan verifies all objects, and sets rec.Freeing.
@@ -182,10 +197,15 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 		return err
 	}
 	defer plan.discard()
-	v := &verifier{Free: f, store: store, plan: plan, wasAllCopied: before == rec.Complete}
+	status, err := f.Client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	v := &verifier{Free: f, store: store, plan: plan, wasAllCopied: before == rec.Complete, copies: int(status.GetRedundancy())}
 	if err := v.verifyAll(ctx); err != nil {
 		return err
 	}
+	v.counts.Weakened = v.weakened.Load()
 	after, err := store.Fingerprint(ctx)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package movein
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -25,43 +24,26 @@ func (r *run) move(ctx context.Context) error {
 	if err != nil {
 		return r.refuseUnreadable(ctx, err)
 	}
-	isNew := r.record.Phase == ""
-	if err := r.survey(ctx, store, r.log, isNew && r.cfg.Choice != anyway); err != nil {
+	status, err := r.client.Status(ctx)
+	if err != nil {
 		return err
 	}
-	if now.Fingerprint, err = r.fingerprint(ctx, store); err != nil {
-		return r.refuseUnreadable(ctx, err)
-	}
-	if seen := r.record.Seen; now.Fingerprint != seen.Fingerprint {
-		// Resuming would keep the objects, buckets and users that MinIO has deleted. If it has not run, files were only repaired.
-		if !isNew && now.LastStart != seen.LastStart {
-			return refuse("MinIO's data in "+r.where()+" has changed since an unfinished move began; Ashlar has served none of its partial copy",
-				offerAgain(r.client.Cluster()), goBack)
-		}
-		r.record.Phase = copying
-	}
-	if now.Missing > 0 {
-		r.log.Warn("some of MinIO's drives are missing; their data is rebuilt from parity", "missing", now.Missing)
-	}
-	r.record.Seen = now
-	if isNew && r.cfg.Choice == anyway { // With a record, the next start passes the survey, and can have another choice.
-		if err := r.enter(ctx, copying); err != nil {
-			return err
-		}
-	}
-	if err := r.checkSafeguards(ctx, minio.FindSafeguards(ctx, store, r.cfg.Variables)); err != nil {
-		return cmp.Or(ctx.Err(), err)
+	r.store = store
+	r.redundancy = readRedundancy(status)
+	r.credit = spacePerDrive + int64(status.GetCounters().GetCopiesStoredBytes())/int64(r.drives())
+	if err := r.begin(ctx, now); err != nil {
+		return err
 	}
 	if r.record.Phase == copying {
 		if err := r.copyObjects(ctx); err != nil {
 			return err
 		}
 	}
-	settings, err := r.runImport(ctx, s3.Import{OnlySettings: true})
+	settings, err := r.importSettings(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.checkLosses(settings, r.skipChoice(settings)); err != nil {
+	if err := r.checkLosses(ctx, settings, r.skipChoice(settings)); err != nil {
 		return err
 	}
 	r.record.Problems = max(r.record.Problems, settings.Lost+settings.LeftOut)
@@ -81,50 +63,77 @@ func (r *run) copyObjects(ctx context.Context) error {
 	if err := r.enter(ctx, copying); err != nil {
 		return err
 	}
+	if err := r.resumeFreeing(ctx); err != nil {
+		return err
+	}
 	out, err := r.importAccepted(ctx)
 	if err != nil {
 		return err
 	}
 	r.record.Problems = out.Lost + out.LeftOut
-	if !out.lacksObjects && out.Versions == r.size.versions {
+	if r.record.IsFreed { // A later start of MinIO must not make the deletions look like its own change.
+		if r.record.Seen.Fingerprint, err = r.fingerprint(ctx, r.store); err != nil {
+			return r.refuseUnreadable(ctx, err)
+		}
+	}
+	if !out.lacksObjects && out.Versions == r.record.Total.Versions {
 		r.record.Complete = r.record.Seen.Fingerprint
 	}
 	r.log.Info("MinIO's objects are copied", "copied", size{out.Versions, out.Bytes}.String())
 	return r.enter(ctx, copied)
 }
 
+func (r *run) resumeFreeing(ctx context.Context) error {
+	if !r.record.FreesOnTheWay {
+		return nil
+	}
+	r.log.Warn("MinIO's files are freed on the way, as was chosen; do not start MinIO on these folders again")
+	err := r.prepareFreeing(ctx)
+	if err == nil {
+		err = r.resumeBatch(ctx)
+	}
+	if err != nil {
+		return r.explainUnfinished(ctx, err)
+	}
+	return r.checkSize(ctx)
+}
+
 // importAccepted succeeds if nothing is lost, or exactly what the operator has accepted.
 func (r *run) importAccepted(ctx context.Context) (out outcome, err error) {
 	if r.cfg.Choice == "" || r.cfg.Choice != r.record.Offered {
-		if out, err = r.runImport(ctx, s3.Import{HoldLifecycle: true}); err != nil || out.Lost == 0 {
+		if out, err = r.importObjects(ctx, false); err != nil || out.Lost == 0 {
 			return out, err
 		}
-		if err := r.checkLosses(out, r.skipChoice(out)); err != nil {
+		if err := r.checkLosses(ctx, out, r.skipChoice(out)); err != nil {
 			return out, err
 		}
 	}
-	if out, err = r.runImport(ctx, s3.Import{HoldLifecycle: true, SkipFailed: true}); err != nil {
+	if out, err = r.importObjects(ctx, true); err != nil {
 		return out, err
 	}
 	r.record.Offered = r.skipChoice(out)
 	if err := r.enter(ctx, copying); err != nil {
 		return out, err
 	}
-	return out, r.checkLosses(out, r.record.Offered)
+	return out, r.checkLosses(ctx, out, r.record.Offered)
 }
 
 func (r *run) skipChoice(out outcome) string {
 	return choiceFor("skip", r.client.Cluster(), r.record.Seen.Fingerprint, out.lostSum)
 }
 
-func (m *Mover) checkLosses(out outcome, skip string) error {
-	if out.Lost == 0 || m.cfg.Choice == skip {
+func (r *run) checkLosses(ctx context.Context, out outcome, skip string) error {
+	if out.Lost == 0 || r.cfg.Choice == skip {
 		return nil
+	}
+	r.record.MayBeRepaired = true
+	if err := r.enter(ctx, r.record.Phase); err != nil {
+		return err
 	}
 	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
 		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
 		"If you can fix the cause, start again. The move resumes.",
-		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), goBack)
+		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), r.describeWayBack())
 }
 
 type outcome struct {
@@ -134,6 +143,16 @@ type outcome struct {
 	examples     []string
 	// lostSum adds up the hashes of the lost items, which arrive in any order.
 	lostSum uint64
+	// ownLosses counts those that the import has not reported.
+	ownLosses int
+}
+
+func (o *outcome) hasLosses() bool { return len(o.examples) > 0 }
+
+func (o *outcome) addOwnLoss(item, what string) {
+	o.addLoss(item, what)
+	o.ownLosses++
+	o.lacksObjects = true
 }
 
 func (o *outcome) addLoss(item, what string) {
@@ -146,8 +165,38 @@ func (o *outcome) addLoss(item, what string) {
 	}
 }
 
-// runImport logs the progress and each problem.
-func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err error) {
+func (r *run) importSettings(ctx context.Context) (out outcome, err error) {
+	err = r.runImport(ctx, minio.Move{Import: s3.Import{OnlySettings: true}}, &out)
+	return out, r.explainUnfinished(ctx, err)
+}
+
+// importObjects makes one pass over the objects that the record has not passed. The outcome includes those that it has.
+func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, err error) {
+	places, err := r.listRemaining(ctx, r.store)
+	if err != nil {
+		return out, err
+	}
+	before, total := r.record.Passed, *r.record.Total
+	b := &batcher{run: r, out: &out, progress: &progress{total: total, present: before.Size}}
+	stop := r.showProgress(b.progress)
+	defer stop()
+	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, SkipFailed: skipFailed}, Places: places}); err != nil {
+		return out, r.explainUnfinished(ctx, err)
+	}
+	out.Versions += before.Size.Versions
+	out.Bytes += before.Size.Bytes
+	out.LeftOut += before.LeftOut
+	out.lacksObjects = out.lacksObjects || before.LeftOut > 0
+	if missing := total.Versions - out.Versions; r.record.IsFreed && missing > 0 && !out.hasLosses() {
+		out.addOwnLoss(text.Count(missing, "object version"),
+			"neither in MinIO's folders nor recorded as copied; if older metadata was restored, restore the newest backup")
+	}
+	out.Lost += out.ownLosses
+	return out, nil
+}
+
+// runImport logs each problem, and adds it to out.
+func (r *run) runImport(ctx context.Context, m minio.Move, out *outcome) (err error) {
 	report := func(item, what string, isWarning, isLost bool) {
 		level, message := slog.LevelError, "not moved in from MinIO"
 		if isWarning {
@@ -160,24 +209,25 @@ func (r *run) runImport(ctx context.Context, m s3.Import) (out outcome, err erro
 	}
 	m.Client = r.client
 	m.Source.MinIO = &r.cfg.Source
+	m.Variables = r.cfg.Variables
+	m.AcceptStoredPolicies = true
+	noteProblem := m.Problem
 	m.Problem = func(p s3.ImportProblem) {
+		if noteProblem != nil {
+			noteProblem(p)
+		}
 		out.lacksObjects = out.lacksObjects || p.LacksData || p.Name != "" && !p.Warning
 		if !p.Warning || !m.OnlySettings { // The first pass has logged the same warnings.
 			report(nameItem(p.Bucket, p.Name, p.VersionID), p.What, p.Warning, p.LacksData)
 		}
 	}
-	if !m.OnlySettings {
-		p := &progress{total: *r.size}
-		m.Progress = p.add
-		stop := r.showProgress(p)
-		defer stop()
-	}
-	out.Outcome, err = minio.Move{Import: m, Variables: r.cfg.Variables, AcceptStoredPolicies: true, Identities: func(result minio.Result) {
+	m.Identities = func(result minio.Result) {
 		for _, p := range result.Problems {
 			report(strings.TrimSpace(p.Kind+" "+p.Name), p.What, p.Warning, result.Owner == "")
 		}
-	}}.Run(ctx)
-	return out, r.explainUnfinished(ctx, err)
+	}
+	out.Outcome, err = m.Run(ctx)
+	return err
 }
 
 func nameItem(bucket, name, id string) string {
@@ -206,8 +256,23 @@ func (r *run) explainUnfinished(ctx context.Context, err error) error {
 	if kind := protocol.KindOf(err); err == nil || ctx.Err() != nil || kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.Busy {
 		return err
 	}
-	return refuse("the move from MinIO has stopped: "+err.Error(),
-		"Fix the cause, for example by adding free space, and start again. The move resumes.",
-		goBack+" Ashlar's partial copy takes space in "+strings.Join(r.disks(), " ")+".",
+	choices := []string{"Fix the cause, for example by adding free space, and start again. The move resumes."}
+	if HasFreed(r.disks()) {
+		return refuse("the move from MinIO has stopped: "+err.Error(), append(choices, r.describeWayBack())...)
+	}
+	choices = append(choices, r.describeWayBack()+" Ashlar's partial copy takes space in "+strings.Join(r.disks(), " ")+".",
 		"If the data does not fit, "+OnlineImport+".")
+	if r.store != nil && !r.record.FreesOnTheWay && r.isShortOfSpace() {
+		choices = append(choices, r.offerFree(sampleParity(ctx, r.store), r.freeChoice(r.store, r.record.Seen)))
+	}
+	return refuse("the move from MinIO has stopped: "+err.Error(), choices...)
+}
+
+// isShortOfSpace reports whether the rest of the copy cannot fit.
+func (r *run) isShortOfSpace() bool {
+	if r.record.Total == nil {
+		return false
+	}
+	rest := r.record.Total.minus(r.record.Passed.Size)
+	return r.measureFree() < rest.Bytes*int64(r.redundancy.Copies)
 }

@@ -26,6 +26,8 @@ type Config struct {
 	HasMinIOData bool
 	// Variables are MinIO's environment variables.
 	Variables map[string]string
+	// Parity is the value of ParityVariable.
+	Parity string
 	// Choice is empty, or a value that a Refusal has offered.
 	Choice string
 	// Place completes the commands that are printed.
@@ -34,9 +36,10 @@ type Config struct {
 
 // Mover does what a start must do about MinIO's data. Only Obstacle may be called concurrently.
 type Mover struct {
-	cfg Config
-	// size is nil until MinIO's objects are counted.
-	size     *size
+	cfg    Config
+	server Server
+	// checked is what Check has counted, or nil.
+	checked  *size
 	obstacle atomic.Pointer[protocol.Obstacle]
 }
 
@@ -97,7 +100,7 @@ func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
 	if errors.Is(err, miniofolder.ErrRunning) {
 		return refuse(err.Error())
 	}
-	return refuse(fmt.Sprintf("cannot move in MinIO's data in %s: %v", m.where(), err), goBack,
+	return refuse(fmt.Sprintf("cannot move in MinIO's data in %s: %v", m.where(), err), m.describeWayBack(),
 		"If MinIO has drives on other machines, or only MinIO can read these, "+OnlineImport+".")
 }
 
@@ -107,11 +110,19 @@ func (m *Mover) NeedsCheck() bool { return m.cfg.HasMinIOData && !disks.HasAnySt
 // Check refuses a move that cannot succeed, or would take too long. It changes nothing.
 func (m *Mover) Check(ctx context.Context, log *slog.Logger) error {
 	m.holdClients(reading)
-	store, _, err := open(ctx, m.cfg.Source)
+	store, now, err := open(ctx, m.cfg.Source)
 	if err != nil {
 		return m.refuseUnreadable(ctx, err)
 	}
-	return m.survey(ctx, store, log, m.cfg.Choice != anyway)
+	mayRefuse := m.cfg.Choice != anyway
+	total, err := survey{
+		Mover: m, store: store, log: log, redundancy: m.planRedundancy(ctx, store), free: m.freeChoice(store, now),
+		checksSpace: mayRefuse, checksKey: mayRefuse,
+	}.run(ctx)
+	if err == nil {
+		m.checked = &total
+	}
+	return err
 }
 
 // Run returns nil when clients may be served. It can be repeated. c needs the role admin.
@@ -162,6 +173,14 @@ type run struct {
 	client *client.Client
 	log    *slog.Logger
 	record *record
+
+	// The rest is set during a move. credit is as in survey.
+	store      *miniofolder.Store
+	redundancy Redundancy
+	credit     int64
+	// verifier is nil unless originals are freed on the way. isMarked means that this run has written the marker for that.
+	verifier *verifier
+	isMarked bool
 }
 
 func hasBuckets(ctx context.Context, c *client.Client) (bool, error) {

@@ -34,6 +34,8 @@ type planEntry struct {
 	Path           string
 	IsFolder       bool
 	Size, Modified int64
+	// Object is set for the first file of each object that is freed on the way.
+	Object objectName
 }
 
 // describeFile refuses a path through a symbolic link, whose target may not be MinIO's.
@@ -66,18 +68,32 @@ type planWriter struct {
 	file *os.File
 }
 
+func planPath(drives []string, id string) string { return filepath.Join(drives[0], planPrefix+id) }
+
 func createPlan(drives []string, isDryRun bool) (w *planWriter, err error) {
 	if isDryRun {
 		return &planWriter{Encoder: gob.NewEncoder(io.Discard)}, nil
 	}
 	w = &planWriter{id: fmt.Sprintf("%08x", rand.Uint32())}
-	w.file, err = os.OpenFile(filepath.Join(drives[0], planPrefix+w.id), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	w.file, err = os.OpenFile(planPath(drives, w.id), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	w.packer = gzip.NewWriter(w.file)
 	w.Encoder = gob.NewEncoder(w.packer)
 	return w, nil
+}
+
+func (w *planWriter) addObject(name objectName, files []planEntry) error {
+	for i, e := range files {
+		if i == 0 {
+			e.Object = name
+		}
+		if err := w.Encode(e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // finish makes the plan durable.
@@ -132,7 +148,7 @@ func readPlan(ctx context.Context, drives []string, id string, visit func(planEn
 	unreadable := func(err error) error {
 		return fmt.Errorf("cannot read the list of verified files: %v; %w", err, errPlanOutdated)
 	}
-	file, err := os.Open(filepath.Join(drives[0], planPrefix+id))
+	file, err := os.Open(planPath(drives, id))
 	if err != nil {
 		return unreadable(err)
 	}
@@ -165,7 +181,7 @@ func (e planEntry) remove(drives []string) error {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
-	case now != e:
+	case now.IsFolder != e.IsFolder || now.Size != e.Size || now.Modified != e.Modified:
 		return fmt.Errorf("%s has changed since it was verified, and stays; %w", path, errPlanOutdated)
 	case e.IsFolder:
 		removeEmptyTree(path)

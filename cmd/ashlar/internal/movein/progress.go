@@ -49,18 +49,24 @@ func (p *progress) add(now s3.ImportProgress) {
 	if now.Bucket != p.last.Bucket {
 		p.last = s3.ImportProgress{}
 	}
-	p.present.versions += now.Present - p.last.Present
-	p.present.bytes += now.PresentBytes - p.last.PresentBytes
-	p.copied.versions += now.Copied - p.last.Copied
-	p.copied.bytes += now.ReadBytes - p.last.ReadBytes
+	p.present.Versions += now.Present - p.last.Present
+	p.present.Bytes += now.PresentBytes - p.last.PresentBytes
+	p.copied.Versions += now.Copied - p.last.Copied
+	p.copied.Bytes += now.ReadBytes - p.last.ReadBytes
 	p.last = now
+}
+
+func (p *progress) countArrived() size {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.present.plus(p.copied)
 }
 
 // describe returns a summary that any client may see, and what has arrived.
 func (p *progress) describe(elapsed time.Duration) (summary string, done size) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	done = size{min(p.present.versions+p.copied.versions, p.total.versions), min(p.present.bytes+p.copied.bytes, p.total.bytes)}
+	done = size{min(p.present.Versions+p.copied.Versions, p.total.Versions), min(p.present.Bytes+p.copied.Bytes, p.total.Bytes)}
 	percent, left := 0, p.total.seconds()-done.seconds()
 	if done.seconds() > 0 {
 		percent = int(done.seconds() / p.total.seconds() * 100)

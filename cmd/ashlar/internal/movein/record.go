@@ -34,6 +34,14 @@ type record struct {
 	Seen sourceState `json:"seen"`
 	// Complete is the fingerprint of which every version was copied, with all its attributes. It is empty if there is none.
 	Complete string `json:"complete,omitempty"`
+	// Total is what MinIO had when the move began, or when it was last restarted. It is nil until that is counted.
+	Total  *size  `json:"total,omitempty"`
+	Passed passed `json:"passed,omitzero"`
+	// MayBeRepaired means that the move has stopped at damaged files, which the operator may have replaced since.
+	MayBeRepaired bool `json:"may_be_repaired,omitempty"`
+	// FreesOnTheWay is the operator's choice. Batch commits the plan for the originals of the last batch.
+	FreesOnTheWay bool   `json:"frees_on_the_way,omitempty"`
+	Batch         string `json:"batch,omitempty"`
 	// Offered is the choice that accepts the losses of the last pass with SkipFailed. Other passes do not find them all.
 	Offered string `json:"offered,omitempty"`
 	// Accepted names the settings of MinIO's server whose loss the operator has accepted.
@@ -45,6 +53,23 @@ type record struct {
 	Freeing *freeing `json:"freeing,omitempty"`
 
 	version client.Version
+}
+
+// passed is the part of record.Total that the next pass does not list.
+type passed struct {
+	// All names up to Last are copied. LeftOut counts their problems, none of which has lost data.
+	Last    objectName `json:"last,omitzero"`
+	LeftOut int        `json:"left_out,omitempty"`
+	// Size also counts the freed originals after Last.
+	Size size `json:"size"`
+}
+
+// restart makes the move count and compare all that MinIO's folders have now.
+func (r *record) restart() {
+	r.Phase = copying
+	r.Total = nil
+	r.Passed = passed{}
+	r.Batch = ""
 }
 
 // sourceState has what miniofolder reports under these names.

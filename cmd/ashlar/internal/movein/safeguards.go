@@ -41,7 +41,7 @@ func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error
 		return nil
 	}
 	if !r.record.IsFreed {
-		choices = append(choices, goBack)
+		choices = append(choices, r.describeWayBack())
 	}
 	return refuse("MinIO has settings that protect its data, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), choices...)
 }

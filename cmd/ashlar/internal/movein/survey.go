@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/blockserver/durable"
-	blockstore "github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -24,23 +19,32 @@ const (
 	bytesPerSecond, versionsPerSecond = 140e6, 500
 	// maxDowntime is the longest estimate with which a move begins by itself.
 	maxDowntime = 2 * time.Hour
-
-	// MaxCopies is the replication factor of a new store with at least as many disks.
-	MaxCopies = 3
-	// A copy needs this much beyond the content, for metadata, partly filled pages and the Raft log.
-	spacePerVersion, spacePerCopy = 4 << 10, 64 << 20
 )
 
 // size counts object versions, and the bytes of their content.
-type size struct{ versions, bytes int64 }
+type size struct {
+	Versions int64 `json:"versions"`
+	Bytes    int64 `json:"bytes"`
+}
 
 func (s size) String() string {
-	return fmt.Sprintf("%s (%s)", text.Count(s.versions, "object version"), text.Size(uint64(s.bytes)))
+	return fmt.Sprintf("%s (%s)", text.Count(s.Versions, "object version"), text.Size(uint64(s.Bytes)))
+}
+
+func (s size) plus(other size) size { return size{s.Versions + other.Versions, s.Bytes + other.Bytes} }
+
+func (s size) minus(other size) size { return size{s.Versions - other.Versions, s.Bytes - other.Bytes} }
+
+func sizeOf(o miniofolder.Object) (s size) {
+	for _, v := range o.Versions {
+		s = s.plus(size{1, v.Size})
+	}
+	return s
 }
 
 // seconds estimates how long copying takes.
 func (s size) seconds() float64 {
-	return float64(s.bytes)/bytesPerSecond + float64(s.versions)/versionsPerSecond
+	return float64(s.Bytes)/bytesPerSecond + float64(s.Versions)/versionsPerSecond
 }
 
 // listAll yields the objects of all buckets. The rest of a listing that has failed is one object with an error.
@@ -59,46 +63,72 @@ func listAll(ctx context.Context, store *miniofolder.Store, buckets []string) it
 	}
 }
 
-// survey sets m.size. With mayRefuse, it stops at the first reason not to begin.
-func (m *Mover) survey(ctx context.Context, store *miniofolder.Store, log *slog.Logger, mayRefuse bool) error {
-	if m.size != nil {
-		return nil
-	}
-	log.Info("found MinIO's data; counting its objects", "folders", m.where())
+// survey counts MinIO's objects, and refuses a move that should not begin.
+type survey struct {
+	*Mover
+	store      *miniofolder.Store
+	log        *slog.Logger
+	redundancy Redundancy
+	// free is the choice to free on the way.
+	free string
+	// checksSpace and checksKey allow these refusals. The first includes that of a long wait.
+	checksSpace, checksKey bool
+	// credit is the space on each drive that an earlier start has taken for the copy.
+	credit int64
+}
+
+func (s survey) run(ctx context.Context) (all size, err error) {
+	s.log.Info("found MinIO's data; counting its objects", "folders", s.where())
 	var counted atomic.Int64
-	stop := repeat(func() { log.Info("counting MinIO's objects", "versions", counted.Load()) })
+	stop := repeat(func() { s.log.Info("counting MinIO's objects", "versions", counted.Load()) })
 	defer stop()
-	buckets, err := store.Buckets(ctx)
+	buckets, err := s.store.Buckets(ctx)
 	if err != nil {
-		return m.refuseUnreadable(ctx, err)
+		return all, s.refuseUnreadable(ctx, err)
 	}
-	if _, err := store.Identities(ctx); mayRefuse && errors.Is(err, miniofolder.ErrKey) {
-		return refuseKey(err)
+	if _, err := s.store.Identities(ctx); s.checksKey && errors.Is(err, miniofolder.ErrKey) {
+		return all, refuseKey(err)
 	}
-	var all size
-	for o := range listAll(ctx, store, buckets) {
-		for _, v := range o.Versions {
-			if mayRefuse && errors.Is(v.Err, miniofolder.ErrKey) {
-				return refuseKey(v.Err)
+	d, v := demand{Redundancy: s.redundancy}, s.measureVolume(s.credit)
+	frees := s.cfg.Choice == s.free
+	isTooLong := func() bool { return s.checksSpace && !frees && all.seconds() > maxDowntime.Seconds() }
+	// On a full volume the count goes on, because accepting the wait would only lead to a full disk.
+	isRoomy := v.findShortfall(v.sumUsed(), d.width()) == 0
+	for o := range listAll(ctx, s.store, buckets) {
+		for _, version := range o.Versions {
+			if s.checksKey && errors.Is(version.Err, miniofolder.ErrKey) {
+				return all, refuseKey(version.Err)
 			}
-			all = size{counted.Add(1), all.bytes + v.Size}
 		}
-		if mayRefuse && all.seconds() > maxDowntime.Seconds() {
-			return refuse(fmt.Sprintf("MinIO has at least %s in %s, so clients would wait more than %s for the copy; nothing was copied",
-				all, m.where(), text.Age(maxDowntime)),
-				"For a short downtime, "+OnlineImport+".", offer("accept the wait", anyway))
-		}
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if mayRefuse && all.versions > 0 {
-		if err := m.checkSpace(all); err != nil {
-			return err
+		all = all.plus(sizeOf(o))
+		counted.Store(all.Versions)
+		d.add(o)
+		if isRoomy && isTooLong() {
+			return all, s.refuseWait(all)
 		}
 	}
-	m.size = &all
-	return nil
+	needed := d.whole
+	if frees {
+		needed = d.peak
+	}
+	switch {
+	case ctx.Err() != nil:
+		return all, ctx.Err()
+	case s.checksSpace && all.Versions > 0 && v.findShortfall(needed, d.width()) > 0:
+		return all, s.refuseSpace(all, d, v, s.free)
+	case isTooLong():
+		return all, s.refuseWait(all)
+	case d.stronger > 0:
+		s.log.Warn("some objects have more parity in MinIO than their copies will have", "objects", d.stronger,
+			"copies_survive", text.Count(d.tolerance(), "failed drive"))
+	}
+	return all, nil
+}
+
+func (m *Mover) refuseWait(all size) error {
+	return refuse(fmt.Sprintf("MinIO has at least %s in %s, so clients would wait more than %s for the copy; nothing was copied",
+		all, m.where(), text.Age(maxDowntime)),
+		"For a short downtime, "+OnlineImport+".", offer("accept the wait", anyway))
 }
 
 // refuseKey must come before the store is created, because the same key encrypts that.
@@ -109,60 +139,13 @@ func refuseKey(err error) error {
 		"A store that is created without the KMS key cannot take it later. If you find the key before you free MinIO's files, "+AddKeyLater+".")
 }
 
-// fileSystem holds some of the data folders. free excludes the reserve.
-type fileSystem struct{ folders, free uint64 }
-
-// reserveOf returns the free space at which a blockserver or a metaserver (see package replica) refuses new objects.
-func reserveOf(total uint64) uint64 {
-	const metadataShare, mostForMetadata = 5, 512 << 20
-	percent := uint64(100 - blockstore.DefaultMarks.High + blockstore.DefaultMarks.Reserve)
-	return max(total/100*percent, min(total/metadataShare, mostForMetadata))
-}
-
-func (m *Mover) checkSpace(all size) error {
-	systems := map[uint64]fileSystem{}
-	for _, folder := range m.cfg.Source.Folders {
-		device, space, err := measure(folder)
-		if err != nil || space.Total == 0 {
-			return nil // The server explains a disk that has failed or reports no size.
-		}
-		systems[device] = fileSystem{systems[device].folders + 1, space.Free - min(space.Free, reserveOf(space.Total))}
-	}
-	copies := uint64(min(len(m.cfg.Source.Folders), MaxCopies))
-	oneCopy := uint64(all.bytes + all.versions*spacePerVersion + spacePerCopy)
-	var usable uint64
-	for _, s := range systems {
-		usable += min(s.free, s.folders*oneCopy) // A disk takes only one copy of a block.
-	}
-	if usable >= copies*oneCopy {
-		return nil
-	}
-	choices := []string{
-		fmt.Sprintf("Add at least %s of free space, and start again.", text.Size(copies*oneCopy-usable)),
-		"Or " + OnlineImport + ".",
-		offer("try it, because your data compresses or deduplicates well", anyway),
-	}
-	if old := listWithPrefix(m.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 {
-		choices = append(choices, fmt.Sprintf("A store that was set aside is in %s, and only that has what clients wrote to Ashlar. "+
-			"To serve it again, rename it to %s in each data folder, and unset %s.", strings.Join(old, " or "), StoreFolder, ChoiceVariable))
-	}
-	return refuse(fmt.Sprintf("not enough free space to move in: %s of MinIO's %s can take %s, and %s has %s beyond the reserve that stays free; nothing was copied",
-		text.Count(copies, "copy"), all, text.Size(copies*oneCopy), m.where(), text.Size(usable)), choices...)
-}
-
-// measure returns the file system that has folder, or would have it.
-func measure(folder string) (device uint64, space durable.Space, err error) {
-	if _, err := os.Stat(folder); os.IsNotExist(err) && filepath.Dir(folder) != folder {
-		return measure(filepath.Dir(folder))
-	}
-	if device, err = mount.Device(folder); err != nil {
-		return 0, space, err
-	}
-	root, err := durable.OpenReal(folder)
+// PlanRedundancy returns what a first start on these drives of a stopped MinIO would choose. class is the value of
+// ParityVariable.
+func PlanRedundancy(ctx context.Context, source s3.MinIOFolders, class string) (Redundancy, error) {
+	store, _, err := open(ctx, source)
 	if err != nil {
-		return 0, space, err
+		return Redundancy{}, err
 	}
-	defer root.Close()
-	space, err = root.Space()
-	return device, space, err
+	m := &Mover{cfg: Config{Source: source, Parity: class}}
+	return m.planRedundancy(ctx, store), ctx.Err()
 }

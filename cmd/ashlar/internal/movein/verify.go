@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,6 +35,7 @@ var (
 	errNoCopy       = errors.New("it is not in Ashlar, and may never have been copied")
 	errBadCopy      = errors.New("its copy in Ashlar fails the verification")
 	errOtherVersion = errors.New("another version of it is imported")
+	errStronger     = errors.New("it has more parity than its copy in Ashlar")
 )
 
 // verifier compares MinIO's objects with their copies, and adds the files of those that pass to a plan.
@@ -42,6 +44,11 @@ type verifier struct {
 	store *miniofolder.Store
 	// wasAllCopied means that the move has copied exactly these versions, so each difference was made in Ashlar since.
 	wasAllCopied bool
+	// copies is the cluster's replication factor, or 0 if redundancy is not compared. keepsStronger keeps the originals that
+	// survive more failed drives than their copies. Otherwise weakened counts them.
+	copies        int
+	keepsStronger bool
+	weakened      atomic.Int64
 
 	mu     sync.Mutex
 	plan   *planWriter
@@ -144,6 +151,8 @@ func (v *verifier) verifyObject(ctx context.Context, o miniofolder.Object) (file
 		switch err := v.verifyVersion(ctx, version); {
 		case errors.Is(err, errNoCopy) && v.wasAllCopied:
 			superseded++
+		case errors.Is(err, errStronger) && !v.keepsStronger:
+			v.weakened.Add(1)
 		case err != nil:
 			return nil, 0, err
 		}
@@ -186,8 +195,14 @@ func (v *verifier) verifyVersion(ctx context.Context, original miniofolder.Versi
 		return fmt.Errorf("%w: the content differs", errBadCopy)
 	case !v.wasAllCopied && !hasAttributes(ours.Object(), original):
 		return errors.New("its tags, its lock or some of its headers are not in Ashlar")
+	case v.copies > 0 && original.Parity() > v.findTolerance(ours.Object()):
+		return errStronger
 	}
 	return nil
+}
+
+func (v *verifier) findTolerance(o client.Object) int {
+	return Redundancy{Code: o.Code, Copies: cmp.Or(o.Redundancy, v.copies)}.tolerance()
 }
 
 func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Version) ([]byte, error) {

@@ -9,10 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/estimate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -26,6 +29,9 @@ type estimateFlags struct {
 	asJSON    bool
 	choice    cmdutil.FilterFlags
 	source    cmdutil.StoreFlags
+	// minio is set if the arguments begin with MinIO's drives, and buckets has the others.
+	minio   *s3.MinIOFolders
+	buckets []string
 }
 
 // EstimateCommand returns `ashlar estimate`.
@@ -38,12 +44,19 @@ func EstimateCommand(a *app.App) *cobra.Command {
 			"cluster, and stores nothing. It prints the space that the data would take on all disks after\n" +
 			"deduplication and compression: with fixed-size blocks and content-defined chunking, each with\n" +
 			"replication and erasure coding. It ends with the command that gives the best result.\n\n" +
+			"On the drives of a stopped MinIO, it reads the objects, and assumes the replication factor and erasure\n" +
+			"code that `ashlar minio server` would choose there.\n\n" +
 			"It reads every byte once, in bounded memory. For a large source it samples the blocks, and prints the\n" +
 			"margin of error. If it cannot read something, it names that, and exits with 10.\n\n" + cmdutil.FilterHelp,
 		Example: "  ashlar estimate /srv/backups\n  ashlar estimate /srv/data --exclude cache/ --code 6+3 --json\n" +
 			"  ashlar estimate http://127.0.0.1:9000 backups/db/ --source-key /etc/default/minio",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), a, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.assumeMove(cmd, a, args); err != nil {
+				return err
+			}
+			return f.run(cmd.Context(), a, args)
+		},
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&f.config.Copies, "copies", 3, "the replication factor to assume")
@@ -54,6 +67,34 @@ func EstimateCommand(a *app.App) *cobra.Command {
 	f.choice.BindFilter(cmd, "")
 	f.source.Bind(cmd, "source")
 	return cmd
+}
+
+// assumeMove takes the defaults of --copies and --code from MinIO's drives, if args name any.
+func (f *estimateFlags) assumeMove(cmd *cobra.Command, a *app.App, args []string) error {
+	drives, buckets := splitDrives(args)
+	if drives == nil {
+		return nil
+	}
+	source, variables, err := readMinIOSecrets(cmd, a)
+	if err != nil {
+		return err
+	}
+	source.Folders = drives
+	f.minio, f.buckets = &source, buckets
+	r, err := movein.PlanRedundancy(cmd.Context(), source, variables[movein.ParityVariable])
+	if err != nil {
+		return err
+	}
+	if !config.IsGiven(cmd, "copies") {
+		f.config.Copies = r.Copies
+	}
+	if !config.IsGiven(cmd, "code") && r.Code != 0 {
+		f.code = r.Code.String()
+	}
+	if !a.Screen.JSON && !f.asJSON {
+		a.Screen.Printf("On these drives of MinIO, `ashlar minio server` uses fixed blocks and %s.\n", r)
+	}
+	return nil
 }
 
 func (f *estimateFlags) run(ctx context.Context, a *app.App, args []string) (err error) {
@@ -93,6 +134,13 @@ func isStoreURL(arg string) bool {
 // openSource opens the folders or the S3 store to sample. It also starts the progress display, which the caller must
 // stop.
 func (f *estimateFlags) openSource(ctx context.Context, a *app.App, args []string) (estimate.Source, *terminal.Progress, error) {
+	if f.minio != nil {
+		places, err := parsePlaces(f.buckets, "")
+		if err != nil {
+			return nil, nil, err
+		}
+		return estimate.Store(s3.ImportSource{MinIO: f.minio}, places, f.choice.Filter), a.Screen.ShowStream("estimate"), nil
+	}
 	if isStoreURL(args[0]) {
 		places, err := parsePlaces(args[1:], "")
 		if err != nil {

@@ -45,13 +45,9 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 	if err := cmp.Or(err, checkVerify(m), checkFolderFlags(cmd, len(buckets) > 0)); err != nil {
 		return err
 	}
-	var environ []string
-	if a.Environ != nil {
-		environ = a.Environ()
-	}
-	folders, variables, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
+	folders, variables, err := readMinIOSecrets(cmd, a)
 	if err != nil {
-		return app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
+		return err
 	}
 	folders.Folders, folders.RootUser = drives, cmp.Or(f.rootUser, folders.RootUser)
 	cmdutil.UseAllDisks(a)
@@ -62,6 +58,18 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 		}
 		return f.runMove(cmd.Context(), a, m, variables)
 	})
+}
+
+func readMinIOSecrets(cmd *cobra.Command, a *app.App) (s3.MinIOFolders, map[string]string, error) {
+	var environ []string
+	if a.Environ != nil {
+		environ = a.Environ()
+	}
+	folders, variables, err := miniomode.ReadSecrets(environ, cmd.Flag("source-key").Value.String())
+	if err != nil {
+		err = app.WithHint(err, "for MinIO's folders, --source-key names a file with lines such as MINIO_ROOT_USER=NAME")
+	}
+	return folders, variables, err
 }
 
 func checkFolderFlags(cmd *cobra.Command, namesBuckets bool) error {

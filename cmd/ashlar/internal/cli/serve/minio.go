@@ -13,9 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
@@ -45,7 +47,8 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			"policies, and CORS for all origins. MINIO_ROOT_USER and MINIO_ROOT_PASSWORD have all rights. Empty\n" +
 			"folders in DIR become buckets. Without arguments, it follows the variables of Bitnami's image.\n\n" +
 			"If DIR has MinIO's data, the first start copies it to DIR/_ashlar, and serves clients only after that.\n" +
-			"MinIO's files stay unchanged until `ashlar minio free` deletes them.\n\n" +
+			"MinIO's files stay unchanged until `ashlar minio free` deletes them. If both do not fit, the start\n" +
+			"offers to free them on the way. On three or more drives, a new store has MinIO's parity.\n\n" +
 			"ASHLAR_SERVER_* variables set the other flags of `ashlar server`.",
 		Example: "  ashlar minio server /data --console-address :9001",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -137,6 +140,14 @@ func (f *serverFlags) setFromMinIO(server *cobra.Command, a *app.App) error {
 		return protocol.Errorf(protocol.InvalidArgument, "MINIO_KMS_SECRET_KEY and Ashlar's own settings both name a root key; remove one")
 	}
 	return f.allowReset(a.ServerMemory())
+}
+
+func (f *serverFlags) describeForMove() movein.Server {
+	s := movein.Server{HasPeers: len(f.cfg.Peers)+len(f.cfg.Join) > 0, MetadataDisks: len(f.cfg.MetadataDirs)}
+	if f.setup.Code != "" {
+		s.Code, _ = apply.ParseNewBuckets(f.setup.Code) // The set-up has checked it.
+	}
+	return s
 }
 
 // reservePorts moves the internal ports if another program has one of them.

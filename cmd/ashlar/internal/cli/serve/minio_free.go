@@ -89,6 +89,9 @@ func printFreed(a *app.App, f freedFiles, folders []string) {
 		return
 	}
 	a.Screen.Printf("verified %s; %d more were copied, and later deleted or replaced in Ashlar\n", text.Count(f.Verified, "version"), f.Superseded)
+	if f.Weakened > 0 {
+		a.Screen.Printf("warning: %s had more parity in MinIO, so fewer drives may fail in Ashlar; see `ashlar status`\n", text.Count(f.Weakened, "version"))
+	}
 	if f.DryRun {
 		again := advice.Run("", slices.Concat([]string{"minio", "free"}, folders, []string{"--yes"})...)
 		a.Screen.Printf("nothing was deleted; to free %s and end the way back to MinIO, run:\n  %s\n",

@@ -205,6 +205,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		},
 	}
 	if f.minio != nil {
+		f.minio.SetServer(f.describeForMove())
 		cfg.Provisioner, cfg.Gateway.NoIssuedCertificate = f.minio, f.gateway.allowHTTP
 	}
 	return addSteps(server.Run(cmd.Context(), cfg))

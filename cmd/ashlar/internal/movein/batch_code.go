@@ -1,0 +1,97 @@
+package movein
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// codeAtOnceMs replaces the delay of background coding while the move waits for it. 0 would mean the default.
+	codeAtOnceMs = 1
+	// codingTimeout is how long the move waits for background coding that makes no progress.
+	codingTimeout = 5 * time.Minute
+	codingPause   = 200 * time.Millisecond
+)
+
+// codeWaitingBlocks has the cluster code the blocks that filled no stripe during their upload, once their copies take more
+// space than is free. That would otherwise happen a day later. It needs some space itself.
+func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
+	if b.redundancy.Code == 0 || b.hasStalled {
+		return nil
+	}
+	status, err := b.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	waiting := status.GetCounters().GetWaitingStoredBytes()
+	if int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree() {
+		return nil
+	}
+	b.log.Info("erasure coding replicated blocks, to make space for the move", "size", text.Size(waiting))
+	if _, err := admin.New(b.client).SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(codeAtOnceMs))}); err != nil {
+		return err
+	}
+	if err := b.awaitCoding(ctx); errors.Is(err, errCodingStalled) {
+		b.log.Warn("the move goes on without that space", "why", err)
+		b.hasStalled = true
+	} else if err != nil {
+		return err
+	}
+	return b.restoreCodeDelay(ctx)
+}
+
+var errCodingStalled = errors.New("erasure coding makes no progress; `ashlar resync list` says why")
+
+func (r *run) awaitCoding(ctx context.Context) error {
+	var last [3]uint64
+	changed, backup := time.Now(), &pb.WorkBackupRequest{}
+	for sleep.For(ctx, codingPause) {
+		status, err := r.client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		n := status.GetCounters()
+		hasSurplus := n.GetStripedCopiesBytes() > n.GetCodedStoredBytes()+n.GetSpentStoredBytes()+n.GetParityStoredBytes()
+		switch now := [...]uint64{n.GetWaitingBlocks(), n.GetFormingStripes(), n.GetStripedCopiesBytes()}; {
+		case n.GetWaitingBlocks() == 0 && !hasSurplus:
+			return nil
+		case now != last:
+			last = now
+			changed = time.Now()
+		case time.Since(changed) > codingTimeout:
+			return errCodingStalled
+		}
+		if n.GetFormingStripes() == 0 {
+			continue
+		}
+		// A stripe is sealed only when a backup of the metadata has it.
+		answer, err := admin.New(r.client).Backup(ctx, backup)
+		switch {
+		case err != nil:
+			return err
+		case answer.GetFailure() != "":
+			return errors.Join(errCodingStalled, errors.New(answer.GetFailure()))
+		case answer.GetBackup() != nil:
+			backup.Asked = nil
+		default:
+			backup.Asked = answer.GetAsked()
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// restoreCodeDelay also runs before each pass, because a start may have been killed while it waited.
+func (r *run) restoreCodeDelay(ctx context.Context) error {
+	operator := admin.New(r.client)
+	settings, err := operator.WorkSettings(ctx)
+	if err == nil && settings.GetCodeAfterMs() == codeAtOnceMs {
+		_, err = operator.SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(0))})
+	}
+	return err
+}

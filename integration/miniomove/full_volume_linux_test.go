@@ -1,0 +1,270 @@
+package miniomove
+
+import (
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/otherstores"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+const (
+	// driveSize is about the least of which 15 % exceed the reserve of a metaserver. bulkPerDrive does not fit beside it.
+	driveSize, bulkPerDrive = 4400 << 20, 80 << 20
+	fullPercent             = 85
+)
+
+// fullWorld has a stopped MinIO on file systems that are 85 % full. Another file stands for most of its data.
+type fullWorld struct {
+	*world
+	drives []*machines.Drive
+}
+
+// newFullWorld adds the bucket "store" to a history, with objects of least to most bytes.
+func newFullWorld(t *testing.T, drives, least, most int) fullWorld {
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
+	if err := machines.MissingDrives(); err != nil {
+		t.Skip(err)
+	}
+	w := fullWorld{world: newEmptyWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0], Drives: drives, Compress: true})}
+	w.minio.Stop()
+	for _, folder := range w.minio.Folders {
+		d, err := machines.NewQuickDrive(folder, driveSize)
+		must(t, err)
+		t.Cleanup(func() {
+			w.Kill()
+			w.minio.Stop()
+			_ = d.Close()
+		})
+		w.drives = append(w.drives, d)
+	}
+	w.minio.Restart()
+	w.minio.WriteHistory(w.random.Uint64(), historySteps)
+	w.putBulk(bulkPerDrive*max(drives/2, 1), least, most)
+	w.stopMinIO()
+	for _, d := range w.drives {
+		var space unix.Statfs_t
+		must(t, unix.Statfs(d.Dir, &space))
+		must(t, d.Fill(int64(space.Blocks)*space.Bsize/100*(100-fullPercent)))
+		w.remount(d)
+	}
+	return w
+}
+
+func (w *world) putBulk(bytes, least, most int) {
+	w.minio.Do(http.MethodPut, "store", nil)
+	for i := 0; bytes > 0; i++ {
+		size := least + w.random.IntN(most-least)
+		w.minio.Do(http.MethodPut, fmt.Sprintf("store/%04d", i), noise(size))
+		bytes -= size
+	}
+}
+
+func (w fullWorld) remount(d *machines.Drive) {
+	must(w.t, d.Unmount())
+	must(w.t, d.Mount())
+}
+
+func (w fullWorld) cutPower() {
+	for _, d := range w.drives {
+		must(w.t, d.Die())
+	}
+	for _, d := range w.drives {
+		w.remount(d)
+	}
+}
+
+// killServerAt starts the server, and kills it when it begins one of these system calls on one of these paths.
+func (w *world) killServerAt(calls string, paths ...string) {
+	w.t.Helper()
+	cmd := w.Command(slices.Concat([]string{"minio", "server", "--address", "127.0.0.1:0"}, w.minio.Folders)...)
+	trace := []string{"strace", "-f", "-qq", "-e", "signal=none", "-e", "trace=" + calls, "-e", "inject=" + calls + ":signal=KILL"}
+	for _, path := range paths {
+		trace = append(trace, "-P", path)
+	}
+	cmd.Path = otherstores.FindProgram(w.t, "strace")
+	cmd.Args = append(trace, cmd.Args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	must(w.t, cmd.Start())
+	begun := time.Now()
+	limit := time.AfterFunc(wait.Limit, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	_ = cmd.Wait()
+	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if !limit.Stop() || status.Signal() != syscall.SIGKILL {
+		w.t.Fatalf("it was not killed at %s of %s:\n%s", calls, paths, &out)
+	}
+	w.t.Logf("killed at %s of %s after %v", calls, paths[0], time.Since(begun).Round(time.Millisecond))
+}
+
+// findLeft returns the files of the first object in the bucket "store" that has any that match pattern.
+func (w *world) findLeft(pattern string) []string {
+	for i := range 10_000 {
+		if paths := w.find(fmt.Sprintf("store/%04d/%s", i, pattern)); len(paths) > 0 {
+			return paths
+		}
+	}
+	w.t.Fatal("all originals are freed")
+	return nil
+}
+
+func (w fullWorld) expectAllFreed() {
+	w.t.Helper()
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+	if left := slices.Concat(w.find("[a-km-z]*/*"), w.find("locked/*"), w.find("_minio-free*")); len(left) > 0 {
+		w.t.Errorf("not freed: %s", left)
+	}
+}
+
+func TestFreeOnTheWayThroughCrashes(t *testing.T) {
+	for _, drives := range []int{1, 4, 8} {
+		t.Run(fmt.Sprint(drives), func(t *testing.T) {
+			w := newFullWorld(t, drives, 1<<20, 6<<20)
+			refusal := w.refused("not enough free space", "ENDS THE WAY BACK")
+			if strings.Contains(refusal, "metadata survives fewer") != (drives > 1) {
+				t.Error("the refusal must say whether the metadata survives fewer failed drives")
+			}
+			w.choose("free", refusal)
+			first, last := w.minio.Folders[0], w.minio.Folders[drives-1]
+			lastOf := func(paths []string) string { return paths[len(paths)-1] }
+			for _, step := range []func(){
+				func() { w.killServerAt("openat", w.find("store/0002/*/part.1")...) },
+				func() { w.killServerAt("fsync", first) }, // The plan is written, and not committed.
+				func() { w.killServerAt("/^rename", filepath.Join(last, "_ashlar", "minio-freed")) },
+				func() { w.killServerAt("unlinkat", lastOf(w.findLeft("*/part.1"))) },
+				func() { w.killServerAt("unlinkat", lastOf(w.findLeft("xl.meta"))) },
+				func() { w.killServerAt("syncfs", last) },
+				func() { w.killServerAt("openat", w.findLeft("*/part.1")...) },
+			} {
+				step()
+				step()
+				w.cutPower()
+			}
+			w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=") // The choice is recorded.
+			w.startOnVolume()
+			w.expectAllFreed()
+			w.expect(0, "freed", w.freeLine("--yes")...)
+			if left := w.find(".minio.sys"); len(left) > 0 {
+				t.Errorf("not set aside: %s", left)
+			}
+			if drives > 1 {
+				w.Stop()
+				w.expectSurvivalOf(drives / 2)
+			}
+		})
+	}
+}
+
+// expectSurvivalOf deletes all blocks on so many drives, and reads every version.
+func (w *world) expectSurvivalOf(lost int) {
+	for _, i := range w.random.Perm(len(w.minio.Folders))[:lost] {
+		blocks, err := filepath.Glob(filepath.Join(w.minio.Folders[i], "_ashlar/blocks/data/*/*/*"))
+		must(w.t, err)
+		for _, path := range blocks {
+			must(w.t, os.Remove(path))
+		}
+	}
+	w.startOnVolume()
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+}
+
+// These objects are too small for coded writes, and their copies do not fit until they are coded.
+func TestFreeOnTheWayCodesSmallObjects(t *testing.T) {
+	w := newFullWorld(t, 8, 400<<10, 500<<10)
+	w.choose("free", w.refused("not enough free space"))
+	w.startOnVolume()
+	w.expectAllFreed()
+	w.expect(0, `"code_after_ms": 86400000`, "gc", "status", "-o", "json")
+}
+
+func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
+	w := newFullWorld(t, 1, 1<<20, 6<<20)
+	w.flipBits(func(path string) bool { return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1") })
+	w.choose("free", w.refused("not enough free space"))
+	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
+
+	// MinIO replaces an object that the committed plan names.
+	w.minio.Restart()
+	w.minio.Do(http.MethodPut, "store/0000", []byte("newer"))
+	w.minio.Stop()
+	w.choose("keep", w.refused("MinIO may have run", "Do not start MinIO"))
+	refusal := w.refused("store/0001", "Do not start MinIO")
+	w.choose("skip", refusal)
+	w.startOnVolume()
+	if got := w.send(w.endpoint, rootKey, "GET /store/0000"); string(got.Body) != "newer" {
+		t.Errorf("the object that MinIO has replaced has %d bytes", len(got.Body))
+	}
+	if left := w.find("store/*/*/part.1"); len(left) != 1 || !strings.Contains(left[0], "0001") {
+		t.Errorf("exactly the damaged object must stay, not %s", left)
+	}
+}
+
+func sumFiles(t *testing.T, folders []string) (bytes int64) {
+	for _, folder := range folders {
+		must(t, filepath.WalkDir(folder, func(_ string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			info, err := entry.Info()
+			if err == nil {
+				bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
+			}
+			return err
+		}))
+	}
+	return bytes
+}
+
+func TestMoveInTakesMinIOsSpace(t *testing.T) {
+	for code, c := range map[string]miniotest.Config{
+		"2+2": {Drives: 4},
+		"4+4": {Drives: 8},
+		"6+2": {Drives: 8, Env: []string{"MINIO_STORAGE_CLASS_STANDARD=EC:2"}},
+	} {
+		t.Run(code, func(t *testing.T) {
+			tier.Need(t, tier.Full)
+			cluster.SkipRaced(t)
+			c.Program = miniotest.Releases(t)[0]
+			w := newEmptyWorld(t, c)
+			w.Env = append(w.Env, c.Env...)
+			w.putBulk(100<<20, 1<<20, 10<<20)
+			w.minio.Stop()
+			w.expect(0, "erasure code "+code, slices.Concat([]string{"estimate"}, w.minio.Folders)...)
+			w.startOnVolume()
+			ratio := float64(sumFiles(t, w.find("_ashlar/blocks/data"))) / float64(sumFiles(t, w.find("store")))
+			t.Logf("the blocks take %.3f times MinIO's bytes", ratio)
+			if ratio > 1.1 || ratio < 0.9 {
+				t.Error("that must be about 1")
+			}
+
+			gateway := s3test.Client{Endpoint: w.endpoint, Key: rootKey}
+			_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/new"})
+			must(t, err)
+			w.expect(0, code, "bucket", "show", "new")
+			w.expect(0, "", "cluster", "set", "--code", "off")
+			w.Stop()
+			w.startOnVolume()
+			w.expectStatus(http.StatusOK, "PUT /later")
+			if strings.Contains(w.expect(0, "later", "bucket", "show", "later"), code) {
+				t.Error("a later start has changed the store's settings")
+			}
+		})
+	}
+}
