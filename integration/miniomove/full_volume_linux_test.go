@@ -23,29 +23,34 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-const (
-	// driveSize is about the least of which 15 % exceed the reserve of a metaserver. bulkPerDrive does not fit beside it.
-	driveSize, bulkPerDrive = 4400 << 20, 80 << 20
-	fullPercent             = 85
-)
+// volume describes MinIO's drives. It has a history, and the bucket "store" with objects of least to most bytes.
+type volume struct {
+	drives, least, most int
+	// driveSize and free are bytes of each file system, and bulk is the bytes of that bucket on each.
+	driveSize, free, bulk int64
+}
 
-// fullWorld has a stopped MinIO on file systems that are 85 % full. Another file stands for most of its data.
+// fullVolume is 85 % full. Its drives are about the smallest of which the rest exceeds the reserve of a metaserver.
+func fullVolume(drives int) volume {
+	return volume{drives: drives, least: 1 << 20, most: 6 << 20, driveSize: 4400 << 20, free: 635 << 20, bulk: 80 << 20}
+}
+
+// fullWorld has a stopped MinIO on nearly full file systems. Another file stands for most of its data.
 type fullWorld struct {
 	*world
 	drives []*machines.Drive
 }
 
-// newFullWorld adds the bucket "store" to a history, with objects of least to most bytes.
-func newFullWorld(t *testing.T, drives, least, most int) fullWorld {
+func newFullWorld(t *testing.T, v volume) fullWorld {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	if err := machines.MissingDrives(); err != nil {
 		t.Skip(err)
 	}
-	w := fullWorld{world: newEmptyWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0], Drives: drives, Compress: true})}
+	w := fullWorld{world: newEmptyWorld(t, miniotest.Config{Program: miniotest.Releases(t)[0], Drives: v.drives, Compress: true})}
 	w.minio.Stop()
 	for _, folder := range w.minio.Folders {
-		d, err := machines.NewQuickDrive(folder, driveSize)
+		d, err := machines.NewQuickDrive(folder, v.driveSize)
 		must(t, err)
 		t.Cleanup(func() {
 			w.Kill()
@@ -56,14 +61,15 @@ func newFullWorld(t *testing.T, drives, least, most int) fullWorld {
 	}
 	w.minio.Restart()
 	w.minio.WriteHistory(w.random.Uint64(), historySteps)
-	w.putBulk(bulkPerDrive*max(drives/2, 1), least, most)
+	w.putBulk(int(v.bulk)*max(v.drives/2, 1), v.least, v.most)
 	w.stopMinIO()
 	for _, d := range w.drives {
-		var space unix.Statfs_t
-		must(t, unix.Statfs(d.Dir, &space))
-		must(t, d.Fill(int64(space.Blocks)*space.Bsize/100*(100-fullPercent)))
+		must(t, d.Fill(v.free))
 		w.remount(d)
 	}
+	var space unix.Statfs_t
+	must(t, unix.Statfs(w.drives[0].Dir, &space))
+	t.Logf("the drives are %.1f %% full", 100-100*float64(space.Bavail)/float64(space.Blocks))
 	return w
 }
 
@@ -136,7 +142,7 @@ func (w fullWorld) expectAllFreed() {
 func TestFreeOnTheWayThroughCrashes(t *testing.T) {
 	for _, drives := range []int{1, 4, 8} {
 		t.Run(fmt.Sprint(drives), func(t *testing.T) {
-			w := newFullWorld(t, drives, 1<<20, 6<<20)
+			w := newFullWorld(t, fullVolume(drives))
 			refusal := w.refused("not enough free space", "ENDS THE WAY BACK")
 			if strings.Contains(refusal, "metadata survives fewer") != (drives > 1) {
 				t.Error("the refusal must say whether the metadata survives fewer failed drives")
@@ -187,15 +193,25 @@ func (w *world) expectSurvivalOf(lost int) {
 
 // These objects are too small for coded writes, and their copies do not fit until they are coded.
 func TestFreeOnTheWayCodesSmallObjects(t *testing.T) {
-	w := newFullWorld(t, 8, 400<<10, 500<<10)
+	v := fullVolume(8)
+	v.least, v.most = 400<<10, 500<<10
+	w := newFullWorld(t, v)
 	w.choose("free", w.refused("not enough free space"))
 	w.startOnVolume()
 	w.expectAllFreed()
 	w.expect(0, `"code_after_ms": 86400000`, "gc", "status", "-o", "json")
 }
 
+func TestFreeOnTheWayAfterTheDiskHasFilled(t *testing.T) {
+	w := newFullWorld(t, volume{drives: 1, least: 1 << 20, most: 6 << 20, driveSize: 12 << 30, free: 1000 << 20, bulk: 200 << 20})
+	w.choose("anyway", w.refused("not enough free space"))
+	w.choose("free", w.refused("has stopped", "Its files are unchanged"))
+	w.startOnVolume()
+	w.expectAllFreed()
+}
+
 func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
-	w := newFullWorld(t, 1, 1<<20, 6<<20)
+	w := newFullWorld(t, fullVolume(1))
 	w.flipBits(func(path string) bool { return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1") })
 	w.choose("free", w.refused("not enough free space"))
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)

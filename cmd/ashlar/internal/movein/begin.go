@@ -68,19 +68,28 @@ func (r *run) acceptRunOnRemainder(now sourceState) error {
 
 // noteChanges records the fingerprint of MinIO's folders, and restarts the move if it had another one.
 func (r *run) noteChanges(ctx context.Context, hasRun bool) error {
-	fingerprint, err := r.fingerprint(ctx, r.store)
+	now, err := r.readSource(ctx)
 	switch seen := r.record.Seen.Fingerprint; {
 	case err != nil:
-		return r.refuseUnreadable(ctx, err)
-	case seen == "" || seen == fingerprint:
+		return err
+	case seen == "" || seen == now.Fingerprint:
 	case hasRun: // Resuming would keep the objects, buckets and users that MinIO has deleted.
 		return refuse("MinIO's data in "+r.where()+" has changed since an unfinished move began; Ashlar has served none of its partial copy",
 			offerAgain(r.client.Cluster()), r.describeWayBack())
 	default: // Files were only repaired.
 		r.record.restart()
 	}
-	r.record.Seen.Fingerprint = fingerprint
+	r.record.Seen = now
 	return nil
+}
+
+// readSource returns record.Seen with a new fingerprint.
+func (r *run) readSource(ctx context.Context) (now sourceState, err error) {
+	now = r.record.Seen
+	if now.Fingerprint, err = r.fingerprint(ctx, r.store); err != nil {
+		return now, r.refuseUnreadable(ctx, err)
+	}
+	return now, nil
 }
 
 // checkSize counts MinIO's objects unless that is done, and records the choices that let a large move begin.

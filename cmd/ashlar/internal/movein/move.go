@@ -72,8 +72,8 @@ func (r *run) copyObjects(ctx context.Context) error {
 	}
 	r.record.Problems = out.Lost + out.LeftOut
 	if r.record.IsFreed { // A later start of MinIO must not make the deletions look like its own change.
-		if r.record.Seen.Fingerprint, err = r.fingerprint(ctx, r.store); err != nil {
-			return r.refuseUnreadable(ctx, err)
+		if r.record.Seen, err = r.readSource(ctx); err != nil {
+			return err
 		}
 	}
 	if !out.lacksObjects && out.Versions == r.record.Total.Versions {
