@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	if !tier.Includes(tier.Full) || tier.Raced { // No test needs the binary.
 		os.Exit(m.Run())
 	}
-	os.Exit(cluster.PlainMain(func(binary string) int {
+	os.Exit(cluster.Main(func(binary string) int {
 		ashlar = binary
 		return m.Run()
 	}))
