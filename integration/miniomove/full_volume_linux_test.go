@@ -232,6 +232,33 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	}
 }
 
+func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
+	w := newFullWorld(t, fullVolume(2))
+	w.choose("free", w.refused("not enough free space"))
+	w.killServerAt("/^rename", filepath.Join(w.minio.Folders[0], "_ashlar", "minio-freed"))
+	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
+		content, err := os.ReadFile(path)
+		must(t, err)
+		if len(content) > 1<<20 {
+			content[len(content)/2] ^= 1
+			must(t, os.WriteFile(path, content, 0o600))
+		}
+	}
+	originals := w.findLeft("*/part.1")
+	w.launch(w.minio.Folders...)
+	wait.Until(t, "the move finds a bad copy", func() bool { return strings.Contains(w.Log(), "not moved in from MinIO") || !w.IsRunning() })
+	if left := w.findLeft("*/part.1"); !slices.Equal(left, originals) || w.Output() != "" {
+		t.Errorf("%s must stay, and nothing be served", originals)
+	}
+}
+
+func TestFreeOnTheWayOnTwoDrives(t *testing.T) {
+	w := newFullWorld(t, fullVolume(2))
+	w.choose("free", w.refused("not enough free space"))
+	w.startOnVolume()
+	w.expectAllFreed()
+}
+
 func sumFiles(t *testing.T, folders []string) (bytes int64) {
 	for _, folder := range folders {
 		must(t, filepath.WalkDir(folder, func(_ string, entry fs.DirEntry, err error) error {

@@ -123,6 +123,9 @@ func (w *world) expectLiveButNotReady() {
 			w.t.Errorf("%s: got %s %s, want %d", check, got.Status, body, want)
 		}
 	}
+	if strings.Contains(w.Log(), "/minio/health/") {
+		w.t.Error("failed probes are logged")
+	}
 }
 
 func (w *world) expectNoSignIn() {

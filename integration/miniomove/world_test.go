@@ -164,7 +164,7 @@ func describe(v miniotest.Seen) string {
 		v.Header.Del(hold)
 	}
 	v.Modified = v.Modified.UTC()
-	if v.Bucket == "plain" || v.Bucket == "odd" { // Without versioning, Ashlar lists whole seconds.
+	if slices.Contains([]string{"plain", "odd", "store"}, v.Bucket) { // Without versioning, Ashlar lists whole seconds.
 		v.Modified = v.Modified.Truncate(time.Second)
 	}
 	return fmt.Sprintf("%+v", v)

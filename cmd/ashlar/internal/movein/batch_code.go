@@ -19,8 +19,8 @@ const (
 	codingPause   = 200 * time.Millisecond
 )
 
-// codeWaitingBlocks has the cluster code the blocks that filled no stripe during their upload, once their copies take more
-// space than is free. That would otherwise happen a day later. It needs some space itself.
+// codeWaitingBlocks has the cluster code the blocks that filled no stripe during their upload, once their copies take half
+// as much space as is free. That would otherwise happen a day later. It needs some space itself.
 func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 	if b.redundancy.Code == 0 || b.hasStalled {
 		return nil
@@ -30,7 +30,7 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 		return err
 	}
 	waiting := status.GetCounters().GetWaitingStoredBytes()
-	if int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree() {
+	if int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree()/2 {
 		return nil
 	}
 	b.log.Info("erasure coding replicated blocks, to make space for the move", "size", text.Size(waiting))
