@@ -235,7 +235,8 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
 	w.choose("free", w.refused("not enough free space"))
-	w.killServerAt("/^rename", filepath.Join(w.minio.Folders[0], "_ashlar", "minio-freed"))
+	originals := w.findLeft("*/part.1")
+	w.killServerAt("unlinkat", originals...)
 	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
 		content, err := os.ReadFile(path)
 		must(t, err)
@@ -244,10 +245,10 @@ func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
 			must(t, os.WriteFile(path, content, 0o600))
 		}
 	}
-	originals := w.findLeft("*/part.1")
 	w.launch(w.minio.Folders...)
 	wait.Until(t, "the move finds a bad copy", func() bool { return strings.Contains(w.Log(), "not moved in from MinIO") || !w.IsRunning() })
-	if left := w.findLeft("*/part.1"); !slices.Equal(left, originals) || w.Output() != "" {
+	left := w.findLeft("*/part.1")
+	if !slices.Equal(left, originals) || w.Output() != "" {
 		t.Errorf("%s must stay, and nothing be served", originals)
 	}
 }

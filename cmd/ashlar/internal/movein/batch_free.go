@@ -113,7 +113,8 @@ func (b *batcher) planDeletion(ctx context.Context) (freed size, err error) {
 			case working.Err() != nil:
 				return context.Cause(working)
 			case errors.Is(err, errBadCopy):
-				b.log.Error("not moved in from MinIO", "item", name.String(), "why", err)
+				b.log.Error("not moved in from MinIO", "item", name.String(), "why", err,
+					"next", "its original stays; if that lasts, delete all its versions in Ashlar, and the move copies them again")
 				b.out.addOwnLoss(name.String(), err.Error())
 				return nil
 			case err != nil:
