@@ -47,6 +47,8 @@ func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
 	level, message, errKey := slog.LevelInfo, "an S3 request was refused", "reason"
 	switch {
 	case errors.Is(err, ratelimit.ErrExceeded): // The operator has asked for these refusals.
+	case q.operation.name == healthOperation && q.gateway.client == nil:
+		level = slog.LevelDebug // The server logs itself why it is not ready yet.
 	case isStatusOfFault(status):
 		level, message, errKey = slog.LevelWarn, "an S3 request failed", "err"
 	case isExpectedStatus(status) && !errors.As(err, new(forOperator)):

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	if !tier.Includes(tier.Full) || tier.Raced { // No test needs the binary.
 		os.Exit(m.Run())
 	}
-	os.Exit(cluster.PlainMain(func(binary string) int {
+	os.Exit(cluster.Main(func(binary string) int {
 		ashlar = binary
 		return m.Run()
 	}))
@@ -164,7 +164,7 @@ func describe(v miniotest.Seen) string {
 		v.Header.Del(hold)
 	}
 	v.Modified = v.Modified.UTC()
-	if v.Bucket == "plain" || v.Bucket == "odd" { // Without versioning, Ashlar lists whole seconds.
+	if slices.Contains([]string{"plain", "odd", "store"}, v.Bucket) { // Without versioning, Ashlar lists whole seconds.
 		v.Modified = v.Modified.Truncate(time.Second)
 	}
 	return fmt.Sprintf("%+v", v)

@@ -51,7 +51,6 @@ func TestTranslate(t *testing.T) {
 		{folders: "data", environ: "HOME=half", want: "https-cert:", never: "allow-http"},
 		{folders: "data", environ: "MINIO_NOVELTY=hush", want: "MINIO_NOVELTY", never: "hush"},
 		{folders: "data", environ: "MINIO_KMS_AUTO_ENCRYPTION=off", want: "MINIO_KMS_AUTO_ENCRYPTION"},
-		{folders: "a b c d", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:2", want: "replication factor is 3"},
 		{folders: "data", environ: "MINIO_CONFIG_ENV_FILE=commented", want: "no-console:true s3-listen::9000] {ann pass #word false} []"},
 		{folders: "data", environ: "MINIO_CONFIG_ENV_FILE=unquoted", want: "region:a#b s3-listen::9000] {ann pass #word false} [MINIO_CONFIG_ENV_FILE: the #"},
 		{folders: "data", environ: ann + "MINIO_NOTIFY_WEBHOOK_ENABLE_a=on MINIO_NOTIFY_WEBHOOK_ENDPOINT_a=http://localhost", never: "NOTIFY"},
@@ -60,6 +59,7 @@ func TestTranslate(t *testing.T) {
 		{folders: "copied old", want: "moves:true"},
 		{isRefused: true, folders: "data copied", want: "but not the hidden folder .minio.sys"},
 		{isRefused: true, folders: "above", want: "MinIO's data is in " + filepath.Join("above", "minio")},
+		{folders: "a b c d e f g h", environ: "MINIO_STORAGE_CLASS_STANDARD=EC:4", never: "MINIO_STORAGE_CLASS_STANDARD"},
 		{environ: "MINIO_DATA_DIR=data", want: "{minio miniosecret"},
 		{environ: "MINIO_DATA_DIR=data MINIO_API_PORT_NUMBER=9100", want: "console-listen::9001 cors-origins:* minio-access:true s3-listen::9100"},
 
