@@ -153,7 +153,7 @@ func TestRedundancyPerBucket(t *testing.T) {
 	s.runCommand("gc", "set", "--grace", "0s")
 	s.runCommand("node", "settings", "--down-after", "1s", "--away-after", "2s")
 	s.runCommand("bucket", "set", "single", "--copies", "1")
-	if text := s.runCommand("bucket", "set", "sure", "--copies", "5"); contains(text, "warning") {
+	if text := s.runCommand("bucket", "create", "sure", "--copies", "5"); contains(text, "warning") {
 		t.Errorf("five nodes are enough, but: %s", text)
 	}
 

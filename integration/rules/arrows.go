@@ -34,7 +34,7 @@ func inConsole(more ...string) []string {
 var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
-	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...")},
+	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...", program+"spell")},
 	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein", program+"server/...")},
 	{program + "cli/object", inCLI()},
 	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"minio", program+"miniomode", program+"replicate", program+"server")},

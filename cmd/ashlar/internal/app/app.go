@@ -137,6 +137,7 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 		config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
 	}
 	config.WarnOfLists(cmd, places.Warn)
+	config.WarnOfMinutes(cmd, places.Warn)
 	for _, text := range warnings {
 		a.Screen.Notef("ashlar: warning: %s", text)
 	}

@@ -1,6 +1,10 @@
 package app
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/hostport"
+)
 
 // LocalServers returns the login files of the servers that run on this machine, in the cluster that commands use.
 func (a *App) LocalServers() []string {
@@ -8,4 +12,9 @@ func (a *App) LocalServers() []string {
 	return slices.DeleteFunc(append(a.serverLogins(), a.serviceLogins()...), func(path string) bool {
 		return !isServerRunning(path) || !slices.ContainsFunc(metaserversIn(path), isUsed)
 	})
+}
+
+// IsBesideServers reports whether a server of the cluster that commands use runs on this machine.
+func (a *App) IsBesideServers() bool {
+	return slices.ContainsFunc(a.Endpoints, hostport.IsLoopback) || len(a.LocalServers()) > 0
 }

@@ -52,7 +52,7 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Buckets",
-			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ImportCommand(a)},
+			daily: list{bucket.Command(a), bucket.DuCommand(a), bucket.SnapshotCommand(a), bucket.ExportCommand(a), bucket.ImportCommand(a)},
 			rare: list{
 				bucket.EstimateCommand(a), bucket.TrashCommand(a), bucket.LifecycleCommand(a), bucket.ReplicateCommand(a),
 				bucket.ApplyCommand(a), bucket.FeedCommand(a), bucket.WebhookCommand(a), bucket.WebsiteCommand(a),
@@ -78,7 +78,7 @@ func commandGroups(a *app.App) []commandGroup {
 		},
 		{
 			title: "Recovery",
-			rare:  list{bucket.ExportCommand(a), cluster.HealCommand(a), cluster.RebuildCommand(a), cluster.SalvageCommand(a)},
+			rare:  list{cluster.HealCommand(a), cluster.RebuildCommand(a), cluster.SalvageCommand(a)},
 		},
 		{
 			title: "Advanced",
@@ -102,17 +102,12 @@ func addCommands(root *cobra.Command, groups []commandGroup) {
 	completion, _ := findCommand(root, []string{"completion"}) // cobra has just added it
 	groups[0].rare = append(groups[0].rare, completion, help)
 
-	standard := root.UsageFunc()
-	root.SetUsageFunc(func(c *cobra.Command) (err error) {
-		switch {
-		case c == root:
-			c.Print(describeDailyCommands(groups))
-		case flagGroups[c.CommandPath()] != nil:
-			c.Print(describeGroupedFlags(c))
-		default:
-			err = standard(c)
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		if c == root {
+			c.Print(introduction + "\n\n" + describeDailyCommands(groups))
+			return
 		}
-		return err
+		c.Print(describeCommand(c, commonFlags[c.CommandPath()]))
 	})
 }
 

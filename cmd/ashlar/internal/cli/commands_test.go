@@ -29,8 +29,8 @@ func readListing(t *testing.T, args ...string) (text string, headings, commands 
 func TestFirstHelpIsForNewcomers(t *testing.T) {
 	for _, args := range [][]string{{}, {"--help"}, {"help"}} {
 		text, _, commands := readListing(t, args...)
-		if len(commands) != 20 || commands[0] != "server" {
-			t.Errorf("ashlar %v shows %v, want twenty commands with server first", args, commands)
+		if len(commands) != 21 || commands[0] != "server" || !slices.Contains(commands, "export") {
+			t.Errorf("ashlar %v shows %v, want 21 commands with server first, and export", args, commands)
 		}
 		firstCommand := regexp.MustCompile(`ashlar \w+`).FindString(text)
 		if !strings.HasPrefix(text, "Ashlar is a self-hosted, S3-compatible") || firstCommand != "ashlar server" || !strings.Contains(text, "`ashlar help all`") {
@@ -81,7 +81,7 @@ func TestEveryFlagOfServerHasOneGroup(t *testing.T) {
 			}
 		}
 	}
-	_, help, _ := runCommand(t, nil, "server", "--help")
+	_, help, _ := runCommand(t, nil, "help", "server")
 	server.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
 		if shown := strings.Count(help, "\n      --"+f.Name+" "); !f.Hidden && (groups[f.Name] != 1 || shown != 1) {
 			t.Errorf("--%s is in %d groups and %d times in the help; give it one place in flagGroups", f.Name, groups[f.Name], shown)
@@ -97,5 +97,28 @@ func TestGatewayReadsItsSettings(t *testing.T) {
 	const name = "ASHLAR_S3_KEEP_UPLOADS"
 	if _, _, stderr := runCommand(t, map[string]string{name: "soon"}, "s3", "--listen", "no-port"); !strings.Contains(stderr, name) {
 		t.Errorf("%s is ignored: %s", name, stderr)
+	}
+}
+
+func TestHelpShowsLittleFirst(t *testing.T) {
+	const mostFlags = 16
+	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z0-9-]+) `)
+	for _, c := range flattenCommands(testRoot())[1:] {
+		_, short, _ := runCommand(t, nil, append(pathWords(c), "--help")...)
+		_, full, _ := runCommand(t, nil, append([]string{"help"}, pathWords(c)...)...)
+		if n := len(flagLine.FindAllString(short, -1)); n > mostFlags {
+			t.Errorf("%s --help shows %d flags; choose some in commonFlags", c.CommandPath(), n)
+		}
+		if strings.Contains(full, "--connect-timeout ") || !strings.Contains(short, "`ashlar help all`") {
+			t.Errorf("the help of %s must lead to the global flags, and not list them", c.CommandPath())
+		}
+		if short != full && !strings.Contains(short, "`ashlar help "+strings.Join(pathWords(c), " ")+"`") {
+			t.Errorf("%s --help does not lead to the other flags", c.CommandPath())
+		}
+		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && !strings.Contains(full, " --"+f.Name+" ") {
+				t.Errorf("the full help of %s lacks --%s", c.CommandPath(), f.Name)
+			}
+		})
 	}
 }

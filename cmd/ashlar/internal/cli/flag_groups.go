@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -64,14 +62,4 @@ func FlagSections(c *cobra.Command) (sections []FlagSection) {
 		}
 	})
 	return slices.DeleteFunc(append(sections, rest), func(s FlagSection) bool { return !s.Flags.HasAvailableFlags() })
-}
-
-// describeGroupedFlags returns the usage of a command that has flagGroups.
-func describeGroupedFlags(c *cobra.Command) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Usage:\n  %s\n\nExamples:\n%s\n", c.UseLine(), c.Example)
-	for _, s := range append(FlagSections(c), FlagSection{"Global Flags", c.InheritedFlags()}) {
-		fmt.Fprintf(&b, "\n%s:\n%s", s.Title, s.Flags.FlagUsages())
-	}
-	return b.String()
 }

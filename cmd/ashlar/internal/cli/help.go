@@ -35,7 +35,7 @@ func refuseUnknownWords(root *cobra.Command) {
 				if len(args) == 0 {
 					return nil
 				}
-				return unknownCommand(cmd, args[0])
+				return unknownCommand(cmd, args)
 			}
 			if c.RunE == nil {
 				c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -60,7 +60,7 @@ func refuseUnknownWords(root *cobra.Command) {
 func helpCommand(describeAll func() string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND... | all]",
-		Short: "Describe a command, or list all commands",
+		Short: "Describe a command with all its flags, or list all commands",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (words []string, _ cobra.ShellCompDirective) {
 			at, err := findCommand(cmd.Root(), args)
 			if err != nil {
@@ -80,15 +80,18 @@ func helpCommand(describeAll func() string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			at.InitDefaultHelpFlag()
-			return at.Help()
+			if !at.HasParent() {
+				return at.Help()
+			}
+			cmd.Print(describeCommand(at, nil))
+			return nil
 		},
 	}
 }
 
 // findCommand returns the command that words name, starting from c.
 func findCommand(c *cobra.Command, words []string) (*cobra.Command, error) {
-	for _, word := range words {
+	for i, word := range words {
 		next := (*cobra.Command)(nil)
 		for _, sub := range c.Commands() {
 			if sub.Name() == word {
@@ -96,7 +99,7 @@ func findCommand(c *cobra.Command, words []string) (*cobra.Command, error) {
 			}
 		}
 		if next == nil {
-			return nil, unknownCommand(c, word)
+			return nil, unknownCommand(c, words[i:])
 		}
 		c = next
 	}
@@ -112,8 +115,10 @@ func availableCommands(c *cobra.Command) (names []string) {
 	return names
 }
 
-func unknownCommand(c *cobra.Command, word string) error {
-	if help := foreignCommands[word]; help != "" && !c.HasParent() {
+// unknownCommand refuses the first of the words that follow c.
+func unknownCommand(c *cobra.Command, words []string) error {
+	word := words[0]
+	if help := findCommandHint(c, words); help != "" {
 		return protocol.Errorf(protocol.InvalidArgument, "unknown command %s for `%s`: %s", protocol.Quote(word), c.CommandPath(), help)
 	}
 	meant := ""
@@ -153,7 +158,7 @@ func suggestionText(meant string) string {
 func explainFlagError(c *cobra.Command, err error) error {
 	if words := c.Flags().Args(); takesOnlyCommands(c) && len(words) > 0 {
 		// The flag belongs to a command whose name was mistyped.
-		return unknownCommand(c, words[0])
+		return unknownCommand(c, words)
 	}
 	var (
 		unknown *pflag.NotExistError
@@ -162,24 +167,40 @@ func explainFlagError(c *cobra.Command, err error) error {
 	)
 	text := err.Error()
 	switch {
+	case errors.As(err, &unknown) && findFlagHint(c, typedFlag(unknown)) != "":
+		text += "; " + findFlagHint(c, typedFlag(unknown))
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
-		var names []string
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden {
-				names = append(names, f.Name)
-			}
-		})
-		name, _, _ := strings.Cut(unknown.GetSpecifiedName(), "=")
-		near := spell.Nearest(name, names, func(name string) bool { return config.IsConfirmation(c.Flags().Lookup(name)) })
-		if near != "" {
-			meant = "--" + near
-		}
+		meant = nearestFlag(c, strings.TrimPrefix(typedFlag(unknown), "--"))
 	case errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789.") == "":
 		text = fmt.Sprintf("-%s is read as a flag; write -- before an argument that begins with \"-\"", unknown.GetSpecifiedShortnames())
 	case errors.As(err, &invalid):
 		text = "--" + invalid.GetFlag().Name + ": " + config.ExplainBadValue(invalid.GetFlag(), invalid.GetValue(), invalid.Unwrap()).Error()
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "%s; %ssee `%s --help`", text, suggestionText(meant), c.CommandPath())
+}
+
+// typedFlag returns an unknown flag with its dashes, and without its value.
+func typedFlag(unknown *pflag.NotExistError) string {
+	name, _, _ := strings.Cut(unknown.GetSpecifiedName(), "=")
+	if unknown.GetSpecifiedShortnames() != "" {
+		return "-" + name
+	}
+	return "--" + name
+}
+
+// nearestFlag returns the flag of c that name was probably meant to be, or "".
+func nearestFlag(c *cobra.Command, name string) string {
+	var names []string
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && !config.GivesUpData(f.Name) {
+			names = append(names, f.Name)
+		}
+	})
+	near := spell.Nearest(name, names, func(name string) bool { return config.IsConfirmation(c.Flags().Lookup(name)) })
+	if near == "" {
+		return ""
+	}
+	return "--" + near
 }
 
 // wrongCount returns an error that says whether there are too few or too many arguments. check is the validator that
@@ -189,6 +210,8 @@ func wrongCount(cmd *cobra.Command, args []string, check cobra.PositionalArgs) e
 	switch {
 	case len(args) == 0 || takes(len(args)+1):
 		return usageError(cmd, "too few arguments")
+	case findCommandHint(cmd, args) != "":
+		return protocol.Errorf(protocol.InvalidArgument, "too many arguments; %s", findCommandHint(cmd, args))
 	case takes(0) && !takes(1):
 		return usageError(cmd, "the command takes no arguments")
 	default:

@@ -68,7 +68,7 @@ var helpSection = regexp.MustCompile(`(?m)^(\w.*):\n((?:  \S+ +[A-Z][a-z].*\n)+)
 
 func TestCommandReferenceIsFresh(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nWith `--help`, a command prints its description, flags and examples. " +
+	b.WriteString("# Commands\n\nWith `--help`, a command prints its description, examples and common flags. `ashlar help COMMAND` has all flags. " +
 		"The man pages and the [website of this manual](../../CONTRIBUTING.md#the-manual) have the same text.\n")
 	root := testRoot()
 	_, help, _ := runCommand(t, nil, "help", allTopic)

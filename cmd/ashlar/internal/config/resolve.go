@@ -81,10 +81,14 @@ func WarnOfMistyped(root *cobra.Command, environ []string, warn func(text string
 	// These variables are valid although they match no configuration key. The secrets among them have no flag either,
 	// because every user can read a command line.
 	names := []string{"config", "server_access_key", "server_secret_key", "server_cluster_secret"}
+	harmless := slices.Clone(names)
 	for key := range Keys(root) {
-		names = append(names, strings.ToLower(strings.TrimPrefix(EnvName(key), EnvPrefix)))
+		name := strings.ToLower(strings.TrimPrefix(EnvName(key), EnvPrefix))
+		names = append(names, name)
+		if !GivesUpData(key) {
+			harmless = append(harmless, name)
+		}
 	}
-	slices.Sort(names)
 	for _, pair := range environ {
 		name, _, _ := strings.Cut(pair, "=")
 		word, ours := strings.CutPrefix(name, EnvPrefix)
@@ -92,7 +96,7 @@ func WarnOfMistyped(root *cobra.Command, environ []string, warn func(text string
 		if !ours || slices.Contains(names, word) {
 			continue
 		}
-		if near := spell.Nearest(word, names, nil); near != "" {
+		if near := spell.Nearest(word, harmless, nil); near != "" {
 			warn(fmt.Sprintf("%s is not a setting; did you mean %s%s?", name, EnvPrefix, strings.ToUpper(near)))
 		}
 	}
@@ -185,7 +189,7 @@ func firstBelow(known map[string]bool, key string) string {
 func nearestKey(root *cobra.Command, key string) string {
 	confirming := map[string]bool{}
 	_ = visitCommands(root, func(c *cobra.Command) error {
-		visitFlags(c, func(key string, f *pflag.Flag) { confirming[key] = IsConfirmation(f) })
+		visitFlags(c, func(key string, f *pflag.Flag) { confirming[key] = IsConfirmation(f) || GivesUpData(key) })
 		return nil
 	})
 	near := spell.Nearest(key, slices.Sorted(maps.Keys(confirming)), func(key string) bool { return confirming[key] })

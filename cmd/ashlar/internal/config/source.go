@@ -27,6 +27,19 @@ func IsConfirmation(f *pflag.Flag) bool {
 	return slices.Contains(confirming, f.Name) || more && (first == "accept" || first == "force" || first == "ignore" || first == "bypass")
 }
 
+// losing lists the flags that delete, overwrite or give up data, beside those whose first word says so.
+var losing = []string{
+	"all-versions", "delete", "forget", "format", "lost", "overwrite", "prune-only", "purge", "rebuild-catalog", "recover-from-survivor",
+	"rejoin", "restore-from", "start-over", "yes",
+}
+
+// GivesUpData reports whether the flag with this name or configuration key can cost data. No suggestion may lead to it.
+func GivesUpData(key string) bool {
+	name := key[strings.LastIndex(key, ".")+1:]
+	first, _, _ := strings.Cut(name, "-")
+	return slices.Contains(losing, name) || slices.Contains([]string{"accept", "bypass", "force", "ignore", "replace", "without"}, first)
+}
+
 // isDefault reports whether the values are the same as the default.
 func isDefault(values []string, byDefault string) bool {
 	return len(values) == 1 && (values[0] == byDefault || yesAndNo[strings.ToLower(values[0])] == byDefault)

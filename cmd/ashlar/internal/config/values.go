@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -20,7 +22,7 @@ import (
 )
 
 // ParseAsWritten lets all flags below root accept values as people write them: times in
-// days and weeks (1d, 2w), decimal numbers with leading zeros, words in any letter case,
+// days to years (1d, 1y), decimal numbers with leading zeros, words in any letter case,
 // lists with spaces and line breaks, and "~/" for the home folder. env looks up environment variables.
 func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 	adapt := func(f *pflag.Flag) {
@@ -34,6 +36,10 @@ func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 			if _, many := f.Value.(pflag.SliceValue); !many {
 				f.Value = &numberValue{f.Value}
 			}
+		case kind == "address" && strings.HasSuffix(f.Name, "-listen"):
+			f.Value = &checkedValue{f.Value, checkListenAddress}
+		case kind == "address" && f.Name == "listen":
+			f.Value = &checkedValue{f.Value, refuseBarePort}
 		case checks[kind] != nil && f.Value.Type() == "string":
 			f.Value = &checkedValue{f.Value, checks[kind]}
 		case slices.Contains(wordKinds, kind) && f.Value.Type() == "string":
@@ -139,6 +145,39 @@ func (v *numberValue) Set(text string) error {
 var checks = map[string]func(input string) error{
 	"size":    func(input string) error { _, err := text.ParseSize(input); return err },
 	"version": func(input string) error { _, err := protocol.ParseVersion(input); return err },
+}
+
+func refuseBarePort(input string) error {
+	if strings.Trim(input, "0123456789") == "" {
+		return fmt.Errorf("%s is only a port; write 127.0.0.1:%[1]s for this machine alone, or :%[1]s for all its addresses", input)
+	}
+	return nil
+}
+
+func checkListenAddress(input string) error {
+	_, port, err := net.SplitHostPort(input)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+	if err != nil {
+		return cmp.Or(refuseBarePort(input), fmt.Errorf("%w; write it like 127.0.0.1:9000", err))
+	}
+	return nil
+}
+
+// WarnOfMinutes warns if a flag that protects data for some time has minutes that were probably meant as months.
+func WarnOfMinutes(cmd *cobra.Command, warn func(text string)) {
+	const mostMonths = 12
+	for _, name := range []string{"trash", "retention", "feed"} {
+		f := cmd.Flags().Lookup(name)
+		if f == nil {
+			continue
+		}
+		value := f.Value.String()
+		if n := text.LoneMinutes(value[strings.LastIndex(value, ":")+1:]); n > 0 && n <= mostMonths {
+			warn(fmt.Sprintf("--%s: %dm means minutes; write %[2]dmo for months, or 0h%[2]dm to avoid this warning", name, n))
+		}
+	}
 }
 
 type checkedValue struct {

@@ -25,13 +25,31 @@ func isDestructive(word string) bool {
 // exists here is taken.
 var synonyms = map[string][]string{
 	"ls": {"list"}, "list": {"ls"}, "dir": {"ls", "list"},
-	"rm": {"remove"}, "del": {"rm", "remove"}, "delete": {"rm", "remove"}, "remove": {"rm"}, "unlink": {"rm"},
+	"rm": removals, "del": removals, "delete": removals, "remove": removals, "unlink": {"rm"},
+	"add": {"create", "put"}, "new": {"create"}, "make": {"create"}, "edit": {"set"}, "update": {"set"},
 	"move": {"mv"}, "moveto": {"mv"}, "rename": {"mv"},
-	"copy": {"cp"}, "copyto": {"cp"}, "upload": {"put"}, "add": {"put"}, "download": {"get"}, "cat": {"get"},
+	"copy": {"cp"}, "copyto": {"cp"}, "upload": {"put"}, "download": {"get"}, "cat": {"get"},
 	"info": {"show", "stat", "status"}, "describe": {"show", "stat", "status"}, "get": {"show"}, "view": {"show"}, "show": {"view", "stat"},
 	"stop": {"pause"}, "start": {"resume"}, "continue": {"resume"}, "unpause": {"resume"},
 	"save": {"backup"}, "dump": {"backup"}, "restore": {"undelete"}, "health": {"status"},
+
+	// Flags and settings.
+	"for": lifetimes, "valid": lifetimes, "ttl": lifetimes,
+	"expire": lifetimes, "expires": lifetimes, "expires-in": lifetimes, "expiry": lifetimes,
+	"port": listeners, "address": listeners, "addr": listeners, "bind": listeners, "host": {"listen"},
+	"server_port": {"server_s3_listen"}, "server_address": {"server_s3_listen"}, "server_host": {"server_listen"},
+	"server.port": {"server.s3-listen"}, "server.address": {"server.s3-listen"}, "server.host": {"server.listen"},
+	"console-address": {"console-listen"}, "certs-dir": {"https-cert"},
+	"transfers": {"parallel"}, "limit-upload": {"bwlimit"}, "limit-download": {"bwlimit"}, "rewind": {"at"},
+	"with-lock": {"lock"}, "with-versioning": {"versioning"}, "metadata": {"meta"}, "attr": {"meta"},
+	"min-age": {"older-than"}, "max-age": {"newer-than"}, "min-size": {"larger"}, "max-size": {"smaller"},
 }
+
+var (
+	removals  = []string{"rm", "remove", "delete", "revoke"}
+	lifetimes = []string{"for", "expires", "valid"}
+	listeners = []string{"s3-listen", "listen", "base-port"}
+)
 
 // Nearest returns the word of words that typed was most likely meant to be, or "". A
 // destructive word is returned only if typed is clearly meant to be destructive. careful

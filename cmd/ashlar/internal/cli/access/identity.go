@@ -173,7 +173,7 @@ func (k identityCommands) setCommand() *cobra.Command {
 			return protocol.Errorf(protocol.InvalidArgument, "--revoke-keys needs --disabled; for a user who stays, use `ashlar session revoke user/NAME --revoke-keys`")
 		}
 		if len(values) == 0 {
-			return protocol.Errorf(protocol.InvalidArgument, "nothing to change; `ashlar %s set --help` lists the settings", k.Name())
+			return protocol.Errorf(protocol.InvalidArgument, "nothing to change; `ashlar help %s set` lists the settings", k.Name())
 		}
 		return cmdutil.WithAdmin(cmd.Context(), k.a, func(ctx context.Context, c *admin.Client) (err error) {
 			var resp *pb.IdentityPutAnswer

@@ -149,7 +149,7 @@ func (k identityCommands) print(ctx context.Context, shown shownIdentity, x *pb.
 		add("last sign-in", dateText(p.SignedInUnixMs))
 	}
 	if shown.Provider != nil && shown.Provider.ClientID != "" {
-		add("redirect URL", cmp.Or(cmdutil.ListGateways(ctx, k.a).ConsoleURL(), "CONSOLE-URL")+identitysetting.CallbackPath(x))
+		add("redirect URL", cmp.Or(cmdutil.ListGateways(ctx, k.a).FindConsoleURL(k.a.IsBesideServers()), "CONSOLE-URL")+identitysetting.CallbackPath(x))
 	}
 	for _, v := range shown.Versions {
 		if !shown.BuiltIn {

@@ -30,7 +30,7 @@ func KeyCommand(a *app.App) *cobra.Command {
 		Use:   "key",
 		Short: "Create, change and revoke access keys for S3 clients",
 		Long: "An access key authenticates a program, and says what it may do. It has an id and a secret. A cluster\n" +
-			"without TLS asks for no key.",
+			"without TLS asks for no key. Commands take the name of a key in place of its id, if no other key has it.",
 	}
 	cmd.AddCommand(
 		keyCreateCommand(a), keyImportCommand(a), keyListCommand(a), keyShowCommand(a), keySetCommand(a),
@@ -69,7 +69,7 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			}
 			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy(), User: r.GetUser()}
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				return showSecret(a, save, func() (*pb.KeyInfo, string, error) {
+				return showSecret(a, save, cmdutil.FindS3URL(ctx, a), func() (*pb.KeyInfo, string, error) {
 					resp, err := c.CreateKey(ctx, q)
 					return resp.GetKey(), resp.GetSecret(), err
 				})
@@ -159,8 +159,8 @@ func parseKeyTime(flag, text string) (ms uint64, err error) {
 
 // showSecret calls request, and shows the key and the secret that it returns. If save is set, it
 // writes them to that new file instead. It makes the file first, because the secret cannot be read
-// again.
-func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, error)) error {
+// again. endpoint is the URL of S3, or "".
+func showSecret(a *app.App, save, endpoint string, request func() (*pb.KeyInfo, string, error)) error {
 	var file *os.File
 	if save != "" {
 		var err error
@@ -169,11 +169,16 @@ func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, er
 		}
 	}
 	key, secret, err := request()
+	show := func(secret string) error {
+		k := report.KeyOf(key, secret)
+		k.Endpoint = endpoint
+		return printKey(a, k)
+	}
 	if file == nil {
 		if err != nil {
 			return err
 		}
-		return printKey(a, report.KeyOf(key, secret))
+		return show(secret)
 	}
 	if err == nil {
 		_, err = file.WriteString(keyfile.Key{ID: key.GetId(), Secret: secret}.Format())
@@ -183,7 +188,7 @@ func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, er
 		return errors.Join(err, os.Remove(save))
 	}
 	a.Screen.Notef("the key is in %s; use it with --use-key", text.SafeName(save))
-	return printKey(a, report.KeyOf(key, ""))
+	return show("")
 }
 
 func keyListCommand(a *app.App) *cobra.Command {
@@ -230,10 +235,10 @@ func keyListCommand(a *app.App) *cobra.Command {
 
 func keyShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "show ID", Short: "Show one key and its policy, without its secret", Example: "  ashlar key show ASHKAEBAGBAFAYDQQCIK", Args: cobra.ExactArgs(1),
+		Use: "show ID|NAME", Short: "Show one key and its policy, without its secret", Example: "  ashlar key show ASHKAEBAGBAFAYDQQCIK", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				k, err := c.Key(ctx, args[0])
+			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				k, err := c.Key(ctx, id)
 				if err != nil {
 					return err
 				}
@@ -249,7 +254,7 @@ func keyShowCommand(a *app.App) *cobra.Command {
 func keyRotateCommand(a *app.App) *cobra.Command {
 	var keep, save string
 	cmd := &cobra.Command{
-		Use: "rotate ID", Short: "Give a key a new secret", Args: cobra.ExactArgs(1),
+		Use: "rotate ID|NAME", Short: "Give a key a new secret", Args: cobra.ExactArgs(1),
 		Long: "rotate gives a key a new secret and shows it once. The old secret expires at once, and so do the join tokens\n" +
 			"that were made with the key. With --keep-old, the old secret stays valid for a while, so that you can\n" +
 			"change one program after the other. Then the join tokens stay too.",
@@ -259,9 +264,9 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				return showSecret(a, save, func() (*pb.KeyInfo, string, error) {
-					resp, err := c.RotateKey(ctx, args[0], time.Duration(keepMs)*time.Millisecond)
+			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				return showSecret(a, save, "", func() (*pb.KeyInfo, string, error) {
+					resp, err := c.RotateKey(ctx, id, time.Duration(keepMs)*time.Millisecond)
 					return resp.GetKey(), resp.GetSecret(), err
 				})
 			})
@@ -274,19 +279,30 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 
 func keyRevokeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke ID", Short: "Revoke a key permanently", Example: "  ashlar key revoke ASHKAEBAGBAFAYDQQCIK", Args: cobra.ExactArgs(1),
+		Use: "revoke ID|NAME", Short: "Revoke a key permanently", Example: "  ashlar key revoke webapp", Args: cobra.ExactArgs(1),
 		Long: "revoke invalidates a key. When the command has succeeded, no further write is accepted with that key,\n" +
 			"even on open connections.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				if err := c.RevokeKey(ctx, args[0]); err != nil {
+			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				if err := c.RevokeKey(ctx, id); err != nil {
 					return err
 				}
-				a.Screen.Notef("revoked key %s", args[0])
+				a.Screen.Notef("revoked key %s", id)
 				return nil
 			})
 		},
 	}
+}
+
+// withKey runs fn with the id of the key that has this id or name.
+func withKey(ctx context.Context, a *app.App, name string, fn func(ctx context.Context, c *admin.Client, id string) error) error {
+	return cmdutil.WithAdmin(ctx, a, func(ctx context.Context, c *admin.Client) error {
+		id, err := cmdutil.FindKeyID(ctx, c, name)
+		if err != nil {
+			return err
+		}
+		return fn(ctx, c, id)
+	})
 }
 
 func printKey(a *app.App, k report.Key) error {
@@ -296,6 +312,9 @@ func printKey(a *app.App, k report.Key) error {
 	rows := [][]string{{"id", k.ID}}
 	if k.Secret != "" {
 		rows = append(rows, []string{"secret", k.Secret})
+	}
+	if k.Endpoint != "" {
+		rows = append(rows, []string{"endpoint", text.SafeName(k.Endpoint)})
 	}
 	if k.Name != "" {
 		rows = append(rows, []string{"name", text.SafeName(k.Name)})

@@ -107,26 +107,16 @@ func findPrincipal(ctx context.Context, c *admin.Client, text string, q *pb.KeyC
 	return nil
 }
 
-// findKeyID returns the id of the key with this id or name; "" for anonymous. Its errors do not show text, which may be a secret.
+// findKeyID is cmdutil.FindKeyID, but returns "" for anonymous, unless that is the id of a key.
 func findKeyID(ctx context.Context, c *admin.Client, text string) (string, error) {
-	var named []string
-	for k, err := range c.Keys(ctx) {
-		switch {
-		case err != nil || k.GetId() == text:
-			return text, err
-		case k.GetName() == text && text != "":
-			named = append(named, k.GetId())
-		}
+	if text != anonymousKey {
+		return cmdutil.FindKeyID(ctx, c, text)
 	}
-	switch {
-	case text == anonymousKey:
+	_, err := c.Key(ctx, text)
+	if protocol.KindOf(err) == protocol.NotFound {
 		return "", nil
-	case len(named) == 0:
-		return "", protocol.Errorf(protocol.NotFound, "no key has this id or name; `ashlar key list` shows them")
-	case len(named) > 1:
-		return "", protocol.Errorf(protocol.InvalidArgument, "%d keys have this name; give the id, such as %s", len(named), named[0])
 	}
-	return named[0], nil
+	return text, err
 }
 
 func printDecision(a *app.App, q *pb.KeyCanRequest, resp *pb.KeyCanAnswer) (err error) {

@@ -17,7 +17,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 	var rights keyRights
 	var inactive bool
 	cmd := &cobra.Command{
-		Use: "set ID", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
+		Use: "set ID|NAME", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
 		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
 			"The change takes effect at once. If the key may lose a right by it, or gets another owner, its running\n" +
 			"prefix jobs are canceled.",

@@ -128,14 +128,18 @@ func limitRemoveCommand(a *app.App) *cobra.Command {
 // runForLimit adds the flags that name an owner, a user or a key, and calls run with the reference to its limit.
 func runForLimit(a *app.App, cmd *cobra.Command, run func(*pb.IdentityRef) error) *cobra.Command {
 	user := cmd.Flags().String("user", "", "`name` of the user")
-	key := cmd.Flags().String("key", "", "`id` of the access key")
+	key := cmd.Flags().String("key", "", "`id` or name of the access key")
 	runForOwner(a, cmd, func(owner string, _ []string) error {
 		ref := identities.OwnerLimit(owner)
 		switch hasUser, hasKey := config.IsGiven(cmd, "user"), config.IsGiven(cmd, "key"); {
 		case hasKey == (hasUser || owner != ""):
 			return protocol.Errorf(protocol.InvalidArgument, "give either --owner, or --user with its --owner, or --key")
 		case hasKey:
-			ref = identities.KeyLimit(*key)
+			id, err := cmdutil.CallAdmin(cmd.Context(), a, func(c *admin.Client) (string, error) { return findLimitedKey(cmd, c, *key) })
+			if err != nil {
+				return err
+			}
+			ref = identities.KeyLimit(id)
 		case hasUser:
 			ref = identities.UserLimit(owner, *user)
 		}
@@ -146,4 +150,14 @@ func runForLimit(a *app.App, cmd *cobra.Command, run func(*pb.IdentityRef) error
 	})
 	cmd.Flag("owner").Usage = "`name` of the owner; with --user, that user's owner (default: " + protocol.DefaultOwner + ")"
 	return cmd
+}
+
+// findLimitedKey returns the id for --key. A limit that was stored under the name of a key can still be removed.
+func findLimitedKey(cmd *cobra.Command, c *admin.Client, input string) (string, error) {
+	if cmd.Name() == "rm" && input != "" {
+		if _, err := c.Identity(cmd.Context(), identities.KeyLimit(input)); err == nil {
+			return input, nil
+		}
+	}
+	return cmdutil.ResolveKeyName(cmd.Context(), c, input)
 }

@@ -114,9 +114,13 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				}
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+				wasAbsent, question := cmdutil.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
 				b, err := setAdopting(cmd.Context(), a, c, cmdutil.BucketArgument(args), change, expected)
 				if err != nil {
 					return err
+				}
+				if wasAbsent {
+					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
 				}
 				return printChangedBucket(cmd.Context(), a, c, b, change)
 			})

@@ -111,7 +111,7 @@ func ExportCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// keepFlag is not a flag of the type duration, which has no months and years.
+// keepFlag is not a flag of the type duration, because it remembers whether it was set, and whether it is ambiguous.
 type keepFlag struct {
 	period time.Duration
 	isSet  bool

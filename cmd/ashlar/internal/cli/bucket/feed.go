@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
@@ -52,14 +53,18 @@ func feedHoldCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				if err := c.AddFeedReader(cmd.Context(), cmdutil.BucketArgument(args), args[1], key); err != nil {
+				id, err := cmdutil.ResolveKeyName(cmd.Context(), admin.New(c), key)
+				if err != nil {
+					return err
+				}
+				if err := c.AddFeedReader(cmd.Context(), cmdutil.BucketArgument(args), args[1], id); err != nil {
 					return err
 				}
 				return showFeed(cmd.Context(), a, c, cmdutil.BucketArgument(args))
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "reader-key", "", "`id` of a key that may report the reader's cursor with the verb list; others need configure")
+	cmd.Flags().StringVar(&key, "reader-key", "", "`id` or name of a key that may report the reader's cursor with the verb list; others need configure")
 	return cmd
 }
 

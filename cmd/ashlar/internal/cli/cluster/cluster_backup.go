@@ -29,7 +29,7 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 		Long: "backup copies the metadata of the cluster to a new file. Clients can write meanwhile. The file\n" +
 			"contains every change that was acknowledged before the command began: the names of objects, their\n" +
 			"lists of blocks, and the content of small objects, which is stored in the metadata. It does not\n" +
-			"contain blocks.\n\n" +
+			"contain blocks; `ashlar export` backs up the objects.\n\n" +
 			"If the cluster has a recovery key, the file also contains its secrets, encrypted for this key: the CA\n" +
 			"of the certificates, and the key that protects access keys.\n\n" +
 			"The file of an encrypted cluster is encrypted whole for the recovery key, unless you add --plain.\n\n" +
@@ -47,7 +47,11 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 			if intoBlocks {
 				return backUpIntoBlocks(cmd.Context(), a)
 			}
-			return writeBackup(cmd.Context(), a, named, args[0], plain)
+			if err := writeBackup(cmd.Context(), a, named, args[0], plain); err != nil {
+				return err
+			}
+			a.Screen.Notef("this backup has only the metadata, and no blocks: it does not help if the disks are lost; `ashlar export TARGET` backs up the objects")
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&named, "admin", "", "admin `address` of any metaserver (default: found through --endpoints)")

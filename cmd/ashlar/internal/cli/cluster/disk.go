@@ -45,8 +45,9 @@ func diskListCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				all := []report.Disk{}
+				all, machines := []report.Disk{}, map[uint32]string{}
 				for _, n := range nodes {
+					machines[n.GetNode().GetNode()] = machineOf(n.GetNode())
 					some, err := report.ReadDisks(ctx, d.rpc, n.GetNode())
 					if err != nil {
 						a.Screen.Notef("the disks of node %d are missing from this list, because the request to it failed: %v", n.GetNode().GetNode(), err)
@@ -54,21 +55,21 @@ func diskListCommand(a *app.App) *cobra.Command {
 					}
 					all = append(all, some...)
 				}
-				return printDisks(a, all)
+				return printDisks(a, all, machines)
 			})
 		},
 	}
 }
 
-func printDisks(a *app.App, all []report.Disk) error {
+func printDisks(a *app.App, all []report.Disk, machines map[uint32]string) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(all)
 	}
-	rows := [][]string{{"NODE", "DISK", "STATE", "BLOCKS", "USED", "FREE", "CAPACITY", "PATH"}}
+	rows := [][]string{{"NODE", "DISK", "STATE", "BLOCKS", "USED", "FREE", "CAPACITY", "PATH", "MACHINE"}}
 	for _, d := range all {
 		rows = append(rows, []string{
 			fmt.Sprint(d.Node), d.Disk, d.State, fmt.Sprint(d.Blocks), text.Size(d.UsedBytes), text.Size(d.FreeBytes),
-			text.Size(d.CapacityBytes), cmdutil.TextOrDash(d.Path),
+			text.Size(d.CapacityBytes), cmdutil.TextOrDash(d.Path), machines[d.Node],
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
@@ -94,7 +95,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			"server lets go of the disk, and takes an empty one in the same folder by itself.\n\n" +
 			"With `ashlar server`, the id in the log also names a disk, and the command works even if the disk has\n" +
 			"cost the quorum. That server never uses the forgotten disk again, unless you empty it.\n\n" +
-			"From another machine, name the NODE and the DISK that `ashlar disk list` shows, or its first digits.\n" +
+			"From another machine, name the NODE and the DISK that `ashlar disk list` shows, or its first digits or PATH.\n" +
 			"If that was the node's only disk, as always with `ashlar server`, or the whole node is lost, name only\n" +
 			"--node. A new blockserver that waits at the same address then gets its place in the layout.",
 		Example: "  ashlar disk forget /srv/disk2\n  ashlar disk forget --node 4\n  ashlar disk forget 3 5ad1",
@@ -241,11 +242,12 @@ func (d diskClient) findBlockNode(ctx context.Context, number uint32) (*pb.Block
 	return nil, protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", number)
 }
 
-// pickDisk finds the one disk whose id begins with name.
+// pickDisk finds the one disk whose id begins with name, or that has this folder.
 func pickDisk(all []report.Disk, name string) (found report.Disk, err error) {
 	count := 0
 	for _, d := range all {
-		if name != "" && strings.HasPrefix(d.Disk, strings.ToLower(name)) {
+		hasID := name != "" && strings.HasPrefix(d.Disk, strings.ToLower(name))
+		if hasID || isFolderOf(name, d.Path) {
 			found = d
 			count++
 		}
@@ -254,7 +256,7 @@ func pickDisk(all []report.Disk, name string) (found report.Disk, err error) {
 	case count == 0:
 		return found, protocol.Errorf(protocol.NotFound, "the node has no disk %s; `ashlar disk list` shows all disks", protocol.Quote(name))
 	case count > 1:
-		return found, protocol.Errorf(protocol.InvalidArgument, "%d disks of the node begin with %s; give more digits", count, protocol.Quote(name))
+		return found, protocol.Errorf(protocol.InvalidArgument, "%d disks of the node match %s; give the id, or more of its digits", count, protocol.Quote(name))
 	case found.State != "missing" && found.State != "failed":
 		return found, protocol.Errorf(protocol.PreconditionFailed,
 			"disk %s is not missing (%s): only a missing or failed disk can be forgotten; take it out, or drain the node", found.Disk, found.State)

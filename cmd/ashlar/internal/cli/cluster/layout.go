@@ -90,7 +90,7 @@ func layoutPlanCommand(a *app.App) *cobra.Command {
 			"It changes nothing. Without flags it shows how the nodes would be balanced again.",
 		Example: "  ashlar layout plan --add 5 --add 6\n  ashlar layout plan --drain 2 --weight 3=2048 --zone 4=rack2",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := ch.parseChanges()
+			list, err := ch.parseChanges(func(name string) (uint32, error) { return findNode(cmd.Context(), a, name) })
 			if err != nil {
 				return err
 			}
@@ -146,7 +146,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 			"and exits with 4. Make a new plan in that case.",
 		Example: "  ashlar layout apply --if-version 7 --add 5 --add 6 --reason \"rack 2\"",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := ch.parseChanges()
+			list, err := ch.parseChanges(func(name string) (uint32, error) { return findNode(cmd.Context(), a, name) })
 			if err != nil {
 				return err
 			}

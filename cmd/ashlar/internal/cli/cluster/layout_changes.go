@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -26,8 +28,8 @@ func (c *layoutChanges) bind(cmd *cobra.Command) {
 	f.StringSliceVar(&c.zone, "zone", nil, "`NODE=ZONE`: set the zone of a node, until it registers with another; may be repeated")
 }
 
-// parseChanges reads the flags.
-func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
+// parseChanges reads the flags. find returns the number of a named node.
+func (c *layoutChanges) parseChanges(find func(name string) (uint32, error)) (out []*pb.NodeChange, err error) {
 	for _, part := range []struct {
 		texts []string
 		kind  pb.NodeChange_Kind
@@ -37,9 +39,7 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 		{c.drain, pb.NodeChange_DRAIN, nil},
 		{c.cancel, pb.NodeChange_CANCEL_DRAIN, nil},
 		{c.weight, pb.NodeChange_WEIGHT, func(ch *pb.NodeChange, value string) (err error) {
-			if ch.Weight, err = strconv.ParseUint(value, 10, 64); err != nil {
-				err = protocol.Errorf(protocol.InvalidArgument, "a weight must be a number of GiB, or 0, not %s", protocol.Quote(value))
-			}
+			ch.Weight, err = parseWeight(value)
 			return err
 		}},
 		{c.zone, pb.NodeChange_ZONE, func(ch *pb.NodeChange, value string) error {
@@ -54,7 +54,7 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 				return nil, protocol.Errorf(protocol.InvalidArgument,
 					"%s has the wrong form; write NODE for --add, --drain and --cancel-drain, and NODE=VALUE for --weight and --zone", protocol.Quote(text))
 			}
-			if ch.Node, err = report.ParseNode(node); err != nil {
+			if ch.Node, err = find(node); err != nil {
 				return nil, err
 			}
 			if valued {
@@ -66,6 +66,18 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 		}
 	}
 	return out, nil
+}
+
+// parseWeight reads a number of GiB, or a size with a unit.
+func parseWeight(input string) (uint64, error) {
+	const gib = 1 << 30
+	if n, err := strconv.ParseUint(input, 10, 64); err == nil {
+		return n, nil
+	}
+	if size, err := text.ParseSize(input); err == nil && size >= gib && unicode.IsLetter(rune(input[len(input)-1])) {
+		return size / gib, nil
+	}
+	return 0, protocol.Errorf(protocol.InvalidArgument, "a weight must be a number of GiB, a size such as 2TiB, or 0, not %s", protocol.Quote(input))
 }
 
 // flagsText returns the changes as flags, for the command that the user should run next.

@@ -18,7 +18,7 @@ func parseLayoutChanges(t *testing.T, args ...string) (*layoutChanges, []*pb.Nod
 	if err := cmd.ParseFlags(args); err != nil {
 		t.Fatal(err)
 	}
-	list, err := c.parseChanges()
+	list, err := c.parseChanges(report.ParseNode)
 	return &c, list, err
 }
 

@@ -80,14 +80,14 @@ func printMembers(a *app.App, members []report.Metaserver) error {
 }
 
 // findMember returns the member with this name, which is its id, the beginning of its id,
-// or one of its addresses.
+// one of its addresses, or its machine.
 func findMember(members []report.Metaserver, name string) (report.Metaserver, error) {
 	var found []report.Metaserver
 	for _, m := range members {
 		switch {
 		case m.ID == name:
 			return m, nil
-		case strings.HasPrefix(m.ID, name), name == m.ClientAddress, name == m.RaftAddress, name == m.AdminAddress:
+		case strings.HasPrefix(m.ID, name), name == m.ClientAddress, name == m.RaftAddress, name == m.AdminAddress, name == m.Machine:
 			found = append(found, m)
 		}
 	}
@@ -97,7 +97,7 @@ func findMember(members []report.Metaserver, name string) (report.Metaserver, er
 	case 0:
 		return report.Metaserver{}, protocol.Errorf(protocol.NotFound, "there is no metaserver %s; `ashlar member list` shows all", protocol.Quote(name))
 	}
-	return report.Metaserver{}, protocol.Errorf(protocol.InvalidArgument, "%s matches %d metaservers; give more digits of the id",
+	return report.Metaserver{}, protocol.Errorf(protocol.InvalidArgument, "%s matches %d metaservers; give the id, or more of its digits",
 		protocol.Quote(name), len(found))
 }
 
@@ -108,8 +108,8 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 	var risk bool
 	cmd := &cobra.Command{
 		Use: "remove MEMBER", Short: "Remove a metaserver that will not return", Args: cobra.ExactArgs(1),
-		Long: "remove takes a metaserver out of the group permanently. MEMBER is its id, the beginning of its id, or\n" +
-			"one of its addresses. If the metaserver is still running, it stops, and its folder cannot be used\n" +
+		Long: "remove takes a metaserver out of the group permanently. MEMBER is its id, the beginning of its id, its\n" +
+			"machine or address. If the metaserver is still running, it stops, and its folder cannot be used\n" +
 			"again. If it is the leader, another one becomes the leader first.\n\n" +
 			"If a metaserver has only lost its folder, you need not remove it: start it again at the same\n" +
 			"address, and it takes its old place. `ashlar server` starts a metaserver wherever the cluster needs\n" +
@@ -181,8 +181,8 @@ func removeMember(ctx context.Context, a *app.App, c *client.Client, name string
 func memberTransferCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "transfer [MEMBER]", Short: "Make another metaserver the leader", Args: cobra.MaximumNArgs(1),
-		Long: "transfer makes another metaserver the leader. MEMBER is its id, the beginning of its id, or one of\n" +
-			"its addresses; without MEMBER, the metaserver that is most up to date becomes the leader. Use\n" +
+		Long: "transfer makes another metaserver the leader. MEMBER is its id, the beginning of its id, its machine\n" +
+			"or address; without MEMBER, the metaserver that is most up to date becomes the leader. Use\n" +
 			"transfer before you stop the leader's machine. Requests wait for less than a second.",
 		Example: "  ashlar member transfer\n  ashlar member transfer 10.0.0.2:7400",
 		RunE: func(cmd *cobra.Command, args []string) error {

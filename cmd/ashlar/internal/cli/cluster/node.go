@@ -22,7 +22,9 @@ func NodeCommand(a *app.App) *cobra.Command {
 		Long: "A node is a blockserver. Its state is joining, up, down, maintenance, draining, drained or\n" +
 			"removed. The cluster notices by itself when a node is down, up again, or drained. The commands\n" +
 			"below start the other states. A new node in a cluster with data gets blocks only after\n" +
-			"`ashlar layout apply --add`.",
+			"`ashlar layout apply --add`.\n\n" +
+			"N is the number of a node. Its address, its machine, its folder or MACHINE:FOLDER work too, if only one\n" +
+			"node has them.",
 	}
 	cmd.AddCommand(
 		nodeListCommand(a),
@@ -42,7 +44,7 @@ func nodeListCommand(a *app.App) *cobra.Command {
 		Use: "list", Example: "  ashlar node list", Short: "List the nodes", Args: cobra.NoArgs,
 		Long: "list shows the nodes. COMMITTED is the size of all copies that the metadata counts on the node.\n" +
 			"USED and FREE are what the node itself reports, including files that are just being written or\n" +
-			"deleted.",
+			"deleted. FOLDER is known only while the node responds.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				list, err := c.Nodes(ctx, stale, removed)
@@ -52,7 +54,11 @@ func nodeListCommand(a *app.App) *cobra.Command {
 				if stale && !a.Screen.JSON {
 					a.Screen.Notef("any metaserver may have responded; the columns ANSWERS, USED and FREE are accurate only if it is the leader")
 				}
-				return printNodes(a, report.NodesOf(list))
+				nodes, folders := report.NodesOf(list), nodeFolders{}
+				if !stale && !a.Screen.JSON {
+					folders.complete(ctx, a, nodes...)
+				}
+				return printNodes(a, nodes, folders)
 			})
 		},
 	}
@@ -61,16 +67,16 @@ func nodeListCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func printNodes(a *app.App, nodes []report.Node) error {
+func printNodes(a *app.App, nodes []report.Node, folders nodeFolders) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(nodes)
 	}
-	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "WAITS FOR"}}
+	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "FOLDER", "WAITS FOR"}}
 	for _, n := range nodes {
 		rows = append(rows, []string{
 			fmt.Sprint(n.Node), n.Address, cmdutil.TextOrDash(n.Zone), n.StateText(),
 			respondsText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), text.Size(n.CommittedBytes),
-			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), cmdutil.TextOrDash(n.WaitsFor),
+			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), folders.summarize(n.Node), cmdutil.TextOrDash(n.WaitsFor),
 		})
 	}
 	return a.Screen.PrintTable(rows)
@@ -100,18 +106,21 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 		{"owes", fmt.Sprintf("%d deletes to acknowledge", n.OwedDeletes)},
 		{"critical", fmt.Sprintf("%d blocks would keep too few copies without it", n.CriticalBlocks)},
 	}
+	for _, folder := range (nodeFolders{}).complete(ctx, a, n)[n.Node] {
+		rows = append(rows, []string{"folder", text.SafeName(folder)})
+	}
 	if n.LeftBlocks > 0 {
 		rows = append(rows, []string{"left", fmt.Sprintf("%d blocks, %s", n.LeftBlocks, text.Size(n.LeftBytes))})
 	}
 	return a.Screen.PrintTable(append(rows, []string{"waits for", cmdutil.TextOrDash(n.WaitsFor)}))
 }
 
-// nodeVerbCommand makes a command that takes one node's number.
+// nodeVerbCommand makes a command that takes one node.
 func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *admin.Client, uint32) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			node, err := report.ParseNode(args[0])
+			node, err := findNode(cmd.Context(), a, args[0])
 			if err != nil {
 				return err
 			}

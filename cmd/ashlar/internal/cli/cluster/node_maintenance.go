@@ -34,5 +34,5 @@ func printOneNode(ctx context.Context, a *app.App, c *admin.Client, n uint32) er
 	if err != nil {
 		return err
 	}
-	return printNodes(a, []report.Node{node})
+	return printNodes(a, []report.Node{node}, nodeFolders{}.complete(ctx, a, node))
 }

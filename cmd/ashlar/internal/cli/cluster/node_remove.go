@@ -68,7 +68,7 @@ func printRemoved(ctx context.Context, a *app.App, c *admin.Client, n uint32, co
 	if err != nil {
 		return err
 	}
-	if err := printNodes(a, []report.Node{node}); err != nil {
+	if err := printNodes(a, []report.Node{node}, nil); err != nil {
 		return err
 	}
 	if copies > 0 {

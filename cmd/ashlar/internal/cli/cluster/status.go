@@ -65,6 +65,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	var foundNothing time.Time
+	folders := nodeFolders{}
 	for {
 		// The page must not keep saying that all is well.
 		asking, cancel := context.WithTimeout(ctx, 2*leaderWait)
@@ -89,7 +90,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 			a.Screen.ClearPage()
 			a.Screen.Notef("ashlar: %s", err)
 		default:
-			err = f.printWatched(a, s)
+			err = f.printWatched(ctx, a, s, folders)
 		}
 		if err := a.Screen.WriteError(); err != nil {
 			return err
@@ -142,7 +143,7 @@ func printReadStatus(ctx context.Context, a *app.App, c *client.Client, stale bo
 	case a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	}
-	return printStatus(a, s)
+	return printStatus(ctx, a, s, nodeFolders{})
 }
 
 func printDiagnosedStatus(ctx context.Context, a *app.App) error {
@@ -155,7 +156,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	case r.IsCurrent && a.Screen.JSON:
 		return a.Screen.PrintJSON(s)
 	case r.IsCurrent:
-		return printStatus(a, s)
+		return printStatus(ctx, a, s, nodeFolders{})
 	case a.Screen.JSON && r.Status != nil && lacksCause:
 		// A script gets only the leader's status. Without a known cause, there may soon be one.
 		c, err := a.OpenClient(ctx)
@@ -167,7 +168,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	case a.Screen.JSON && len(d.Causes) > 0:
 		return app.WithHint(failure, s.Found[0].What+"; "+s.Found[0].Next)
 	case r.Err == nil:
-		return cmp.Or(printStatus(a, s), failure)
+		return cmp.Or(printStatus(ctx, a, s, nodeFolders{}), failure)
 	case len(d.Causes) > 0:
 		printFindings(a, s)
 		return app.WithHint(failure, "")
@@ -176,12 +177,12 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 }
 
 // printWatched prints one update of --watch.
-func (f *statusFlags) printWatched(a *app.App, s report.Status) error {
+func (f *statusFlags) printWatched(ctx context.Context, a *app.App, s report.Status, folders nodeFolders) error {
 	switch {
 	case a.Screen.JSON:
 		return a.Screen.PrintJSONLine(s)
 	case a.Screen.ClearPage():
-		return printStatus(a, s)
+		return printStatus(ctx, a, s, folders)
 	}
 	a.Screen.Printf("%s\n", statusLine(s))
 	return nil
@@ -215,7 +216,8 @@ func statusLine(s report.Status) string {
 	return line
 }
 
-func printStatus(a *app.App, s report.Status) error {
+// printStatus prints a status as text. It adds the folders that it learns to folders.
+func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeFolders) error {
 	printFindings(a, s)
 	n := s.Counters
 	rows := append(survivalRows(s.Survivals), [][]string{
@@ -248,7 +250,7 @@ func printStatus(a *app.App, s report.Status) error {
 	if s.Scrub != nil {
 		rows = append(rows, []string{"scrub", s.Scrub.Summary(time.Now())})
 	}
-	if s.Upgrade != nil {
+	if s.Upgrade != nil && s.Upgrade.State != "finalized" {
 		rows = append(rows, []string{"upgrade", s.Upgrade.Text()})
 	}
 	if len(s.Paused) > 0 {
@@ -266,7 +268,12 @@ func printStatus(a *app.App, s report.Status) error {
 		return err
 	}
 	a.Screen.Printf("\n")
-	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY"}}
+	var nodes []report.Node
+	for _, b := range s.Blockservers {
+		nodes = append(nodes, report.Node{Node: b.Node, Address: b.Address, State: b.State, Answers: b.Reachable && s.IsFromLeader()})
+	}
+	folders.complete(ctx, a, nodes...)
+	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY", "FOLDER"}}
 	for _, b := range s.Blockservers {
 		responds, used, free := respondsText(b.Reachable, b.SilentSinceUnixMs), text.Size(b.UsedBytes), text.Size(b.FreeBytes)
 		if !s.IsFromLeader() {
@@ -275,7 +282,7 @@ func printStatus(a *app.App, s report.Status) error {
 		}
 		rows = append(rows, []string{
 			cmdutil.NumberText(uint64(b.Node)), b.Address, cmdutil.TextOrDash(b.Zone), b.StateText(), responds,
-			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes),
+			text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes), folders.summarize(b.Node),
 		})
 	}
 	return a.Screen.PrintTable(rows)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
@@ -50,9 +51,12 @@ func TraceCommand(a *app.App) *cobra.Command {
 				}
 				filter.Bucket, filter.Prefix = o.Bucket, o.Key
 			}
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+			return cmdutil.WithClient(cmd, a, func(c *client.Client) (err error) {
 				ctx, stop := context.WithCancel(cmd.Context())
 				defer stop()
+				if filter.Key, err = cmdutil.ResolveKeyName(ctx, admin.New(c), filter.Key); err != nil {
+					return err
+				}
 				t := &tracer{
 					a: a, c: c, request: &pb.TraceRequest{Filter: filter}, count: count, stop: stop,
 					rows: a.Screen.NewRows(0, 0, len("0.25ms"), len("1023 KiB"), 0, 0, len("ListObjectsV2")),
@@ -63,7 +67,7 @@ func TraceCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&filter.Key, "key", "", "only requests that name the access key with this `id`")
+	f.StringVar(&filter.Key, "key", "", "only requests that name the access key with this `id` or name")
 	f.StringVar(&filter.User, "user", "", "only requests of the user or role with this `name`, including its sessions")
 	f.StringVar(&filter.Owner, "owner", "", "only requests of the keys, users and roles of this `owner`")
 	f.StringVar(&filter.Address, "address", "", "only requests from this IP `address` or CIDR range")

@@ -10,12 +10,15 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bandwidth"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // BucketArgument returns the bucket that a command's first argument names.
-func BucketArgument(args []string) string { return strings.TrimSuffix(args[0], "/") }
+func BucketArgument(args []string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(args[0], location.Scheme), "/")
+}
 
 // ParseSize reads a size; empty is 0.
 func ParseSize(input string) (int64, error) {

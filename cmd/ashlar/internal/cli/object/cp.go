@@ -179,6 +179,7 @@ func (f *treeFlags) copyWithin(ctx context.Context, a *app.App, from, to string)
 		if cfg.At, err = f.at.ResolveVersion(ctx, a, cfg.Client, source.Bucket); err != nil {
 			return transfer.Summary{}, err
 		}
+		cmdutil.NoteNewBucket(ctx, a, cfg.Client, target.Bucket)
 		return transfer.Copy(ctx, cfg, source, target)
 	})
 }
@@ -207,6 +208,7 @@ func (f *treeFlags) upload(
 	}
 	return f.copyTree(ctx, a, "put "+o.String(), "to "+location.Scheme+o.String(), func(cfg transfer.Config) (transfer.Summary, error) {
 		cfg.ContentType, cfg.Metadata, cfg.Options = contentType, metadata, opts
+		cmdutil.NoteNewBucket(ctx, a, cfg.Client, o.Bucket)
 		return transfer.Upload(ctx, cfg, from, location.Object{Bucket: o.Bucket, Key: strings.TrimSuffix(o.Key, "/")})
 	})
 }

@@ -106,6 +106,7 @@ func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error
 }
 
 // allBuckets iterates over the buckets with objects, and the empty ones that an S3 client or a setup file has created.
+// It leaves out the gateways' own bucket.
 func allBuckets(ctx context.Context, c *client.Client) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		var names []string
@@ -125,6 +126,7 @@ func allBuckets(ctx context.Context, c *client.Client) iter.Seq2[client.Entry, e
 				return
 			}
 		}
+		names = slices.DeleteFunc(names, func(name string) bool { return name == protocol.GatewayBucket })
 		slices.Sort(names)
 		for _, name := range slices.Compact(names) {
 			if !yield(client.Entry{Prefix: name}, nil) {

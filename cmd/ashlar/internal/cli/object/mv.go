@@ -87,6 +87,7 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 	if err != nil {
 		return err
 	}
+	cmdutil.NoteNewBucket(ctx, a, c, target.Bucket)
 	path := cmdutil.PathOfCopy(f.moves)
 	o, leftOut, err := transfer.CopyObject(ctx, c, path, client.Source{
 		Bucket: source.Bucket, Name: source.Key, VersionID: f.versionID, At: at,

@@ -33,6 +33,7 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	if err != nil {
 		return err
 	}
+	cmdutil.NoteNewBucket(ctx, a, c, target.Bucket)
 	begun, kind := time.Now(), protocol.CopyJobKind(f.moves)
 	j, start := cmdutil.CopyJob{App: a, Client: c, Verb: cmdutil.CopyVerb{Doing: "copying", Does: "copies", Did: "copied"}}, c.CopyPrefix
 	if f.moves {

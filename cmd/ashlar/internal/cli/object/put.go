@@ -128,6 +128,7 @@ func (f *putFlags) putFile(
 		return err
 	}
 	defer c.Close()
+	cmdutil.NoteNewBucket(ctx, a, c, o.Bucket)
 	p := a.Screen.ShowProgress(filepath.Base(from), size)
 	object, err := transfer.PutFile(ctx, c, p, transfer.File{
 		Path: from, Bucket: o.Bucket, Name: o.Key, Once: f.ifAbsent || f.ifVersion != "", Limit: bwlimit.New(f.bytesPerSecond),
@@ -167,6 +168,7 @@ func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o loc
 		return err
 	}
 	defer c.Close()
+	cmdutil.NoteNewBucket(ctx, a, c, o.Bucket)
 	p := a.Screen.ShowStream(o.String())
 	object, err := c.Put(ctx, o.Bucket, o.Key, bwlimit.New(f.bytesPerSecond).Reader(ctx, p.CountReads(r)), opts...)
 	p.Done()

@@ -41,15 +41,13 @@ func ShareCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if gateway == "" {
-				gateway, _ = a.Env("AWS_ENDPOINT_URL")
-			}
-			if gateway == "" {
-				gateway = cmdutil.ListGateways(cmd.Context(), a).S3URL()
+			gateway, trusting, err := cmdutil.FindGateway(cmd.Context(), a, gateway)
+			if err != nil {
+				return err
 			}
 			if gateway == "" {
 				return protocol.Errorf(protocol.InvalidArgument,
-					"the address of the S3 gateway is unknown; name it with --gateway or AWS_ENDPOINT_URL, or start the server with --s3-url")
+					"the cluster knows no S3 gateway that this machine reaches; name one with --gateway or AWS_ENDPOINT_URL, or start the server with --s3-url")
 			}
 			key, token, err := cmdutil.FindS3Key(a)
 			if err != nil {
@@ -57,10 +55,6 @@ func ShareCommand(a *app.App) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), shareTimeout)
 			defer cancel()
-			trusting, err := cmdutil.OpenS3HTTP(a)
-			if err != nil {
-				return err
-			}
 			link, err := s3.ShareTemporary(ctx, trusting, gateway, key, token, o.Bucket, o.Key, valid)
 			if protocol.KindOf(err) == protocol.Unavailable {
 				err = app.WithHint(err,
@@ -83,6 +77,6 @@ func ShareCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&valid, "for", time.Hour, "`time` for which the URL is valid, at most 7d")
-	cmd.Flags().StringVar(&gateway, "gateway", "", "`URL` of the gateway, as others reach it (default: that in AWS_ENDPOINT_URL, or the server's --s3-url)")
+	cmd.Flags().StringVar(&gateway, "gateway", "", "`URL` of the gateway, as others reach it (default: that in AWS_ENDPOINT_URL, or the one that the cluster knows)")
 	return cmd
 }

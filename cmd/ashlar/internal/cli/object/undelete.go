@@ -3,6 +3,7 @@ package object
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -53,7 +54,7 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 					cmdutil.NoteFormerTrash(cmd.Context(), a, c, o)
 				}
 				if err != nil {
-					return err
+					return explainNoTrash(cmd.Context(), c, o.Bucket, err)
 				}
 				return printUndeleted(a, o, done)
 			})
@@ -80,6 +81,22 @@ func (f *undeleteFlags) undelete(ctx context.Context, c *client.Client, o locati
 		return f.restoreVersion(ctx, c, o, opts)
 	}
 	return c.Undelete(ctx, o.Bucket, o.Key, opts...)
+}
+
+// explainNoTrash adds the reason to the error for an object that is not in the trash, if its bucket keeps nothing.
+func explainNoTrash(ctx context.Context, c *client.Client, bucket string, err error) error {
+	if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	b, unread := c.Bucket(ctx, bucket)
+	if unread != nil || b.TrashKeep != 0 || b.Versioning != client.VersioningOff {
+		return err
+	}
+	if missing := app.CheckBucketExists(ctx, c, bucket); errors.Is(missing, client.ErrNotFound) {
+		return app.WithHint(err, protocol.AsError(missing).Detail)
+	}
+	return app.WithHint(err, fmt.Sprintf("the trash of %s is off, so only a snapshot (`ashlar snapshot list %[1]s`) or an export can have the object; "+
+		"`ashlar bucket set %[1]s --trash 7d` keeps what is deleted from now on", bucket))
 }
 
 func undeleteOptions(version, ifVersion string, replace bool) (opts []client.Option, err error) {

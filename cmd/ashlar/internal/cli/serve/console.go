@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,7 +62,7 @@ func ConsoleCommand(a *app.App) *cobra.Command {
 		"`address` for browsers; beyond loopback it needs --https-cert or --allow-http (default: "+defaultConsoleAddress+", or a free port)")
 	cmd.Flags().StringVar(&f.url, "console-url", "", consoleURLUsage)
 	cmd.Flags().StringVar(&f.gateway, "gateway", "",
-		"`URL` of an S3 gateway, for presigned URLs and the settings of clients (default: that in AWS_ENDPOINT_URL, or the server's --s3-url)")
+		"`URL` of an S3 gateway, for presigned URLs and the settings of clients (default: that in AWS_ENDPOINT_URL, or the one that the cluster knows)")
 	cmd.Flags().StringVar(&f.httpsCert, "https-cert", "", "`file` with the certificate that browsers see, and those of its CAs")
 	cmd.Flags().StringVar(&f.httpsKey, "https-key", "", "`file` with the private key of that certificate (default: the file in --https-cert)")
 	cmd.Flags().BoolVar(&f.allowHTTP, "allow-http", false, "accept plain HTTP from other machines, as in a container or behind a proxy that terminates TLS")
@@ -148,19 +149,15 @@ func (f *consoleFlags) openPort(logger *slog.Logger) (port *server.ConsolePort, 
 }
 
 func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config, err error) {
-	fromEnv, _ := a.Env("AWS_ENDPOINT_URL")
-	cfg.S3.Endpoint = cmp.Or(f.gateway, fromEnv)
-	if cfg.S3.HTTP, err = cmdutil.OpenS3HTTP(a); err != nil {
-		return cfg, err
-	}
 	if cfg.Key, err = a.Key(); err != nil {
 		return cfg, err
 	}
 	if cfg.Client, err = a.OpenClient(ctx); err != nil {
 		return cfg, err
 	}
-	if cfg.S3.Endpoint == "" {
-		cfg.S3.Endpoint = report.ListGateways(ctx, cfg.Client).S3URL()
+	if cfg.S3.Endpoint, cfg.S3.HTTP, err = cmdutil.FindGateway(ctx, a, f.gateway); err != nil {
+		cfg.Client.Close()
+		return cfg, err
 	}
 	app.LimitMemory(consoleMemory)
 	if own := cfg.Client; a.TLS.IsSet() {
@@ -179,7 +176,7 @@ func consoleLinkCommand(a *app.App) *cobra.Command {
 		Use:   "link [URL]",
 		Short: "Print a one-time link that signs you in to a running console",
 		Long: "link prints a link that signs a browser in as an operator, once. URL is that of a console of this cluster;\n" +
-			"the default is the server's --console-url, or http://" + defaultConsoleAddress + ". The cluster needs TLS, as\nwith `ashlar server`.\n\n" +
+			"the default is the server's --console-url, or the address at which its console listens. The cluster needs\nTLS, as with `ashlar server`.\n\n" +
 			"The sign-in gets a key of its own, which `ashlar key list` and the audit log show. Signing out revokes it.",
 		Example: "  ashlar console link\n  ashlar console link https://host1:7490",
 		Args:    cobra.MaximumNArgs(1),
@@ -191,7 +188,7 @@ func consoleLinkCommand(a *app.App) *cobra.Command {
 				}
 				address := append(args, "")[0]
 				if len(args) == 0 {
-					address = cmp.Or(report.ListGateways(cmd.Context(), c).ConsoleURL(), "http://"+defaultConsoleAddress)
+					address = chooseConsole(report.ListGateways(cmd.Context(), c), a.IsBesideServers())
 				}
 				link, err := web.CreateLink(cmd.Context(), c, address)
 				switch {
@@ -205,4 +202,16 @@ func consoleLinkCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+// chooseConsole returns the URL for a sign-in link. Beside the server, a console on the usual port also listens on
+// loopback, where a browser needs no certificate, and where SSH tunnels and the ports of containers lead.
+func chooseConsole(gateways report.Gateways, isLocal bool) string {
+	found := gateways.FindConsoleURL(isLocal)
+	hasUsualPort := strings.HasSuffix(found, ":"+strconv.Itoa(ports.DefaultBase+ports.Console))
+	prefersLoopback := isLocal && hasUsualPort && gateways.ConsoleURL() == ""
+	if found == "" || prefersLoopback {
+		return "http://" + defaultConsoleAddress
+	}
+	return found
 }

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,19 @@ func refuseVerb(first string) error {
 	if slices.Contains([]string{"start", "stop", "restart", "status"}, first) && !mayBeMountPoint(first) {
 		return protocol.Errorf(protocol.InvalidArgument,
 			"`ashlar server` takes data folders, and has no command %[1]s; run `ashlar server DIR` to start, Ctrl-C to stop, and `ashlar status` for the state. For a folder of that name, write ./%[1]s", first)
+	}
+	return nil
+}
+
+// refuseAddresses rejects `ashlar server data :9000`, which would take the address for a second disk. A folder that exists
+// is accepted.
+func refuseAddresses(args []string) error {
+	for _, arg := range args {
+		_, port, _ := net.SplitHostPort(arg)
+		if isNumber(port) && !strings.ContainsAny(arg, `/\`) && !mayBeMountPoint(arg) {
+			return protocol.Errorf(protocol.InvalidArgument,
+				"`ashlar server` takes data folders, and %[1]s looks like an address; write --s3-listen %[1]s. For a folder of that name, write ./%[1]s", arg)
+		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -130,7 +131,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if f.cfg.Disks, err = parseDataDirs(args); err != nil {
 		return err
 	}
-	if err := refuseVerb(args[0]); err != nil {
+	if err := cmp.Or(refuseVerb(args[0]), refuseAddresses(args), refuseServerPort(f.cfg.Listen)); err != nil {
 		return err
 	}
 	wasDisk := func(dir string) bool { return disks.WasDisk(a.ServerMemory(), dir) }

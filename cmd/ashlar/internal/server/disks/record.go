@@ -135,6 +135,11 @@ func (r Record) FindNamed(name string) *Entry {
 	if at := slices.IndexFunc(r.Disks, func(e Entry) bool { return e.HasSuccessor && e.Path == name }); at >= 0 {
 		return &r.Disks[at]
 	}
+	if filepath.Base(name) == BlocksFolder && r.FormerDisk(name) == nil { // as `ashlar disk list` prints it
+		if e := r.FindNamed(filepath.Dir(name)); e != nil && e.Path == filepath.Dir(name) {
+			return e
+		}
+	}
 	// The folder is often one below the mount point, as with `ashlar minio`.
 	var below []string
 	for _, e := range all {

@@ -63,6 +63,10 @@ func ParsePrefix(s string) (Object, error) {
 		return Object{}, err
 	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(s, Scheme), "/")
+	if _, name, hasRemote := strings.Cut(bucket, ":"); hasRemote && protocol.CheckBucket(name) == nil { // as in rclone
+		return Object{}, protocol.Errorf(protocol.InvalidArgument, "%s begins with the name of a remote, which Ashlar does not have; write %s",
+			protocol.Quote(s), protocol.Quote(Scheme+strings.TrimSuffix(name+"/"+key, "/")))
+	}
 	if err := protocol.CheckBucket(bucket); err != nil {
 		return Object{}, err
 	}
