@@ -283,6 +283,10 @@ func (cfg Config) nameField(err error) error {
 		return confignames.InField("TLS", err)
 	case kind == protocol.WrongCluster && !cfg.Cluster.IsZero():
 		return confignames.InField("Cluster", err)
+	case kind == protocol.Canceled, kind == protocol.NotLeader, kind == protocol.Busy, kind == protocol.Internal:
+		return err
+	case kind == protocol.Unavailable && protocol.AsError(err).RequestID != "": // A metaserver has responded.
+		return err
 	}
 	return confignames.InField("Endpoints", err)
 }

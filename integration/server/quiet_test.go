@@ -18,7 +18,7 @@ import (
 var (
 	failureInLog = regexp.MustCompile(`(?i)level=(WARN|ERROR)|fail|invalid-argument| err(or)?=`)
 	// aboutTheTestMachine matches true warnings: all folders share a disk, and a busy machine can stand still.
-	aboutTheTestMachine = regexp.MustCompile(`slow|file system`)
+	aboutTheTestMachine = regexp.MustCompile(`slow|file system|failed to (contact|heartbeat)|heartbeat timeout`)
 )
 
 // quietCluster is a new cluster whose logs a test reads.

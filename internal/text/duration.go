@@ -37,6 +37,9 @@ func ParseDuration(text string) (time.Duration, error) {
 	if rest == "" {
 		return wrong("is not a duration")
 	}
+	if strings.Contains(rest, "y") && LoneMinutes(rest) > 0 {
+		return wrong("has minutes beside years, and months are written mo")
+	}
 	var total time.Duration
 	for rest != "" {
 		const digits = "0123456789."

@@ -94,6 +94,12 @@ func TestParseDays(t *testing.T) {
 	}
 }
 
+func TestMinutesBesideYearsAreRefused(t *testing.T) {
+	if d, err := ParseDuration("1y6m"); err == nil {
+		t.Errorf("1y6m is %v", d)
+	}
+}
+
 func TestLoneMinutes(t *testing.T) {
 	for in, want := range map[string]int{"12m": 12, "1y6m": 6, "6m15d": 6, "1440m": 1440, "0h6m": 0, "6m0s": 0, "6mo": 0, "6ms": 0, "1y2mo3d": 0, "-6m": 0, "": 0} {
 		if got := LoneMinutes(in); got != want {

@@ -16,8 +16,9 @@ import (
 const (
 	// briefOutage is how long a server may tell clients to try again before that is logged. Clients retry for longer.
 	briefOutage = 20 * time.Second
-	// tryAgainGap is the time without such a response after which the outage has ended.
-	tryAgainGap = 10 * time.Second
+	// tryAgainGap is the time without such a response after which the outage has ended. It is long, because clients may
+	// come rarely.
+	tryAgainGap = 10 * time.Minute
 )
 
 // incident is the key by which repeated log lines are recognized.

@@ -234,8 +234,9 @@ func (s *server) logVerb(pattern string, r *http.Request, err error) {
 	if err != nil {
 		args = append(args, "error", err)
 	}
+	isFromServer := r.URL.Path == PathJoin || r.URL.Path == PathMeet || r.URL.Path == join.PathEnroll
 	switch kind := protocol.KindOf(err); {
-	case kind == protocol.NotLeader, kind == protocol.Unavailable:
+	case kind == protocol.NotLeader, kind == protocol.Unavailable && isFromServer:
 		level = slog.LevelDebug // The caller tries again, and says so if that does not help.
 	case err == nil && r.URL.Path == PathMeet:
 		level = slog.LevelDebug // Members meet whenever they look for the leader.
