@@ -105,6 +105,7 @@ func TestPrintedNamesWork(t *testing.T) {
 		expect(folder, "node", "show", name)
 	}
 	expect("works; to retire it", "disk", "forget", folder)
+	expect("ashlar disk forget NODE DISK", "disk", "forget", s.Machine+":"+folder)
 	expect(s.Endpoint, "key", "create", "--name", "other", "--allow", "read:photos")
 	expect(s.Endpoint+"/photos/cat.jpg?", "share", "photos/cat.jpg")
 	expect(s.Console+"/signin", "console", "link")

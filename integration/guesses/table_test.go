@@ -104,6 +104,7 @@ var tasks = []struct {
 		{tool: "garage", line: "key create app", leadsTo: `--name`},
 		{tool: "garage", line: "key new --name app", leadsTo: `ashlar key create`},
 		{tool: "garage", line: "bucket allow --read --write photos --key app", leadsTo: `ashlar key set`},
+		{tool: "garage", line: "bucket deny --write photos --key app", leadsTo: `ashlar key show.*--allow GRANT. replaces them all`},
 		{tool: "mc", line: "admin accesskey create local", leadsTo: `ashlar key create`},
 		{tool: "mc", line: "admin user add local ann secret", leadsTo: `ashlar (user|key create)`},
 		{tool: "aws", line: "iam create-access-key", leadsTo: `ashlar key create`},

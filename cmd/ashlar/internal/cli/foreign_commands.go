@@ -84,6 +84,7 @@ var foreignCommands = map[string]string{
 	"bucket allow":          changesKey,
 	"bucket deny":           changesKey,
 	"key allow":             changesKey,
+	"key deny":              changesKey,
 	"iam":                   managesUsers,
 	"admin user":            managesUsers,
 	"admin group":           managesUsers,
@@ -132,7 +133,7 @@ const (
 	setsLifecycle  = "`ashlar lifecycle set BUCKET FILE` sets the rules by which objects expire"
 	locks          = "`ashlar lock BUCKET/KEY` sets the retention or the legal hold of an object"
 	makesKey       = "`ashlar key create --name NAME --allow all:BUCKET` creates an access key"
-	changesKey     = "`ashlar key set NAME --allow read,write,list:BUCKET` replaces what a key may do"
+	changesKey     = "`ashlar key show NAME` lists a key's grants, and `ashlar key set NAME --allow GRANT` replaces them all; repeat --allow for each that stays"
 	managesUsers   = "`ashlar user`, `ashlar group` and `ashlar policy` manage people, and " + makesKey
 	logsIn         = "commands need no setup beside `ashlar server`; on other machines, `ashlar login` connects them to a cluster"
 	startsServer   = "`ashlar server DIR` runs the store and its S3 endpoint"

@@ -139,3 +139,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestNoSuggestedKeyGivesUpData(t *testing.T) {
+	w := newWorld()
+	w.sub.Flags().String("lost", "", "")
+	w.sub.Flags().Bool("format", false, "")
+	for _, key := range []string{"metaserver.list", "metaserver.lots", "metaserver.formats", "lost"} {
+		if got := nearestKey(w.root, key); strings.Contains(got, ".lost") || strings.Contains(got, ".format") {
+			t.Errorf("%s: %s", key, got)
+		}
+	}
+}

@@ -29,8 +29,8 @@ func IsConfirmation(f *pflag.Flag) bool {
 
 // losing lists the flags that delete, overwrite or give up data, beside those whose first word says so.
 var losing = []string{
-	"all-versions", "delete", "forget", "format", "lost", "overwrite", "prune-only", "purge", "rebuild-catalog", "recover-from-survivor",
-	"rejoin", "restore-from", "start-over", "yes",
+	"all-versions", "break-lock", "delete", "forget", "format", "lost", "overwrite", "prune-only", "purge", "rebuild-catalog",
+	"recover-from-survivor", "rejoin", "restore-from", "start-over", "yes",
 }
 
 // GivesUpData reports whether the flag with this name or configuration key can cost data. No suggestion may lead to it.

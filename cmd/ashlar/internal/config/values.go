@@ -28,7 +28,7 @@ func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 	adapt := func(f *pflag.Flag) {
 		switch kind, _ := pflag.UnquoteUsage(f); {
 		case f.Value.Type() == "duration":
-			f.Value = &timeValue{f.Value, f.Hidden}
+			f.Value = &timeValue{Value: f.Value, negative: f.Hidden}
 			if f.DefValue == "0s" {
 				f.DefValue = ""
 			}
@@ -89,6 +89,7 @@ type timeValue struct {
 	pflag.Value
 	// negative: the flag accepts negative times. Only tests need them.
 	negative bool
+	typed    string
 }
 
 func (v *timeValue) Set(input string) error {
@@ -99,6 +100,7 @@ func (v *timeValue) Set(input string) error {
 	case d < 0 && !v.negative:
 		return errors.New("a duration must not be negative")
 	}
+	v.typed = input
 	return v.Value.Set(d.String())
 }
 
@@ -174,6 +176,9 @@ func WarnOfMinutes(cmd *cobra.Command, warn func(text string)) {
 			continue
 		}
 		value := f.Value.String()
+		if v, ok := f.Value.(*timeValue); ok {
+			value = v.typed
+		}
 		if n := text.LoneMinutes(value[strings.LastIndex(value, ":")+1:]); n > 0 && n <= mostMonths {
 			warn(fmt.Sprintf("--%s: %dm means minutes; write %[2]dmo for months, or 0h%[2]dm to avoid this warning", name, n))
 		}

@@ -129,3 +129,19 @@ func TestBlame(t *testing.T) {
 		}
 	}
 }
+
+func TestDurationFlagWarnsOfMinutes(t *testing.T) {
+	for input, want := range map[string]bool{"6m": true, "0h6m": false, "6mo": false} {
+		cmd := &cobra.Command{Use: "ashlar"}
+		cmd.Flags().Duration("trash", time.Hour, "")
+		ParseAsWritten(cmd, fakeEnv())
+		if err := cmd.ParseFlags([]string{"--trash", input}); err != nil {
+			t.Fatal(err)
+		}
+		warned := false
+		WarnOfMinutes(cmd, func(string) { warned = true })
+		if warned != want {
+			t.Errorf("--trash %s: warned is %v", input, warned)
+		}
+	}
+}

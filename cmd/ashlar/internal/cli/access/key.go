@@ -265,6 +265,9 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				if id == args[0] {
+					cmdutil.WarnOfKeysNamed(ctx, a, c, id)
+				}
 				return showSecret(a, save, "", func() (*pb.KeyInfo, string, error) {
 					resp, err := c.RotateKey(ctx, id, time.Duration(keepMs)*time.Millisecond)
 					return resp.GetKey(), resp.GetSecret(), err
@@ -284,6 +287,9 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 			"even on open connections.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
+				if id == args[0] {
+					cmdutil.WarnOfKeysNamed(ctx, a, c, id)
+				}
 				if err := c.RevokeKey(ctx, id); err != nil {
 					return err
 				}
@@ -297,7 +303,7 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 // withKey runs fn with the id of the key that has this id or name.
 func withKey(ctx context.Context, a *app.App, name string, fn func(ctx context.Context, c *admin.Client, id string) error) error {
 	return cmdutil.WithAdmin(ctx, a, func(ctx context.Context, c *admin.Client) error {
-		id, err := cmdutil.FindKeyID(ctx, c, name)
+		id, err := cmdutil.FindKeyID(ctx, a, c, name)
 		if err != nil {
 			return err
 		}

@@ -57,7 +57,7 @@ func keyCanCommand(a *app.App) *cobra.Command {
 				}
 			}
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				if err := findPrincipal(ctx, c, args[0], q); err != nil {
+				if err := findPrincipal(ctx, a, c, args[0], q); err != nil {
 					return err
 				}
 				resp, err := c.KeyCan(ctx, q)
@@ -92,8 +92,8 @@ func parseFacts(texts []string) (facts []*pb.Meta, err error) {
 
 // findPrincipal sets the principal of q from text. A key may have a name such as user/ann, and then takes
 // precedence.
-func findPrincipal(ctx context.Context, c *admin.Client, text string, q *pb.KeyCanRequest) (err error) {
-	if q.Id, err = findKeyID(ctx, c, text); protocol.KindOf(err) != protocol.NotFound {
+func findPrincipal(ctx context.Context, a *app.App, c *admin.Client, text string, q *pb.KeyCanRequest) (err error) {
+	if q.Id, err = findKeyID(ctx, a, c, text); protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}
 	switch kind, name, _ := strings.Cut(text, "/"); {
@@ -108,9 +108,9 @@ func findPrincipal(ctx context.Context, c *admin.Client, text string, q *pb.KeyC
 }
 
 // findKeyID is cmdutil.FindKeyID, but returns "" for anonymous, unless that is the id of a key.
-func findKeyID(ctx context.Context, c *admin.Client, text string) (string, error) {
+func findKeyID(ctx context.Context, a *app.App, c *admin.Client, text string) (string, error) {
 	if text != anonymousKey {
-		return cmdutil.FindKeyID(ctx, c, text)
+		return cmdutil.FindKeyID(ctx, a, c, text)
 	}
 	_, err := c.Key(ctx, text)
 	if protocol.KindOf(err) == protocol.NotFound {

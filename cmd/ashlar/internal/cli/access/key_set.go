@@ -36,7 +36,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive")
 			}
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				if q.Id, err = findKeyID(ctx, c, args[0]); err != nil {
+				if q.Id, err = findKeyID(ctx, a, c, args[0]); err != nil {
 					return err
 				}
 				if q.Id == "" {

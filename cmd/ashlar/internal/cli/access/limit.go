@@ -135,7 +135,7 @@ func runForLimit(a *app.App, cmd *cobra.Command, run func(*pb.IdentityRef) error
 		case hasKey == (hasUser || owner != ""):
 			return protocol.Errorf(protocol.InvalidArgument, "give either --owner, or --user with its --owner, or --key")
 		case hasKey:
-			id, err := cmdutil.CallAdmin(cmd.Context(), a, func(c *admin.Client) (string, error) { return findLimitedKey(cmd, c, *key) })
+			id, err := cmdutil.CallAdmin(cmd.Context(), a, func(c *admin.Client) (string, error) { return findLimitedKey(cmd, a, c, *key) })
 			if err != nil {
 				return err
 			}
@@ -153,11 +153,11 @@ func runForLimit(a *app.App, cmd *cobra.Command, run func(*pb.IdentityRef) error
 }
 
 // findLimitedKey returns the id for --key. A limit that was stored under the name of a key can still be removed.
-func findLimitedKey(cmd *cobra.Command, c *admin.Client, input string) (string, error) {
+func findLimitedKey(cmd *cobra.Command, a *app.App, c *admin.Client, input string) (string, error) {
 	if cmd.Name() == "rm" && input != "" {
 		if _, err := c.Identity(cmd.Context(), identities.KeyLimit(input)); err == nil {
 			return input, nil
 		}
 	}
-	return cmdutil.ResolveKeyName(cmd.Context(), c, input)
+	return cmdutil.ResolveKeyName(cmd.Context(), a, c, input)
 }

@@ -53,7 +53,7 @@ func feedHoldCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				id, err := cmdutil.ResolveKeyName(cmd.Context(), admin.New(c), key)
+				id, err := cmdutil.ResolveKeyName(cmd.Context(), a, admin.New(c), key)
 				if err != nil {
 					return err
 				}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -85,7 +86,7 @@ func printDisks(a *app.App, all []report.Disk, machines map[uint32]string) error
 
 func diskForgetCommand(a *app.App) *cobra.Command {
 	var loss bool
-	var whole uint32
+	var whole string
 	cmd := &cobra.Command{
 		Use: "forget {DIR... | --node N | NODE DISK}", Short: "Give up a failed disk, so that a new one can replace it",
 		Long: "forget tells the cluster that a failed or missing disk will not return. Its copies are rebuilt at once.\n" +
@@ -103,11 +104,19 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			isNumber := len(args) > 0 && strings.Trim(args[0], "0123456789") == "" && !disks.IsID(args[0])
 			switch hasNode := cmd.Flags().Changed("node"); {
 			case hasNode && len(args) == 0:
-				return giveUpNode(cmd.Context(), a, whole, loss)
+				node, err := findNode(cmd.Context(), a, whole)
+				if err != nil {
+					return err
+				}
+				return giveUpNode(cmd.Context(), a, node, loss)
 			case hasNode || len(args) == 0 || isNumber && len(args) != 2:
 				return protocol.Errorf(protocol.InvalidArgument, "name the folders of disks, or only --node N, or a NODE and its DISK")
 			case !isNumber:
-				return giveUpFolders(cmd.Context(), a, args, loss)
+				err := giveUpFolders(cmd.Context(), a, args, loss)
+				if err != nil && namesMachine(args) {
+					return app.WithHint(err, "for a disk of another machine, write `ashlar disk forget NODE DISK`, with the number that `ashlar disk list` shows as NODE")
+				}
+				return err
 			}
 			node, err := report.ParseNode(args[0])
 			if err != nil {
@@ -116,9 +125,18 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error { return d.forgetDisk(ctx, a, node, args[1], loss) })
 		},
 	}
-	cmd.Flags().Uint32Var(&whole, "node", 0, "`number` of the disk's node, which leaves the cluster")
+	cmd.Flags().StringVar(&whole, "node", "", "`number`, address or machine of the disk's node, which leaves the cluster")
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "forget it even if blocks are left without any copy")
 	return cmd
+}
+
+// namesMachine reports whether args look like MACHINE:FOLDER or MACHINE FOLDER rather than like local folders.
+func namesMachine(args []string) bool {
+	if _, err := os.Lstat(args[0]); err == nil || disks.IsID(args[0]) {
+		return false
+	}
+	machine, _, hasFolder := strings.Cut(args[0], ":/")
+	return !strings.ContainsAny(machine, `/\`) && (hasFolder || len(args) == 2)
 }
 
 // diskClient queries blockservers directly, because only they know their disks.

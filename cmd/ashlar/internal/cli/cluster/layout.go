@@ -99,7 +99,7 @@ func layoutPlanCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printLayoutPlan(a, report.LayoutPlanOf(plan), ch.flagsText())
+				return printLayoutPlan(a, report.LayoutPlanOf(plan), formatLayoutFlags(list))
 			})
 		},
 	}

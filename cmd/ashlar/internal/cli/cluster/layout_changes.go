@@ -80,15 +80,22 @@ func parseWeight(input string) (uint64, error) {
 	return 0, protocol.Errorf(protocol.InvalidArgument, "a weight must be a number of GiB, a size such as 2TiB, or 0, not %s", protocol.Quote(input))
 }
 
-// flagsText returns the changes as flags, for the command that the user should run next.
-func (c *layoutChanges) flagsText() string {
+// formatLayoutFlags returns the changes as flags, for the command that the user should run next. They have the numbers of
+// the nodes, because a name may stand for another node by then.
+func formatLayoutFlags(list []*pb.NodeChange) string {
 	var b strings.Builder
-	for _, part := range []struct {
-		name  string
-		texts []string
-	}{{"add", c.add}, {"drain", c.drain}, {"cancel-drain", c.cancel}, {"weight", c.weight}, {"zone", c.zone}} {
-		for _, text := range part.texts {
-			fmt.Fprintf(&b, " --%s %s", part.name, text)
+	for _, c := range list {
+		switch c.GetKind() {
+		case pb.NodeChange_ADD:
+			fmt.Fprintf(&b, " --add %d", c.GetNode())
+		case pb.NodeChange_DRAIN:
+			fmt.Fprintf(&b, " --drain %d", c.GetNode())
+		case pb.NodeChange_CANCEL_DRAIN:
+			fmt.Fprintf(&b, " --cancel-drain %d", c.GetNode())
+		case pb.NodeChange_WEIGHT:
+			fmt.Fprintf(&b, " --weight %d=%d", c.GetNode(), c.GetWeight())
+		case pb.NodeChange_ZONE:
+			fmt.Fprintf(&b, " --zone %d=%s", c.GetNode(), c.GetZone())
 		}
 	}
 	return b.String()

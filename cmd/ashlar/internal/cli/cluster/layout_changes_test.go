@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func parseLayoutChanges(t *testing.T, args ...string) (*layoutChanges, []*pb.NodeChange, error) {
+func parseLayoutChanges(t *testing.T, args ...string) ([]*pb.NodeChange, error) {
 	t.Helper()
 	var c layoutChanges
 	cmd := &cobra.Command{}
@@ -18,24 +18,23 @@ func parseLayoutChanges(t *testing.T, args ...string) (*layoutChanges, []*pb.Nod
 	if err := cmd.ParseFlags(args); err != nil {
 		t.Fatal(err)
 	}
-	list, err := c.parseChanges(report.ParseNode)
-	return &c, list, err
+	return c.parseChanges(report.ParseNode)
 }
 
 // TestChanges: flags become changes, and the changes are printed as the same flags.
 func TestChanges(t *testing.T) {
-	c, list, err := parseLayoutChanges(t, "--add", "5,6", "--drain", "2", "--cancel-drain", "3", "--weight", "1=2048", "--zone", "4=rack=2", "--zone", "7=")
+	list, err := parseLayoutChanges(t, "--add", "5,6", "--drain", "2", "--cancel-drain", "3", "--weight", "1=2048", "--zone", "4=rack=2", "--zone", "7=")
 	if err != nil || len(list) != 7 {
 		t.Fatalf("%v, %v", list, err)
 	}
 	if got, want := layoutChangesText(report.LayoutPlanOf(&pb.LayoutPlanAnswer{Changes: list}).Changes), "add 5, add 6, drain 2, cancel-drain 3, weight 1=2048, zone 4=rack=2, zone 7="; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := c.flagsText(), " --add 5 --add 6 --drain 2 --cancel-drain 3 --weight 1=2048 --zone 4=rack=2 --zone 7="; got != want {
+	if got, want := formatLayoutFlags(list), " --add 5 --add 6 --drain 2 --cancel-drain 3 --weight 1=2048 --zone 4=rack=2 --zone 7="; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for _, bad := range [][]string{{"--add", "x"}, {"--add", "0"}, {"--add", "1=2"}, {"--drain", "-1"}, {"--weight", "1"}, {"--weight", "1=much"}, {"--zone", "4"}, {"--weight", "=5"}} {
-		if _, _, err := parseLayoutChanges(t, bad...); protocol.KindOf(err) != protocol.InvalidArgument {
+		if _, err := parseLayoutChanges(t, bad...); protocol.KindOf(err) != protocol.InvalidArgument {
 			t.Errorf("%v: %v", bad, err)
 		}
 	}

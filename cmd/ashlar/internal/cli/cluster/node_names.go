@@ -109,17 +109,15 @@ func matchNode(nodes []report.Node, name string, readFolders func([]report.Node)
 	})
 	if folder != "" {
 		folders := readFolders(nodes)
-		silent := slices.DeleteFunc(slices.Clone(nodes), func(n report.Node) bool { return folders[n.Node] != nil })
+		// The silent node is likely to be the one that is meant. Another machine may use the same folder, and so may the
+		// disk that has replaced it.
+		if i := slices.IndexFunc(nodes, func(n report.Node) bool { return folders[n.Node] == nil }); i >= 0 {
+			return 0, protocol.Errorf(protocol.InvalidArgument,
+				"%s may be a folder of node %d, which does not respond; give a number, as `ashlar node list` shows it", protocol.Quote(name), nodes[i].Node)
+		}
 		nodes = slices.DeleteFunc(nodes, func(n report.Node) bool {
 			return !slices.ContainsFunc(folders[n.Node], func(own string) bool { return isFolderOf(folder, own) })
 		})
-		for _, n := range silent {
-			// Machines often use the same folders, and the silent node is likely to be the one that is meant.
-			if len(nodes) == 0 || hostport.Host(n.Address) != hostport.Host(nodes[0].Address) {
-				return 0, protocol.Errorf(protocol.InvalidArgument,
-					"%s may be a folder of node %d, which does not respond; give a number, as `ashlar node list` shows it", protocol.Quote(name), n.Node)
-			}
-		}
 	}
 	switch len(nodes) {
 	case 0:

@@ -14,6 +14,7 @@ func TestMatchNode(t *testing.T) {
 	}
 	all := nodeFolders{1: {"/a/blocks"}, 2: {"/b/blocks"}, 3: {"/a/blocks", "/c"}}
 	lacksThree := nodeFolders{1: all[1], 2: all[2]}
+	lacksTwo := nodeFolders{1: all[1], 3: all[3]}
 	for _, c := range []struct {
 		name    string
 		folders nodeFolders
@@ -34,6 +35,10 @@ func TestMatchNode(t *testing.T) {
 		{"/a", lacksThree, 0},
 		{"two:/a", lacksThree, 0},
 		{"one:/a", lacksThree, 1},
+		// Nor to the disk that has replaced it in that folder.
+		{"one:/a", lacksTwo, 0},
+		{"/a", nodeFolders{1: all[1], 3: {"/c"}}, 0},
+		{"two:/a", lacksTwo, 3},
 	} {
 		got, err := matchNode(nodes, c.name, func([]report.Node) nodeFolders { return c.folders })
 		if got != c.want || (err == nil) != (c.want != 0) {

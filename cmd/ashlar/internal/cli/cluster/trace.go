@@ -54,7 +54,7 @@ func TraceCommand(a *app.App) *cobra.Command {
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) (err error) {
 				ctx, stop := context.WithCancel(cmd.Context())
 				defer stop()
-				if filter.Key, err = cmdutil.ResolveKeyName(ctx, admin.New(c), filter.Key); err != nil {
+				if filter.Key, err = cmdutil.ResolveKeyName(ctx, a, admin.New(c), filter.Key); err != nil {
 					return err
 				}
 				t := &tracer{
