@@ -212,7 +212,9 @@ func TestFreeOnTheWayAfterTheDiskHasFilled(t *testing.T) {
 
 func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w := newFullWorld(t, fullVolume(1))
-	w.flipBits(func(path string) bool { return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1") })
+	w.flipBits(func(path string) bool {
+		return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1")
+	})
 	w.choose("free", w.refused("not enough free space"))
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
 
