@@ -166,7 +166,7 @@ func (q *request) createUpload() error {
 		h.Set(checksumAlgorithm, a.name)
 		h.Set(checksumType, kind)
 	}
-	if err := q.checkConditionNow(); err != nil {
+	if err := q.keepCondition(metadata); err != nil {
 		return err
 	}
 	id, err := q.gateway.newUploadID(q.ctx())

@@ -115,6 +115,7 @@ func (q *request) checkSameParts(made client.Object, wanted []wantedPart) error 
 }
 
 func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart) (o client.Object, err error) {
+	q.inheritCondition(upload)
 	condition, err := q.readWriteCondition()
 	if err == nil {
 		err = q.unlockCompletion(upload, wanted)
@@ -148,6 +149,9 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 		metadata = map[string]string{}
 	}
 	maps.DeleteFunc(metadata, func(key, _ string) bool { return strings.HasPrefix(key, factPrefix) })
+	for _, kept := range keptConditions {
+		delete(metadata, kept.key)
+	}
 	delete(metadata, keyAlgorithm)
 	delete(metadata, keyType)
 	delete(metadata, keyNameEnd)

@@ -140,16 +140,41 @@ func (q *request) readWriteCondition() (c writeCondition, err error) {
 	return c, nil
 }
 
-// checkConditionNow tests If-Match and If-None-Match at the start of a multipart upload. S3 has them only in the
-// completion, but a client that sends them here must not overwrite an object unawares.
-func (q *request) checkConditionNow() error {
-	if first(q.http.Header, "If-Match") == "" && first(q.http.Header, "If-None-Match") == "" {
+// keptConditions are stored in the record of a multipart upload, and not with its object.
+var keptConditions = []keptHeader{{"If-Match", own + "if-match"}, {"If-None-Match", own + "if-none-match"}}
+
+func hasWriteCondition(h http.Header) bool {
+	return listIn(h, "If-Match") != "" || listIn(h, "If-None-Match") != ""
+}
+
+// keepCondition tests If-Match and If-None-Match at the start of a multipart upload, and adds them to the metadata of
+// its record. S3 has them only in the completion, but a client that sends them here must not overwrite an object unawares.
+func (q *request) keepCondition(metadata map[string]string) error {
+	if !hasWriteCondition(q.http.Header) {
 		return nil
 	}
 	if _, err := q.readWriteCondition(); err != nil {
 		return err
 	}
+	for _, kept := range keptConditions {
+		if value := listIn(q.http.Header, kept.name); value != "" {
+			metadata[kept.key] = toStorable(kept.name, value)
+		}
+	}
 	return q.checkAbsentEarly(longWork)
+}
+
+// inheritCondition gives a completion the condition with which its upload began, unless it has one of its own.
+func (q *request) inheritCondition(upload client.Object) {
+	if hasWriteCondition(q.http.Header) {
+		return
+	}
+	for _, kept := range keptConditions {
+		if value := upload.UserMetadata[kept.key]; value != "" {
+			q.http.Header = q.http.Header.Clone() // A handler must not change the headers of its request.
+			q.http.Header.Set(kept.name, value)
+		}
+	}
 }
 
 // explain returns the S3 error for a failed conditional write. If a concurrent writer stored identical content,

@@ -64,6 +64,9 @@ func (q *request) deleteObject() error {
 	if err := q.checkPurge(q.versionID); err != nil {
 		return err
 	}
+	if err := q.checkRepeatable(access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: q.name, VersionID: q.wantedID()}); err != nil {
+		return err
+	}
 	if err := q.beginDelete(); err != nil {
 		return err
 	}
@@ -180,14 +183,15 @@ func (q *request) deleteObjects() error {
 	if len(wanted.Object) == 0 {
 		return refuseCount()
 	}
-	if err := q.resolveDeleted(wanted.Object); err != nil {
+	refusals, err := q.resolveDeleted(wanted.Object)
+	if err != nil {
 		return err
 	}
 	var out deleteResult
 	fail := func(o wantedObject, err error) { out.addError(q, o, err) }
 	var names []string
 	var allowed []wantedObject
-	for _, o := range wanted.Object {
+	for i, o := range wanted.Object {
 		switch err := cmp.Or(protocol.CheckName(o.Key), checkVersionID(q.row, o.VersionId), q.checkPurge(o.VersionId)); {
 		case err != nil:
 			fail(o, err)
@@ -195,6 +199,8 @@ func (q *request) deleteObjects() error {
 			fail(o, refuse("AccessDenied", "the access key may not delete this object; `ashlar key can` says why"))
 		case o.LastModifiedTime+o.Size != "":
 			fail(o, notImplemented("deletes that depend on LastModifiedTime or Size; use the ETag"))
+		case refusals[i] != nil:
+			fail(o, refusals[i])
 		default:
 			names, allowed = append(names, o.Key), append(allowed, o)
 		}

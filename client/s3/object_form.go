@@ -125,7 +125,7 @@ type formHead struct {
 
 func (f *formHead) Read(p []byte) (int, error) {
 	if f.left <= 0 {
-		return 0, refuse("MaxPostPreDataLengthExceeded", "the fields beside the file are too long")
+		return 0, refuse("MaxPostPreDataLengthExceeded", "the fields before the file are too long")
 	}
 	n, err := f.ReadCloser.Read(p[:min(int64(len(p)), f.left)])
 	f.left -= int64(n)
@@ -245,19 +245,21 @@ func (q *request) isDroppedByForm(name, value string, h http.Header) bool {
 }
 
 // checkLateFields reads the fields after the file, before the object is committed. S3 ignores them, because browsers
-// put the submit button there. But a second file or a lock must not get lost in silence.
+// put the submit button there. But a second file or a lock must not get lost in silence. Only the first maxFormBytes are
+// checked, because a harmless field, such as a thumbnail, may have any size.
 func (q *request) checkLateFields(form *multipart.Reader, h http.Header) error {
 	for { // formHead ends the loop.
 		part, err := form.NextPart()
-		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn {
+		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn && refusal.Code != "MaxPostPreDataLengthExceeded" {
 			return refusal
 		}
 		if err != nil { // The file is complete, even if the form does not end properly.
 			return nil
 		}
 		name := strings.ToLower(part.FormName())
-		value, _ := io.ReadAll(part) // NextPart returns the error again.
-		if name == "file" && len(value) > 0 {
+		value, _ := io.ReadAll(part)                      // NextPart returns the error again.
+		isUsed := part.FileName() != "" || len(value) > 0 // Browsers also send an input in which no file is chosen.
+		if name == "file" && isUsed {
 			return refuse("InvalidArgument", "the form has several fields named file; send one form for each file")
 		}
 		if q.isDroppedByForm(http.CanonicalHeaderKey(name), string(value), h) {

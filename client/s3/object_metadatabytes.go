@@ -1,9 +1,9 @@
 package s3
 
 import (
+	"encoding/base64"
 	"mime"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -16,7 +16,7 @@ import (
 // with a file name. Ashlar's metadata is plain UTF-8. So the gateway stores the nearest such text in the usual place,
 // which the SDK and other gateways show, and the original bytes beside it.
 
-// originalPrefix and a header's name in lower case are the key of its original value, in URL encoding.
+// originalPrefix and a header's name in lower case are the key of its original value, in Base64.
 const originalPrefix = own + "original:"
 
 // isContentHeader reports whether a standard header is stored with an object.
@@ -57,7 +57,8 @@ func replaceUnstorable(h http.Header) (originals map[string]string) {
 		if originals == nil {
 			originals = map[string]string{}
 		}
-		h[name], originals[originalPrefix+strings.ToLower(name)] = []string{text}, url.QueryEscape(value)
+		h[name] = []string{text}
+		originals[originalPrefix+strings.ToLower(name)] = base64.StdEncoding.EncodeToString([]byte(value))
 	}
 	return originals
 }
@@ -85,7 +86,8 @@ func writeOriginals(h http.Header, o client.Object) {
 		if canonical := http.CanonicalHeaderKey(name); isContentHeader(canonical) {
 			name = canonical
 		}
-		original, err := url.QueryUnescape(value)
+		raw, err := base64.StdEncoding.DecodeString(value)
+		original := string(raw)
 		if err == nil && h[name] != nil && fitsHeader(original) && toStorable(name, original) == first(h, name) {
 			h[name] = []string{original}
 		}

@@ -64,7 +64,9 @@ func testDroppedFields(_ *testing.T, w *world) {
 	w.has(post(nil, "key", "a", "file", "content", "x-amz-object-lock-legal-hold", "ON"), "x-amz-object-lock-legal-hold", "before the file")
 	w.has(post(nil, "key", "a", "file", "", "submit", "Go", checksum, sha256Of("other")), checksum, "before the file")
 	w.has(post(nil, "key", "a", "file", "content", "file", "second"), "one form for each file")
-	w.has(post(nil, "key", "a", "file", "content", "note", strings.Repeat("x", 100<<10)), "MaxPostPreDataLengthExceeded")
+	long := strings.Repeat("x", 100<<10)
+	w.has(post(nil, "key", "a", "file", "content", "file", long), "one form for each file")
+	w.has(post(nil, "key", "a", "file", "content", `file"; filename="empty.txt`, ""), "one form for each file")
 	w.has(post(nil, "key", "a", "x-amz-meta-a b", "c", "file", "content"), "x-amz-meta-a b")
 	w.has(post([]string{sseHeader, "AES256"}, "key", "a", "file", "content"), "send it as a field")
 	w.must(404, "GET", "/fields/a", "")
@@ -72,6 +74,8 @@ func testDroppedFields(_ *testing.T, w *world) {
 	sum := []string{checksum, sha256Of("content")}
 	w.lacks(post(sum, "key", "a", sum[0], sum[1], "file", "content", "file", "", "submit", "Go", "Content-Type", "text/html"), "<Error>")
 	w.has(w.must(200, "GET", "/fields/a", ""), "content")
+	w.lacks(post(nil, "key", "b", "file", "content", "thumbnail", long, "submit", "Go"), "<Error>")
+	w.hasContent("/fields/b", "content")
 }
 
 // TestConditionAtStartOfUpload uses a key that may only write.
@@ -82,6 +86,19 @@ func TestConditionAtStartOfUpload(t *testing.T) {
 	w := g.as(g.newKeyWithPolicy("", `{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::start/*"}]}`))
 	w.must(412, "POST", "/start/a?uploads", "", "If-None-Match", "*")
 	w.must(412, "POST", "/start/a?uploads", "", "If-Match", `"other"`)
-	w.must(200, "POST", "/start/a?uploads", "", "If-Match", etag)
-	w.must(200, "POST", "/start/b?uploads", "", "If-None-Match", "*")
+	complete := func(status int, path, id, content string, header ...string) {
+		t.Helper()
+		w.must(status, "POST", path+"?uploadId="+id, completion(w.putPart(path, id, 1, content)), header...)
+	}
+	for _, c := range []struct{ name, header, value string }{{"a", "If-Match", etag}, {"b", "If-None-Match", "*"}} {
+		path := "/start/" + c.name
+		winner, loser := w.beginUpload(path, c.header, c.value), w.beginUpload(path, c.header, c.value)
+		complete(200, path, winner, "winner")
+		complete(412, path, loser, "loser")
+		g.hasContent(path, "winner")
+		if o := g.check(g.c.Stat(t.Context(), "start", c.name)); o.UserMetadata["s3:"+strings.ToLower(c.header)] != "" {
+			t.Errorf("the object has the condition of its upload: %v", o.UserMetadata)
+		}
+		complete(200, path, loser, "own condition", "If-Match", g.must(200, "HEAD", path, "").header.Get("ETag"))
+	}
 }

@@ -46,16 +46,26 @@ func (q *request) adaptSignature() (lacksHash bool, err error) {
 	h := q.http.Header
 	authorization := first(h, "Authorization")
 	isPresigned := strings.Contains(q.http.URL.RawQuery, "Signature=")
-	lacksHash = strings.HasPrefix(authorization, signedV4) && first(h, contentHashHeader) == ""
+	// If the signature lists the header, somebody has removed it, and may have added a body.
+	lacksHash = strings.HasPrefix(authorization, signedV4) && first(h, contentHashHeader) == "" && isLeftUnsigned(q.http, contentHashHeader)
 	var dropped []string
 	if isPresigned && h["Authorization"] != nil && !strings.HasPrefix(authorization, signedV2) {
 		dropped = append(dropped, "Authorization") // It is for a proxy.
 	}
 	// Browsers add these to presigned uploads. Neither has an effect in MinIO.
 	for _, name := range []string{aclHeader, "X-Amz-User-Agent"} {
-		if h[name] != nil && isLeftUnsigned(q.http, name) {
-			dropped = append(dropped, name)
+		if h[name] == nil || !isLeftUnsigned(q.http, name) {
+			continue
 		}
+		if name == aclHeader {
+			if _, err := q.gateway.privileges.find(q.ctx(), q.gateway.client); err != nil { // ignoresACLs reads the result.
+				return false, err
+			}
+			if !q.ignoresACLs() {
+				continue
+			}
+		}
+		dropped = append(dropped, name)
 	}
 	if !lacksHash && dropped == nil {
 		return false, nil
@@ -80,7 +90,7 @@ func isLeftUnsigned(r *http.Request, header string) bool {
 		query, _ := sigv4.ParseQuery(r.URL.RawQuery)
 		signed = query.Get("X-Amz-SignedHeaders")
 	}
-	return signed != "" && !strings.Contains(signed, strings.ToLower(header))
+	return signed != "" && !strings.Contains(strings.ToLower(signed), strings.ToLower(header))
 }
 
 // takeBodyUnsigned makes the body count as one that is not signed, also for the conditions of policies.

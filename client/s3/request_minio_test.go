@@ -20,6 +20,8 @@ func TestLikeMinIO(t *testing.T) {
 	for name, part := range inorder.Of(map[string]func(t *testing.T, plain, minio *granted){
 		"OldNames": testOldNames, "OldVersions": testOldVersions, "OldUploads": testOldUploads,
 		"PoliciesOnShortNames": testPoliciesOnShortNames, "OriginalBytes": testOriginalBytes, "OnlyInMinIOMode": testOnlyInMinIOMode,
+		"ForbiddenOldNames": testForbiddenOldNames, "VersionOfSource": testVersionOfSource, "RemovedHash": testRemovedHash,
+		"OldNullVersions": testOldNullVersions,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)
@@ -53,18 +55,80 @@ func testOldNames(_ *testing.T, plain, minio *granted) {
 	plain.hasContent("/old-names/a", "short")
 
 	minio.must(200, "PUT", "/old-names/a", "", "X-Amz-Copy-Source", "/old-names//a")
-	minio.must(204, "DELETE", "/old-names//a", "")
-	plain.must(404, "HEAD", "/old-names//a", "")
+	for range 2 { // If the first deletion worked, the second would hit the short name.
+		minio.has(minio.must(409, "DELETE", "/old-names//a", ""), "ashlar rm")
+		minio.has(minio.must(200, "POST", "/old-names?delete", deletionOf("/b")), "OperationAborted")
+	}
+	plain.hasContent("/old-names/b", "short")
+	plain.must(204, "DELETE", "/old-names//a", "")
 	minio.hasContent("/old-names//a", "newer")
 
-	minio.must(200, "POST", "/old-names?delete", deletionOf("/b"))
+	minio.must(204, "DELETE", "/old-names/b", "")
+	minio.lacks(minio.must(200, "POST", "/old-names?delete", deletionOf("/b")), "<Error>")
 	plain.must(404, "HEAD", "/old-names//b", "")
-	plain.hasContent("/old-names/b", "short")
+	plain.must(200, "PUT", "/old-names//c", "long")
+	minio.must(204, "DELETE", "/old-names//c", "")
+	plain.must(404, "HEAD", "/old-names//c", "")
+}
+
+func testOldNullVersions(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/old-null", "")
+	plain.must(200, "PUT", "/old-null/a", "short")
+	plain.must(200, "PUT", "/old-null//a", "long")
+	plain.must(200, "PUT", "/old-null?versioning", enableVersioning)
+	id := plain.must(200, "PUT", "/old-null//a", "newer").header.Get("X-Amz-Version-Id")
+	minio.must(204, "DELETE", "/old-null//a?versionId="+id, "")
+	minio.must(409, "DELETE", "/old-null//a?versionId=null", "")
+	plain.hasContent("/old-null//a", "long")
+}
+
+func testForbiddenOldNames(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/forbidden", "")
+	for _, name := range []string{"/a", "a", "p+q", "p q"} {
+		plain.must(200, "PUT", "/forbidden/"+name, name)
+	}
+	plain.setPolicy("forbidden", `{"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": ["BUCKET//*", "BUCKET/p+q"]}`)
+	check := func(w *world) {
+		w.must(403, "PUT", "/forbidden//a", "new")
+		w.must(403, "DELETE", "/forbidden//a", "")
+		w.has(w.must(200, "POST", "/forbidden?delete", deletionOf("/a")), "AccessDenied")
+		w.must(403, "PUT", "/forbidden/copy", "", "X-Amz-Copy-Source", "forbidden/p+q")
+		w.hasContent("/forbidden/a", "a")
+		w.must(200, "PUT", "/forbidden//unused", "new")
+	}
+	check(minio.world)
+	// A gateway with operator rights also finds what its client may not list.
+	minio.server = minio.listen(minio.gateway(s3.Config{Client: plain.c, MinIORequests: true}))
+	check(minio.as(plain.newKey("", "read,write,delete:forbidden")))
+}
+
+func testVersionOfSource(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/source-version", "")
+	plain.must(200, "PUT", "/source-version?versioning", enableVersioning)
+	w := minio.as(plain.newKeyWithPolicy("",
+		`{"Statement":[{"Effect":"Allow","Action":["s3:GetObjectVersion","s3:PutObject"],"Resource":"arn:aws:s3:::source-version/*"}]}`))
+	for _, name := range []string{"a+b", "/a"} {
+		id := plain.must(200, "PUT", "/source-version/"+name, name).header.Get("X-Amz-Version-Id")
+		w.must(200, "PUT", "/source-version/copy", "", "X-Amz-Copy-Source", "source-version/"+name+"?versionId="+id)
+		plain.hasContent("/source-version/copy", name)
+	}
+}
+
+// testRemovedHash: the signature of an empty upload is not valid for another body.
+func testRemovedHash(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/removed-hash", "")
+	r := minio.request(http.MethodPut, "/removed-hash/a", "other")
+	sign(r, minio.key, time.Now(), hashHex(""))
+	r.Header.Del("X-Amz-Content-Sha256")
+	if got := minio.send(r); got.status/100 != 4 {
+		t.Errorf("the upload gets %d %s", got.status, got.body)
+	}
+	plain.must(404, "HEAD", "/removed-hash/a", "")
 }
 
 func testOldVersions(_ *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/old-versions", "")
-	plain.must(200, "PUT", "/old-versions?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	plain.must(200, "PUT", "/old-versions?versioning", enableVersioning)
 	plain.must(200, "PUT", "/old-versions/a", "short")
 	id := plain.must(200, "PUT", "/old-versions//a", "long").header.Get("X-Amz-Version-Id")
 	minio.must(204, "DELETE", "/old-versions//a", "")
@@ -125,6 +189,9 @@ func testOriginalBytes(t *testing.T, plain, minio *granted) {
 	minio.must(200, "PUT", "/originals/copy", "", "X-Amz-Copy-Source", "originals/a")
 	minio.hasHeaders(minio.must(200, "HEAD", "/originals/copy", ""), headers...)
 	plain.hasHeaders(plain.must(200, "HEAD", "/originals/a", ""), "Content-Type", "text/plain", "Content-Disposition", "inline; x=é")
+	long := []string{"X-Amz-Meta-Long", strings.Repeat("\xfc", 1020)}
+	minio.must(200, "PUT", "/originals/long", "a", long...)
+	minio.hasHeaders(minio.must(200, "HEAD", "/originals/long", ""), long...)
 
 	o := plain.check(plain.c.Stat(t.Context(), "originals", "a"))
 	if o.UserMetadata["name"] != "Müller" {
@@ -144,6 +211,8 @@ func testOnlyInMinIOMode(_ *testing.T, plain, minio *granted) {
 		return w.send(r)
 	}
 	plain.responses(withUnsigned(plain, "X-Amz-Acl", "public-read"), 403, "AccessDenied")
+	minio.responses(withUnsigned(minio, "X-Amz-Acl", "public-read"), 403, "AccessDenied") // Here, ACLs have an effect.
+	minio.server = minio.listen(minio.gateway(s3.Config{AllowPublic: true, MinIOAccess: true}))
 	minio.responses(withUnsigned(minio, "X-Amz-Acl", "public-read"), 200, "")
 	minio.responses(minio.anonymous("GET", "/only-minio/a", ""), 403, "AccessDenied")
 	minio.responses(withUnsigned(minio, "X-Amz-Copy-Source", "only-minio/a"), 403, "AccessDenied")

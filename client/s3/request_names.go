@@ -20,8 +20,8 @@ import (
 // the request. So policies, locks and events all see the name that is really used.
 //
 // The SDK or an earlier release may have stored an object under the long name. That name then means this object for as
-// long as it has a version or a delete marker. So the object can be read, renamed and deleted, and a client that has
-// listed it does not hit the one with the short name.
+// long as it has a version or a delete marker, and the short name afterwards. Clients repeat requests, so a deletion is
+// refused if its repetition would delete the object with the short name (checkRepeatable).
 
 // shortenName returns the name under which MinIO stores an object. A name that MinIO refuses stays as it is.
 func shortenName(name string) string {
@@ -75,20 +75,54 @@ func (q *request) chooseName(r access.Request, names ...string) (string, error) 
 }
 
 // isNameInUse reports whether an object has exactly the name in r, or for a step of a multipart upload, whether that
-// upload has. It asks on behalf of the client, so an object that the client may not use is neither revealed nor chosen.
+// upload has. It asks on behalf of the client, so a read does not reveal an object that the client may not use. A write
+// must be refused for such an object, and not change another one instead.
 func (q *request) isNameInUse(r access.Request) (bool, error) {
 	if protocol.CheckName(r.Name) != nil {
 		return false, nil
+	}
+	if isTarget := r.Action == q.operation.action; isTarget && r.Name == q.name && q.query.Has("uploadId") {
+		_, _, err := q.findUpload(asGateway(q.ctx()))
+		return isFound(err)
 	}
 	ctx, err := q.serving(r)
 	if err != nil {
 		return false, err
 	}
-	if isTarget := r.Action == q.operation.action; isTarget && r.Name == q.name && q.query.Has("uploadId") {
-		_, _, err = q.findUpload(ctx)
-	} else {
-		_, err = q.gateway.client.Stat(ctx, r.Bucket, r.Name)
+	_, err = q.gateway.client.Stat(ctx, r.Bucket, r.Name)
+	isRead := q.http.Method == http.MethodGet || q.http.Method == http.MethodHead
+	if !isRead && errors.Is(err, client.ErrUnauthorized) {
+		return q.isForbiddenNameInUse(r.Bucket, r.Name)
 	}
+	return isFound(err)
+}
+
+// isForbiddenNameInUse looks for an object that the client may not use. A gateway without operator rights cannot look
+// itself, so it finds only what the client can list.
+func (q *request) isForbiddenNameInUse(bucket, name string) (bool, error) {
+	rights, err := q.gateway.privileges.find(asGateway(q.ctx()), q.gateway.client)
+	if err != nil {
+		return false, err
+	}
+	if rights.isOperator {
+		_, err = q.gateway.client.Stat(asGateway(q.ctx()), bucket, name)
+		return isFound(err)
+	}
+	ctx, err := q.serving(access.Request{Action: access.ListBucket, Bucket: bucket, Name: name})
+	if err != nil {
+		return false, err
+	}
+	for e, err := range q.gateway.client.List(ctx, bucket, client.WithPrefix(name), client.WithPageSize(1)) {
+		if err != nil {
+			return isFound(err)
+		}
+		return e.Name == name, nil
+	}
+	return false, nil
+}
+
+// isFound interprets the error of a lookup. A delete marker counts as found, and a refusal does not.
+func isFound(err error) (bool, error) {
 	if _, isMarker := errors.AsType[*client.DeleteMarkerError](err); err == nil || isMarker {
 		return true, nil
 	}
@@ -98,8 +132,38 @@ func (q *request) isNameInUse(r access.Request) (bool, error) {
 	return false, err
 }
 
-// resolveDeleted resolves the names in the body of DeleteObjects.
-func (q *request) resolveDeleted(objects []wantedObject) error {
+// checkRepeatable refuses to delete an object with a long name if the same request, sent again, would delete the one
+// with the short name. That may be the only other copy, as after `aws s3 mv`.
+func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error {
+	short := r
+	short.Name = shortenName(r.Name)
+	if !q.isLikeMinIO || short.Name == r.Name {
+		return nil
+	}
+	if err := q.freshRow(); err != nil {
+		return err
+	}
+	if r.VersionID == "" && hasVersioning(q.row) { // The delete marker keeps the long name in use.
+		return nil
+	}
+	ctx, err := q.serving(short, facts...)
+	if err != nil {
+		return err
+	}
+	_, err = q.gateway.client.Stat(ctx, short.Bucket, short.Name, client.WithVersionID(short.VersionID))
+	if isInUse, err := isFound(err); !isInUse {
+		return err
+	}
+	if err := q.decideInstead(r); err != nil {
+		return err
+	}
+	return refuse("OperationAborted", "the bucket has both "+protocol.Quote(r.Name)+" and "+protocol.Quote(short.Name)+
+		", and a retry of this request would delete the second one too; use `ashlar rm` or `ashlar mv` for the first")
+}
+
+// resolveDeleted resolves the names in the body of DeleteObjects. refusals has the result of checkRepeatable for each.
+func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err error) {
+	refusals = make([]error, len(objects))
 	var lookups errgroup.Group
 	lookups.SetLimit(maxLookups)
 	for i, o := range objects {
@@ -110,12 +174,20 @@ func (q *request) resolveDeleted(objects []wantedObject) error {
 		if checkVersionID(q.row, o.VersionId) == nil {
 			r.VersionID = idIn(q.row, o.VersionId)
 		}
+		var facts []access.Fact
+		if o.ETag != "" {
+			facts = []access.Fact{{Key: access.KeyIfMatch, Value: o.ETag}}
+		}
 		lookups.Go(func() (err error) {
-			objects[i].Key, err = q.chooseName(r, o.Key, shortenName(o.Key))
-			return err
+			if r.Name, err = q.chooseName(r, o.Key, shortenName(o.Key)); err != nil {
+				return err
+			}
+			objects[i].Key = r.Name
+			refusals[i] = q.checkRepeatable(r, facts...)
+			return nil
 		})
 	}
-	return lookups.Wait()
+	return refusals, lookups.Wait()
 }
 
 // resolveCopySource rewrites the header of a copy, so that parseCopySource finds in it the object that MinIO would.
@@ -136,7 +208,7 @@ func (q *request) resolveCopySource() error {
 		return nil // The operation refuses it.
 	}
 	names := slices.Compact([]string{name, shortenName(name), fallback, shortenName(fallback)})
-	chosen, err := q.chooseEarly(q.http.Header, access.Request{Action: access.GetObject, Bucket: bucket}, names...)
+	chosen, err := q.chooseEarly(q.http.Header, access.Request{Action: access.GetObject, Bucket: bucket, VersionID: version}, names...)
 	if err != nil {
 		return err
 	}
