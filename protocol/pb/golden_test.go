@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var update = flag.Bool("update", false, "write testdata/fields.golden anew; only lines for new fields may appear")
@@ -88,7 +90,7 @@ func compareLines(t *testing.T, want, got []string) {
 
 // protoFiles returns the .proto files of this package, sorted by name.
 func protoFiles() (files []protoreflect.FileDescriptor) {
-	protoregistry.GlobalFiles.RangeFilesByPackage(File_wire_proto.Package(), func(file protoreflect.FileDescriptor) bool {
+	protoregistry.GlobalFiles.RangeFilesByPackage(pb.File_wire_proto.Package(), func(file protoreflect.FileDescriptor) bool {
 		files = append(files, file)
 		return true
 	})
