@@ -100,7 +100,7 @@ type ImportPlace struct {
 	Bucket, Prefix string
 	// Into is the bucket in this cluster; empty means the same name.
 	Into string
-	// After resumes an import of MinIOFolders that has got as far as this name.
+	// After resumes an import of MinIOFolders that has got as far as this name without a problem.
 	After string
 }
 

@@ -80,6 +80,12 @@ func (b *bucketImport) end(ctx context.Context, isThrough bool) error {
 	if !b.recorded || b.Verify && r.Problems+b.earlier.Problems == 0 {
 		return nil
 	}
+	if b.place.After != "" && b.earlier.Warnings > 0 { // They may concern the names that this run has skipped.
+		r.Warnings = max(r.Warnings, b.earlier.Warnings)
+		if b.earlier.Problems == 0 {
+			r.Example = cmp.Or(r.Example, b.earlier.Example)
+		}
+	}
 	// Only a Verify run without any problem clears earlier Verify problems, because an object with one problem gets no
 	// further checks.
 	passedVerify := b.Verify && r.Problems == 0

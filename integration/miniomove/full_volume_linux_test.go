@@ -212,7 +212,9 @@ func TestFreeOnTheWayAfterTheDiskHasFilled(t *testing.T) {
 
 func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w := newFullWorld(t, fullVolume(1))
-	w.flipBits(func(path string) bool { return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1") })
+	w.flipBits(func(path string) bool {
+		return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1")
+	})
 	w.choose("free", w.refused("not enough free space"))
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
 
@@ -237,19 +239,33 @@ func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
 	w.choose("free", w.refused("not enough free space"))
 	originals := w.findLeft("*/part.1")
 	w.killServerAt("unlinkat", originals...)
-	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
-		content, err := os.ReadFile(path)
-		must(t, err)
-		if len(content) > 1<<20 {
-			content[len(content)/2] ^= 1
-			must(t, os.WriteFile(path, content, 0o600))
-		}
-	}
+	w.damageLargeBlocks()
 	w.launch(w.minio.Folders...)
 	wait.Until(t, "the move finds a bad copy", func() bool { return strings.Contains(w.Log(), "not moved in from MinIO") || !w.IsRunning() })
 	left := w.findLeft("*/part.1")
 	if !slices.Equal(left, originals) || w.Output() != "" {
 		t.Errorf("%s must stay, and nothing be served", originals)
+	}
+}
+
+func (w *world) damageLargeBlocks() {
+	for _, path := range w.find("_ashlar/blocks/data/*/*/*") {
+		content, err := os.ReadFile(path)
+		must(w.t, err)
+		if len(content) > 1<<20 {
+			content[len(content)/2] ^= 1
+			must(w.t, os.WriteFile(path, content, 0o600))
+		}
+	}
+}
+
+func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
+	w := newFullWorld(t, fullVolume(2))
+	w.choose("free", w.refused("not enough free space"))
+	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
+	w.damageLargeBlocks()
+	for range 2 {
+		w.refused("store/0000", "its original is damaged too")
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 const (
 	// AshlarFolder is the subfolder of a drive in which Ashlar stores its data.
 	AshlarFolder = "_ashlar"
-	// FreedMarker is an empty file in each AshlarFolder. It is written before `ashlar minio free` deletes anything.
+	// FreedMarker is a file in each AshlarFolder. It is written before any original is deleted.
 	FreedMarker = "minio-freed"
 )
 

@@ -43,9 +43,8 @@ type batcher struct {
 	hasStalled bool
 
 	mu sync.Mutex
-	// troubled has the names of the batch with a problem, and leftOut counts those problems that lose no data.
+	// troubled has the names of the batch with a problem.
 	troubled map[string]bool
-	leftOut  int
 }
 
 // listRemaining returns the places after the recorded one, or nil for all.
@@ -98,9 +97,6 @@ func (b *batcher) noteProblem(p s3.ImportProblem) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.troubled[nameItem(p.Bucket, p.Name, "")] = true
-	if !p.LacksData {
-		b.leftOut++
-	}
 }
 
 // begin sizes a batch so that it takes at most half of the free space, even if none of its blocks is coded.
@@ -118,7 +114,6 @@ func (b *batcher) begin(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.troubled = map[string]bool{}
-	b.leftOut = 0
 	return nil
 }
 
@@ -153,19 +148,21 @@ func (b *batcher) end(ctx context.Context) error {
 		return nil
 	}
 	var freed size
+	var err error
 	if b.record.FreesOnTheWay {
-		var err error
-		if freed, err = b.planDeletion(ctx); err != nil {
-			return err
-		}
+		freed, err = b.planDeletion(ctx)
+	} else if b.record.DoubtsCopies {
+		err = b.checkCopies(ctx)
 	}
-	// A restart must find the same losses, so it begins before the first one.
-	if passed := &b.record.Passed; b.out.hasLosses() {
+	if err != nil {
+		return err
+	}
+	// A restart must find the same losses and left-out attributes, so it begins before the first one.
+	if passed := &b.record.Passed; b.out.hasLosses() || b.out.lacksObjects {
 		passed.Size = passed.Size.plus(freed)
 	} else {
 		passed.Size = passed.Size.plus(b.progress.countArrived().minus(b.counted))
 		passed.Last = b.names[len(b.names)-1]
-		passed.LeftOut += b.leftOut
 	}
 	if err := b.record.save(ctx, b.client); err != nil { // This is the commit point of the deletion.
 		return err

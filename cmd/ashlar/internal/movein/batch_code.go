@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -34,6 +35,9 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 		return nil
 	}
 	b.log.Info("erasure coding replicated blocks, to make space for the move", "size", text.Size(waiting))
+	if err := b.rememberCodeDelay(ctx); err != nil {
+		return err
+	}
 	if _, err := admin.New(b.client).SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(codeAtOnceMs))}); err != nil {
 		return err
 	}
@@ -86,12 +90,32 @@ func (r *run) awaitCoding(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+func (r *run) rememberCodeDelay(ctx context.Context) error {
+	settings, err := admin.New(r.client).WorkSettings(ctx)
+	if err != nil {
+		return err
+	}
+	delay := settings.GetCodeAfterMs()
+	if delay == state.DefaultCodeAfterMs {
+		delay = 0
+	}
+	r.record.CodeAfterMs = &delay
+	return r.record.save(ctx, r.client)
+}
+
 // restoreCodeDelay also runs before each pass, because a start may have been killed while it waited.
 func (r *run) restoreCodeDelay(ctx context.Context) error {
+	if r.record.CodeAfterMs == nil {
+		return nil
+	}
 	operator := admin.New(r.client)
 	settings, err := operator.WorkSettings(ctx)
 	if err == nil && settings.GetCodeAfterMs() == codeAtOnceMs {
-		_, err = operator.SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(0))})
+		_, err = operator.SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: r.record.CodeAfterMs})
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	r.record.CodeAfterMs = nil
+	return r.record.save(ctx, r.client)
 }

@@ -1,6 +1,7 @@
 package movein
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,11 +36,13 @@ const (
 	statusPause       = 50 * time.Millisecond
 )
 
+var errDriveFailed = errors.New("originals are freed only while every drive works")
+
 // prepareFreeing opens MinIO's folders by their real paths, because a plan follows no link.
 func (r *run) prepareFreeing(ctx context.Context) (err error) {
 	f := Free{Client: r.client, Source: r.cfg.Source}
 	if f.Source.Folders, err = f.resolveFolders(); err != nil {
-		return errors.New("originals are freed only while every drive works: " + strings.TrimPrefix(protocol.AsError(err).Detail, nothingDeleted))
+		return fmt.Errorf("%w: %s", errDriveFailed, strings.TrimPrefix(protocol.AsError(err).Detail, nothingDeleted))
 	}
 	store, _, err := open(ctx, f.Source)
 	if err != nil {
@@ -62,7 +65,8 @@ func (r *run) awaitRedundancy(ctx context.Context) error {
 			r.verifier.copies = int(status.GetRedundancy())
 			return nil
 		case time.Since(begun) > redundancyTimeout:
-			return protocol.Errorf(protocol.Unavailable, "the move from MinIO frees no original while %s; see `ashlar doctor`", lack)
+			return protocol.Errorf(protocol.Unavailable, "the move from MinIO frees no original while %s; see `ashlar doctor`. %s",
+				lack, r.offerToKeepOriginals())
 		case !sleep.For(ctx, statusPause):
 			return context.Cause(ctx)
 		}
@@ -113,9 +117,7 @@ func (b *batcher) planDeletion(ctx context.Context) (freed size, err error) {
 			case working.Err() != nil:
 				return context.Cause(working)
 			case errors.Is(err, errBadCopy):
-				b.log.Error("not moved in from MinIO", "item", name.String(), "why", err,
-					"next", "its original stays; if that lasts, delete all its versions in Ashlar, and the move copies them again")
-				b.out.addOwnLoss(name.String(), err.Error())
+				b.addBadCopy(name, err)
 				return nil
 			case err != nil:
 				b.log.Warn("an original stays in MinIO's files", "item", name.String(), "why", err)
@@ -136,6 +138,7 @@ func (b *batcher) planDeletion(ctx context.Context) (freed size, err error) {
 	}
 	b.record.Batch = plan.id
 	b.record.IsFreed = true
+	b.record.Deletions++
 	return freed, b.verifier.store.CheckStopped()
 }
 
@@ -148,6 +151,12 @@ func (b *batcher) verifyName(ctx context.Context, name objectName) (o miniofolde
 		return o, nil, err
 	}
 	files, _, err = b.verifier.verifyObject(ctx, o)
+	switch {
+	case errors.Is(err, errBadCopy):
+		err = b.dropBadCopy(ctx, o, err)
+	case err != nil && !errors.Is(err, errStronger): // A dropped plan may have deleted a part of the original.
+		err = cmp.Or(b.checkCopy(ctx, o), err)
+	}
 	return o, files, err
 }
 
@@ -157,11 +166,8 @@ func (r *run) deleteBatch(ctx context.Context) error {
 		return nil
 	}
 	drives := r.verifier.Source.Folders
-	if !r.isMarked {
-		if err := markFreed(drives); err != nil {
-			return err
-		}
-		r.isMarked = true
+	if err := markFreed(drives, r.record.Deletions); err != nil {
+		return err
 	}
 	err := executePlan(ctx, drives, r.record.Batch, r.verifier.store.CheckStopped)
 	if errors.Is(err, errPlanOutdated) {
@@ -200,7 +206,7 @@ func (r *run) resumeBatch(ctx context.Context) error {
 		r.record.Batch = ""
 		return nil
 	}
-	resumed := &verifier{Free: r.verifier.Free, store: r.verifier.store, resumed: &resumedPlan{}}
+	resumed := r.newCopyChecker()
 	err := readPlan(ctx, drives, r.record.Batch, func(e planEntry) error {
 		if e.Object.Bucket == "" {
 			return nil
@@ -222,8 +228,9 @@ func (r *run) resumeBatch(ctx context.Context) error {
 	}
 	if err != nil {
 		r.log.Warn("an interrupted deletion is not resumed; the remaining originals are compared again", "why", err)
+		r.record.DoubtsCopies = true
 		r.record.restart()
-		return nil
+		return r.enter(ctx, copying)
 	}
 	if err := r.awaitRedundancy(ctx); err != nil { // A read may have found a bad copy.
 		return err

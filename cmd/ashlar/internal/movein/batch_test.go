@@ -37,9 +37,11 @@ func newInterruptedMove(t *testing.T, change func(*record)) interruptedMove {
 	return m
 }
 
-func (m interruptedMove) start() error {
+func (m interruptedMove) start() error { return m.startWith("") }
+
+func (m interruptedMove) startWith(choice string) error {
 	source := s3.MinIOFolders{Folders: m.drives, RootUser: miniotest.RootUser}
-	mover, err := New(Config{Source: source, HasMinIOData: true})
+	mover, err := New(Config{Source: source, HasMinIOData: true, Choice: choice})
 	must(m.T, err)
 	return mover.Run(m.Context(), m.client, slog.New(slog.NewTextHandler(m.Output(), nil)))
 }
@@ -56,12 +58,16 @@ func TestRestartReadsNothingThatIsPassed(t *testing.T) {
 }
 
 func TestFreedOriginalsWithoutARecordStopTheMove(t *testing.T) {
-	m := newInterruptedMove(t, func(rec *record) { rec.Passed = passed{} })
+	m := newInterruptedMove(t, func(rec *record) {
+		rec.Passed = passed{}
+		rec.IsFreed = true
+		rec.Deletions = 1
+	})
 	for _, drive := range m.drives {
 		must(t, os.RemoveAll(filepath.Join(drive, "plain", "large")))
 		must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
 	}
-	must(t, markFreed(m.drives))
+	must(t, markFreed(m.drives, 1))
 	for range 2 {
 		refusal, isRefused := m.start().(*Refusal)
 		if !isRefused || !strings.Contains(refusal.Error(), "1 object version: neither") {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -32,14 +33,30 @@ const lastCopiesTimeout = 20 * time.Second
 // HasFreed reports whether the deletion of the originals of the store on these disks has begun.
 func HasFreed(disks []string) bool { return slices.ContainsFunc(disks, miniofolder.HasFreedMarker) }
 
-// markFreed repeats record.IsFreed for decisions that are made without this cluster.
-func markFreed(folders []string) error {
+// markFreed repeats record.Deletions for decisions that are made without this cluster, or with older metadata.
+func markFreed(folders []string, deletions int64) error {
 	for _, folder := range folders {
-		if err := durablefile.Replace(filepath.Join(folder, StoreFolder, miniofolder.FreedMarker), nil); err != nil {
+		if err := durablefile.Replace(markerPath(folder), strconv.AppendInt(nil, deletions, 10)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func markerPath(folder string) string {
+	return filepath.Join(folder, StoreFolder, miniofolder.FreedMarker)
+}
+
+// countMarkedDeletions returns the highest number that markFreed has written. An empty or damaged marker counts as 1.
+func countMarkedDeletions(folders []string) (deletions int64) {
+	for _, folder := range folders {
+		if miniofolder.HasFreedMarker(filepath.Join(folder, StoreFolder)) {
+			content, _ := os.ReadFile(markerPath(folder))
+			marked, _ := strconv.ParseInt(string(content), 10, 64)
+			deletions = max(deletions, marked, 1)
+		}
+	}
+	return deletions
 }
 
 // Free verifies the copy, and then deletes MinIO's files. It writes a plan that names each file, commits that in the
@@ -221,6 +238,7 @@ func (f Free) plan(ctx context.Context, store *miniofolder.Store, now sourceStat
 		return err
 	}
 	rec.IsFreed = true
+	rec.Deletions = max(rec.Deletions, countMarkedDeletions(f.Source.Folders)) + 1
 	return rec.save(ctx, f.Client) // This is the commit point.
 }
 
@@ -231,7 +249,7 @@ func (f Free) finish(ctx context.Context, store *miniofolder.Store, rec *record)
 		if err := f.checkRedundancy(ctx); err != nil {
 			return err
 		}
-		if err := markFreed(f.Source.Folders); err != nil {
+		if err := markFreed(f.Source.Folders, rec.Deletions); err != nil {
 			return err
 		}
 		err := executePlan(ctx, f.Source.Folders, begun.Plan, store.CheckStopped)

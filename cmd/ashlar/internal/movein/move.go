@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -44,6 +45,9 @@ func (r *run) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.record.IsFreed {
+		r.record.Offered = r.skipChoice(settings)
+	}
 	if err := r.checkLosses(ctx, settings, r.skipChoice(settings)); err != nil {
 		return err
 	}
@@ -72,12 +76,13 @@ func (r *run) copyObjects(ctx context.Context) error {
 		return err
 	}
 	r.record.Problems = out.Lost + out.LeftOut
-	if r.record.IsFreed { // A later start of MinIO must not make the deletions look like its own change.
+	if r.record.IsFreed {
+		// A later start of MinIO must not make the deletions look like its own change. The new fingerprint can cover files
+		// that were never copied, so it must not become Complete.
 		if r.record.Seen, err = r.readSource(ctx); err != nil {
 			return err
 		}
-	}
-	if !out.lacksObjects && out.Versions == r.record.Total.Versions {
+	} else if !out.lacksObjects && out.Versions == r.record.Total.Versions {
 		r.record.Complete = r.record.Seen.Fingerprint
 	}
 	r.log.Info("MinIO's objects are copied", "copied", size{out.Versions, out.Bytes}.String())
@@ -187,8 +192,6 @@ func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, 
 	}
 	out.Versions += before.Size.Versions
 	out.Bytes += before.Size.Bytes
-	out.LeftOut += before.LeftOut
-	out.lacksObjects = out.lacksObjects || before.LeftOut > 0
 	if missing := total.Versions - out.Versions; r.record.IsFreed && missing > 0 && !out.hasLosses() {
 		out.addOwnLoss(text.Count(missing, "object version"),
 			"neither in MinIO's folders nor recorded as copied; if older metadata was restored, restore the newest backup")
@@ -261,10 +264,14 @@ func (r *run) explainUnfinished(ctx context.Context, err error) error {
 	}
 	choices := []string{"Fix the cause, for example by adding free space, and start again. The move resumes."}
 	if HasFreed(r.disks()) {
-		return refuse("the move from MinIO has stopped: "+err.Error(), append(choices, r.describeWayBack())...)
+		choices = append(choices, r.describeWayBack())
+	} else {
+		choices = append(choices, r.describeWayBack()+" Ashlar's partial copy takes space in "+strings.Join(r.disks(), " ")+".",
+			"If the data does not fit, "+OnlineImport+".")
 	}
-	choices = append(choices, r.describeWayBack()+" Ashlar's partial copy takes space in "+strings.Join(r.disks(), " ")+".",
-		"If the data does not fit, "+OnlineImport+".")
+	if r.record.FreesOnTheWay && !r.isShortOfSpace() || errors.Is(err, errDriveFailed) {
+		choices = append(choices, r.offerToKeepOriginals())
+	}
 	if r.store != nil && !r.record.FreesOnTheWay && r.isShortOfSpace() {
 		choices = append(choices, r.offerFree(sampleParity(ctx, r.store), r.freeChoice(r.store, r.record.Seen)))
 	}

@@ -56,7 +56,7 @@ func TestFreedStoreIsNotSetAside(t *testing.T) {
 	for _, drive := range drives {
 		must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
 	}
-	must(t, markFreed(drives[1:]))
+	must(t, markFreed(drives[1:], 1))
 	var unformatted protocol.ID
 	m, err := New(Config{Source: s3.MinIOFolders{Folders: drives}, Choice: choiceFor("again", unformatted)})
 	must(t, err)
@@ -80,7 +80,7 @@ func TestImportNoticesAFreeThatBeginsAfterIt(t *testing.T) {
 	must(t, os.Remove(original))
 	m.Progress = func(p s3.ImportProgress) {
 		if p.Present > 0 {
-			if err := markFreed([]string{drive}); err != nil {
+			if err := markFreed([]string{drive}, 1); err != nil {
 				t.Error(err)
 			}
 		}

@@ -178,9 +178,8 @@ type run struct {
 	store      *miniofolder.Store
 	redundancy Redundancy
 	credit     int64
-	// verifier is nil unless originals are freed on the way. isMarked means that this run has written the marker for that.
+	// verifier is nil unless originals are freed on the way.
 	verifier *verifier
-	isMarked bool
 }
 
 func hasBuckets(ctx context.Context, c *client.Client) (bool, error) {
@@ -201,7 +200,7 @@ func (r *run) remind() {
 	case r.record.Phase == serving:
 		r.log.Info("MinIO's files stay as a way back; when you trust the copy, verify it and free their space", "command", free)
 	}
-	if r.record.Problems > 0 && !r.record.IsFreed {
+	if r.record.Problems > 0 {
 		r.log.Warn("the move from MinIO has left something out; this command lists it, and copies nothing. "+importWarning,
 			"problems", r.record.Problems, "command", r.command("import", "--dry-run"))
 	}

@@ -43,6 +43,7 @@ type record struct {
 	FreesOnTheWay bool   `json:"frees_on_the_way,omitempty"`
 	Batch         string `json:"batch,omitempty"`
 	// Offered is the choice that accepts the losses of the last pass with SkipFailed. Other passes do not find them all.
+	// In the phase copied, after files were freed, it accepts the losses of the settings.
 	Offered string `json:"offered,omitempty"`
 	// Accepted names the settings of MinIO's server whose loss the operator has accepted.
 	Accepted []string `json:"accepted,omitempty"`
@@ -51,15 +52,20 @@ type record struct {
 	// IsFreed means that MinIO's folders no longer have all that they had. Freeing is set until that deletion is finished.
 	IsFreed bool     `json:"freed,omitempty"`
 	Freeing *freeing `json:"freeing,omitempty"`
+	// Deletions counts the committed plans. The marker on each drive gets the same number before a plan is executed.
+	Deletions int64 `json:"deletions,omitempty"`
+	// DoubtsCopies means that a copy has failed its verification, so copies are verified even if nothing more is freed.
+	DoubtsCopies bool `json:"doubts_copies,omitempty"`
+	// CodeAfterMs is the cluster's own delay of background coding, while the move has replaced it.
+	CodeAfterMs *uint64 `json:"code_after_ms,omitempty"`
 
 	version client.Version
 }
 
 // passed is the part of record.Total that the next pass does not list.
 type passed struct {
-	// All names up to Last are copied. LeftOut counts their problems, none of which has lost data.
-	Last    objectName `json:"last,omitzero"`
-	LeftOut int        `json:"left_out,omitempty"`
+	// All names up to Last are copied, with all their attributes.
+	Last objectName `json:"last,omitzero"`
 	// Size also counts the freed originals after Last.
 	Size size `json:"size"`
 }
@@ -67,8 +73,15 @@ type passed struct {
 // restart makes the move count and compare all that MinIO's folders have now.
 func (r *record) restart() {
 	r.Phase = copying
+	r.Complete = ""
 	r.Total = nil
 	r.Passed = passed{}
+	r.Batch = ""
+}
+
+// stopFreeing leaves the rest of an interrupted deletion to `ashlar minio free`.
+func (r *record) stopFreeing() {
+	r.FreesOnTheWay = false
 	r.Batch = ""
 }
 

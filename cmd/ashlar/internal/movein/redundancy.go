@@ -198,6 +198,7 @@ func readRedundancy(status *pb.ClusterStatus) Redundancy {
 // repeated, and no later one changes the settings.
 func (m *Mover) SetRedundancy(ctx context.Context, c *client.Client, log *slog.Logger) error {
 	if m.drives() < MaxCopies || m.server.HasPeers {
+		m.warnOfLowerParity(ctx, c, log)
 		return nil
 	}
 	for _, err := range admin.New(c).Keys(ctx) {
@@ -215,6 +216,7 @@ func (m *Mover) SetRedundancy(ctx context.Context, c *client.Client, log *slog.L
 	}
 	r := m.planRedundancy(ctx, store)
 	if r.Code == 0 || ctx.Err() != nil {
+		m.warnOfLowerParity(ctx, c, log)
 		return ctx.Err()
 	}
 	change := &pb.ClusterSetRequest{NewBuckets: cmp.Or(m.server.Code, &pb.NewBuckets{Code: uint32(r.Code)})}

@@ -52,6 +52,12 @@ type demand struct {
 	// parity is the highest among the originals that can be freed. stronger counts the objects that have more than their copies.
 	parity   int
 	stronger int64
+	// link is a file that leads to another original, or is empty.
+	link string
+}
+
+func (d *demand) describeLink() string {
+	return text.SafeName(d.link) + " leads through a symbolic link to other files of MinIO, which may be deleted before it is copied"
 }
 
 // add must get the objects in the order of the move.
@@ -167,6 +173,8 @@ func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
 		"Or " + OnlineImport + ".",
 	}
 	switch {
+	case d.link != "":
+		choices = append(choices, "Freeing MinIO's files on the way is not offered: "+d.describeLink()+".")
 	case missingWhenFreed == 0:
 		choices = append(choices, m.offerFree(d.parity, free))
 	case d.stronger > 0:

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -103,6 +105,9 @@ func (s survey) run(ctx context.Context) (all size, err error) {
 		all = all.plus(sizeOf(o))
 		counted.Store(all.Versions)
 		d.add(o)
+		if s.checksSpace && (frees || !isRoomy) && d.link == "" {
+			d.link = findInnerLink(s.cfg.Source.Folders, o)
+		}
 		if isRoomy && isTooLong() {
 			return all, s.refuseWait(all)
 		}
@@ -114,6 +119,9 @@ func (s survey) run(ctx context.Context) (all size, err error) {
 	switch {
 	case ctx.Err() != nil:
 		return all, ctx.Err()
+	case frees && d.link != "":
+		return all, refuse("MinIO's files cannot be freed on the way: "+d.describeLink(),
+			"Replace the link with a copy of its target, or remove it, and start again.", "Or unset "+ChoiceVariable+" to see the other choices.")
 	case s.checksSpace && all.Versions > 0 && v.findShortfall(needed, d.width()) > 0:
 		return all, s.refuseSpace(all, d, v, s.free)
 	case isTooLong():
@@ -123,6 +131,33 @@ func (s survey) run(ctx context.Context) (all size, err error) {
 			"copies_survive", text.Count(d.tolerance(), "failed drive"))
 	}
 	return all, nil
+}
+
+// findInnerLink returns the first file of o if a symbolic link leads from there to another place on the drives.
+func findInnerLink(drives []string, o miniofolder.Object) string {
+	files := o.Files()
+	if len(files) == 0 {
+		return ""
+	}
+	target, err := filepath.EvalSymlinks(files[0])
+	if err != nil || target == files[0] {
+		return ""
+	}
+	isInside := false
+	for _, drive := range drives {
+		root, err := filepath.EvalSymlinks(drive)
+		if err != nil {
+			continue
+		}
+		if rest, isOnDrive := strings.CutPrefix(files[0], drive); isOnDrive && target == root+rest {
+			return "" // Only the drive's own path has a link.
+		}
+		isInside = isInside || strings.HasPrefix(target, root+string(filepath.Separator))
+	}
+	if !isInside {
+		return ""
+	}
+	return files[0]
 }
 
 func (m *Mover) refuseWait(all size) error {
