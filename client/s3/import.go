@@ -59,9 +59,13 @@ type Import struct {
 	// problem, which `ashlar doctor` also shows. It cross-checks the source's listing against two other listings, and
 	// against a request for each name.
 	Verify bool
-	// HoldLifecycle leaves out the lifecycle rules, the quota and the notification rules, so that nothing expires yet
-	// and a later pass can add what is missing, without events. OnlySettings leaves out the objects.
+	// HoldLifecycle leaves out the lifecycle rules and the quota, so that nothing expires yet and a later pass can add
+	// what is missing. OnlySettings leaves out the objects.
 	HoldLifecycle, OnlySettings bool
+	// HoldNotifications leaves out the notification rules, so that a later pass sends no events for what it adds.
+	HoldNotifications bool
+	// BarePrefixes imports a place that has a prefix without its bucket's settings, except versioning and object lock.
+	BarePrefixes bool
 	// Progress receives a bucket's running totals, and Problem each item that is not imported. Both may be nil. They
 	// are never called concurrently.
 	Progress func(ImportProgress)

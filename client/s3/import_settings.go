@@ -106,6 +106,10 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	if settings, err = b.readEncryption(ctx); err != nil {
 		return nil, err
 	}
+	if b.BarePrefixes && b.place.Prefix != "" {
+		b.hasACLs = !b.store.IsMinIO()
+		return nil, nil
+	}
 	b.hasACLs = true
 	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
 		s, told, err := b.readSetting(ctx, p, lock)
@@ -412,7 +416,8 @@ func sortLists(value any) {
 // otherwise those applied before.
 func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		isHeld := b.HoldLifecycle && slices.Contains([]*carry.BucketProperty{carry.Lifecycle, carry.Quota, carry.Notifications}, s.BucketProperty)
+		isHeld := b.HoldLifecycle && (s.BucketProperty == carry.Lifecycle || s.BucketProperty == carry.Quota) ||
+			b.HoldNotifications && s.BucketProperty == carry.Notifications
 		if s.followsObjects(b.before) != afterObjects || isHeld {
 			continue
 		}

@@ -33,6 +33,18 @@ func TestNoAdviceRepeatsTheMove(t *testing.T) {
 	}
 }
 
+func TestOneObjectComesBackWithoutItsBucketsPolicy(t *testing.T) {
+	w := newSmallWorld(t, 1, "a")
+	w.minio.Restart()
+	w.minio.MC("anonymous", "set", "public", "m/files")
+	w.minio.Stop()
+	w.startOnVolume()
+	w.expectStatus(http.StatusOK, "GET /files?policy")
+	w.expectStatus(http.StatusNoContent, "DELETE /files/a", "DELETE /files")
+	w.expect(0, "copied 1 version", w.importLine("files/a")...)
+	w.expectStatus(http.StatusNotFound, "GET /files?policy")
+}
+
 func TestAnInitScriptInMinIOIsNoChange(t *testing.T) {
 	w := newSmallWorld(t, 1, "a", "deleted")
 	initialize := func(secret string) {

@@ -1,6 +1,9 @@
 package miniofolder
 
 import (
+	"cmp"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"strings"
 )
@@ -13,11 +16,14 @@ type Orphan struct {
 	// Path is the metadata file of an object, or with IsDrive a drive further down. It is empty if there is no orphan.
 	Path    string
 	IsDrive bool
+	// Closed is set if Path is empty, and this folder in what may be a bucket cannot be read for lack of permission.
+	Closed string
 }
 
 // FindOrphan searches a folder that lacks .minio.sys. It skips the subfolders that are hidden or begin with an underscore,
 // which no bucket does. The objects of FS mode are ordinary files, so it finds only their drive.
 func FindOrphan(folder string) Orphan {
+	closed := ""
 	for entry, err := range readFolder(folder) {
 		if err != nil {
 			break
@@ -26,11 +32,15 @@ func FindOrphan(folder string) Orphan {
 			continue
 		}
 		left := maxSearched
-		if found := searchOrphan(filepath.Join(folder, entry.Name()), &left); found.Path != "" {
+		found := searchOrphan(filepath.Join(folder, entry.Name()), &left)
+		if found.Path != "" {
 			return found
 		}
+		if isBucketName(entry.Name()) {
+			closed = cmp.Or(closed, found.Closed)
+		}
 	}
-	return Orphan{}
+	return Orphan{Closed: closed}
 }
 
 func searchOrphan(folder string, left *int) Orphan {
@@ -42,17 +52,23 @@ func searchOrphan(folder string, left *int) Orphan {
 			return Orphan{Path: path}
 		}
 	}
+	closed := ""
 	for entry, err := range readFolder(folder) {
 		*left--
+		if errors.Is(err, fs.ErrPermission) {
+			closed = folder
+		}
 		if err != nil || *left < 0 {
 			break
 		}
 		if !entry.IsDir() {
 			continue
 		}
-		if found := searchOrphan(filepath.Join(folder, entry.Name()), left); found.Path != "" {
+		found := searchOrphan(filepath.Join(folder, entry.Name()), left)
+		if found.Path != "" {
 			return found
 		}
+		closed = cmp.Or(closed, found.Closed)
 	}
-	return Orphan{}
+	return Orphan{Closed: closed}
 }

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/release"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
@@ -107,6 +108,11 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 		return state.UnfinishedImportCursors(r)
 	}); err != nil {
 		return nil, err
+	}
+	if len(facts.ImportCursors) > 0 {
+		moveRecord := &pb.LookupRequest{Bucket: protocol.GatewayBucket, Name: importrecord.MoveObject, StatOnly: true}
+		_, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, moveRecord, state.LookupObject)
+		facts.HasMoved = err == nil // The advice for other imports also warns of what they bring back.
 	}
 	if facts.ClosedBuckets, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, listClosedBuckets); err != nil {
 		return nil, err

@@ -125,6 +125,8 @@ type Facts struct {
 	Importing []string
 	// ImportCursors are the cursors of those imports, which record what a finished run has skipped.
 	ImportCursors []*pb.ImportCursor
+	// HasMoved means that the store has moved in from MinIO's folders. It is set only if there are ImportCursors.
+	HasMoved bool
 	// ClosedBuckets are the buckets that the import of an export has closed to all but operators.
 	ClosedBuckets []string
 	// Exports has the last complete export to each target.

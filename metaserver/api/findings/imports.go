@@ -11,14 +11,14 @@ import (
 
 // importKind has the words for one kind of import, and what to do in each state.
 type importKind struct {
-	subject                        string
+	subject, name                  string
 	incomplete, warned, unfinished string
 	reword                         func(example string) string
 }
 
 var (
 	plainImport = importKind{
-		subject: "the import",
+		name: "the import",
 		incomplete: "the same `ashlar import`, without --quick, lists everything that is missing and copies what it can, but it also brings back what clients have deleted here; " +
 			"differences found by --verify are reported until --verify passes",
 		warned:     "the same `ashlar import` with --dry-run lists the warnings",
@@ -26,7 +26,8 @@ var (
 		reword:     func(example string) string { return example },
 	}
 	moveFromMinIO = importKind{
-		subject: "the move from MinIO",
+		subject: "minio-move",
+		name:    "the move from MinIO",
 		incomplete: "the log of the move lists everything, and it is still in MinIO's files; set missing settings by hand, " +
 			"because copying the folders again would bring back what clients have deleted",
 		warned:     "the log of the move lists the warnings",
@@ -43,7 +44,7 @@ func (j *judge) noteImports() {
 		kinds[bucket] = &plainImport
 	}
 	for _, c := range j.ImportCursors {
-		if importrecord.IsOfMove(c.GetName()) {
+		if j.HasMoved && importrecord.IsOfFolders(c.GetName()) {
 			kinds[c.GetBucket()] = &moveFromMinIO
 		} else if kinds[c.GetBucket()] == nil {
 			kinds[c.GetBucket()] = &plainImport
@@ -81,18 +82,18 @@ func (j *judge) noteImportsOf(kind *importKind, isOfKind func(bucket string) boo
 	}
 	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
 		next := steps{advice.Read(kind.incomplete), advice.Run("if you do not need the rest, accept that", "import", "--forget", buckets[0]).Else()}
-		j.add(advice.ImportIncomplete, "", next, "%s into %s has left something out: %s; for example %q",
-			kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(problem))
+		j.add(advice.ImportIncomplete, kind.subject, next, "%s into %s has left something out: %s; for example %q",
+			kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(problem))
 	}
 	if buckets := slices.Compact(warned); len(buckets) > 0 {
 		next := steps{advice.Read(kind.warned), advice.Run("then accept them", "import", "--forget", buckets[0])}
-		j.add(advice.ImportWarned, "", next, "%s into %s has ended with warnings: %s; for example %q",
-			kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(caution))
+		j.add(advice.ImportWarned, kind.subject, next, "%s into %s has ended with warnings: %s; for example %q",
+			kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets), kind.reword(caution))
 	}
 	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] || !isOfKind(bucket) }); len(buckets) > 0 {
 		next := steps{advice.Read(kind.unfinished), advice.Run("or give it up", "import", "--forget", buckets[0]).Else()}
-		j.add(advice.ImportUnfinished, "", next,
-			"%s into %s is not finished: %s", kind.subject, text.Count(len(buckets), "bucket"), nameBuckets(buckets))
+		j.add(advice.ImportUnfinished, kind.subject, next,
+			"%s into %s is not finished: %s", kind.name, text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
 }
 

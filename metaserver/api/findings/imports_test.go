@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -18,6 +19,7 @@ func TestNoAdviceRepeatsAMove(t *testing.T) {
 	for source, isMove := range map[string]bool{"minio-5d41402a-bc4b-4a76-b971-9d911017c592": true, "minio-": true, "minio-1": false, "minio-1:9000": false} {
 		for _, r := range []importrecord.Record{{}, {Ended: true, Problems: 1, Example: example}, {Ended: true, Warnings: 1, Example: example}} {
 			j := &judge{Facts: healthyFacts()}
+			j.HasMoved = true
 			j.Importing = []string{"docs"}
 			j.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Name: protocol.UnfinishedImportCursor + source + "/docs", Value: r.Encode()}}
 			j.noteImports()
@@ -27,6 +29,27 @@ func TestNoAdviceRepeatsAMove(t *testing.T) {
 				t.Errorf("%s, %+v: %s", source, r, said)
 			}
 		}
+	}
+}
+
+func TestOrdinaryImportOfFoldersIsNoMove(t *testing.T) {
+	r := importrecord.Record{Ended: true, Problems: 1, Example: "the bucket has its own value here; import with --overwrite"}
+	j := &judge{Facts: healthyFacts()}
+	j.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Name: protocol.UnfinishedImportCursor + "minio-/docs", Value: r.Encode()}}
+	j.noteImports()
+	if said := fmt.Sprint(j.out); !strings.Contains(said, "--overwrite") || strings.Contains(said, "the move") {
+		t.Error(said)
+	}
+}
+
+func TestMoveAndImportAreTwoFindings(t *testing.T) {
+	j := &judge{Facts: healthyFacts()}
+	j.HasMoved = true
+	j.Importing = []string{"docs", "other"}
+	j.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Name: protocol.UnfinishedImportCursor + "minio-/docs", Value: importrecord.Record{}.Encode()}}
+	j.noteImports()
+	if len(j.out) != 2 || advice.KeyOf(j.out[0]) == advice.KeyOf(j.out[1]) {
+		t.Error(j.out)
 	}
 }
 

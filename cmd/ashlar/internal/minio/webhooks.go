@@ -90,5 +90,9 @@ func (w Webhook) Register(ctx context.Context, operator *admin.Client, log *slog
 		return err
 	}
 	log.Info("registered a webhook of MinIO", "webhook", w.Name)
+	if trial.GetBefore() != nil && w.token == "" && trial.GetTokenChanged() {
+		log.Warn("a webhook has a new URL, which does not get its former token; if the receiver needs one, set this variable",
+			"webhook", w.Name, "variable", variableOf(webhookSubsystem, w.Name, "auth_token"))
+	}
 	return nil
 }

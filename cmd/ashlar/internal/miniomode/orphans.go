@@ -19,8 +19,13 @@ func (s *Start) refuseOrphans(CommandLine, *variables) error {
 		return nil
 	}
 	for _, w := range s.watched {
-		if orphan := miniofolder.FindOrphan(w.dir); orphan.Path != "" {
+		switch orphan := miniofolder.FindOrphan(w.dir); {
+		case orphan.Path != "":
 			return describeOrphan(w.dir, orphan)
+		case orphan.Closed != "":
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"%s may have objects of MinIO, but the server's user may not read it; give it to that user with `chown -R`, or move it out of %s",
+				orphan.Closed, w.dir)
 		}
 	}
 	return nil

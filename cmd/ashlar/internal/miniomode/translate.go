@@ -76,6 +76,7 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 		return nil, err
 	}
 	s := &Start{Flags: map[string]string{"allow-public": "true", "minio-access": "true"}, seen: map[string]bool{}}
+	v.readWebhookFiles()
 	s.move.Variables = maps.Clone(v.unused)
 	for _, step := range []func(CommandLine, *variables) error{
 		s.findDisks, s.refuseOrphans, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity,

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 )
 
 func keepNames(names ...string) ([]string, error) { return names, nil }
@@ -100,6 +103,52 @@ func TestTranslate(t *testing.T) {
 		}
 		if (err != nil) != c.isRefused || !strings.Contains(got, c.want) || c.never != "" && strings.Contains(got, c.never) {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestWebhookVariablesFromFiles(t *testing.T) {
+	top := t.TempDir()
+	t.Chdir(top)
+	if err := os.WriteFile("token", []byte("hush\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	environ := []string{"HOME=."}
+	plain := map[string]string{"MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_app": "hush"}
+	for _, name := range []string{"app", "FILE"} {
+		for key, value := range map[string]string{"ENABLE_": "on", "ENDPOINT_": "http://localhost"} {
+			plain["MINIO_NOTIFY_WEBHOOK_"+key+name] = value
+			environ = append(environ, "MINIO_NOTIFY_WEBHOOK_"+key+name+"="+value)
+		}
+	}
+	line := CommandLine{Folders: []string{"data"}, Expand: keepNames, root: top}
+	s, err := Translate(line, append(environ, "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_app_FILE=token"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := minio.FindWebhooks(nil, plain)
+	ofMove := minio.FindWebhooks(nil, s.move.Variables)
+	if !slices.Equal(s.webhooks, want) || !slices.Equal(ofMove, want) || strings.Contains(fmt.Sprint(s.Warnings), "NOTIFY") {
+		t.Errorf("got %v and %v, want %v; %q", s.webhooks, ofMove, want, s.Warnings)
+	}
+	if _, err := Translate(line, append(environ, "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_app_FILE=missing")); err == nil {
+		t.Error("a missing file is ignored")
+	}
+}
+
+func TestUnreadableBucketStartsNoEmptyStore(t *testing.T) {
+	data := t.TempDir()
+	for _, name := range []string{"lost+found", "photos"} {
+		path := filepath.Join(data, name)
+		if err := os.Mkdir(path, 0); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.ReadDir(path); err == nil {
+			t.Skip("this user can read every folder")
+		}
+		_, err := Translate(CommandLine{Folders: []string{data}, Expand: keepNames, root: data}, []string{"HOME=" + data})
+		if isRefused := err != nil; isRefused != (name == "photos") || isRefused && !strings.Contains(err.Error(), path) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -180,12 +180,16 @@ func (v *variables) takeSwitch(name string, byDefault bool) bool {
 	switch value := v.take(name); {
 	case minio.IsOff(value):
 		return false
-	case slices.Contains([]string{"on", "true", "yes", "1", "enabled"}, strings.ToLower(value)):
+	case isOn(value):
 		return true
 	case value != "":
 		v.err = cmp.Or(v.err, refuse("%s must be on or off, not %s", name, protocol.Quote(value)))
 	}
 	return byDefault
+}
+
+func isOn(value string) bool {
+	return slices.Contains([]string{"on", "true", "yes", "1", "enabled"}, strings.ToLower(value))
 }
 
 // unsupported gives advice on MinIO variables that Ashlar does not apply, by a pattern for the name after MINIO_.

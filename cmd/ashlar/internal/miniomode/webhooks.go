@@ -3,8 +3,10 @@ package miniomode
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +16,24 @@ import (
 
 // With this variable, Go and OpenSSL take the system's CAs from other folders than systemCAs.
 const caVariable, systemCAs = "SSL_CERT_DIR", "/etc/ssl/certs"
+
+var webhookFile = regexp.MustCompile(`^MINIO_NOTIFY_WEBHOOK_(?:ENABLE|ENDPOINT|AUTH_TOKEN|COMMENT)((?:_.+)?_FILE)$`)
+
+// readWebhookFiles replaces each variable of a webhook that names a file by the variable with that file's content.
+func (v *variables) readWebhookFiles() {
+	for _, name := range slices.Sorted(maps.Keys(v.unused)) {
+		match := webhookFile.FindStringSubmatch(name)
+		if match == nil {
+			continue
+		}
+		enable := v.unused["MINIO_NOTIFY_WEBHOOK_ENABLE"+match[1]]
+		if minio.IsOff(enable) || isOn(enable) { // The webhook's own name ends in FILE.
+			continue
+		}
+		name = strings.TrimSuffix(name, "_FILE")
+		v.add(name, v.take(name))
+	}
+}
 
 func (s *Start) readWebhooks(_ CommandLine, v *variables) error {
 	s.webhooks = minio.FindWebhooks(nil, v.unused)

@@ -44,6 +44,9 @@ func (r *run) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkStoredRules(ctx); err != nil { // It comes first, because only its choice is recorded.
+		return err
+	}
 	if err := r.checkLosses(ctx, settings, r.skipChoice(settings)); err != nil {
 		return err
 	}
@@ -182,7 +185,7 @@ func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, 
 	b := &batcher{run: r, out: &out, progress: &progress{total: total, present: before.Size}}
 	stop := r.showProgress(b.progress)
 	defer stop()
-	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, SkipFailed: skipFailed}, Places: places}); err != nil {
+	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, HoldNotifications: true, SkipFailed: skipFailed}, Places: places}); err != nil {
 		return out, r.explainUnfinished(ctx, err)
 	}
 	out.Versions += before.Size.Versions

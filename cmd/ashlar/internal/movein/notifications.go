@@ -6,7 +6,9 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
@@ -32,15 +34,52 @@ func (r *run) takeOverSettings(ctx context.Context, store *miniofolder.Store) er
 		settings, _ := store.Settings(ctx, bucket) // The copy reports such a bucket as lost.
 		for _, arn := range targetARN.FindAllStringSubmatch(string(settings.Notification), -1) {
 			name, kind := arn[1], arn[2]
-			setting := "notify_" + kind + ":" + text.SafeName(name)
-			why := explainLostEvents(kind, name, obstacles)
-			if why != "" && !slices.ContainsFunc(found.List, func(s minio.Safeguard) bool { return s.Setting == setting }) {
-				loss := "a notification rule of the bucket " + bucket + " sent events there; here it sends none, because " + why
-				found.List = append(found.List, minio.Safeguard{Setting: setting, Loss: loss})
+			if why := explainLostEvents(kind, name, obstacles); why != "" {
+				addLostRule(&found, kind, name, bucket, why)
 			}
 		}
 	}
 	return cmp.Or(ctx.Err(), r.checkSafeguards(ctx, found))
+}
+
+// checkStoredRules asks for consent to each notification rule that the import has left out, whatever the cause.
+func (r *run) checkStoredRules(ctx context.Context) error {
+	buckets, err := r.store.Buckets(ctx)
+	if err != nil {
+		return r.refuseUnreadable(ctx, err)
+	}
+	var found minio.Safeguards
+	for _, bucket := range buckets {
+		settings, _ := r.store.Settings(ctx, bucket) // The copy reports such a bucket as lost.
+		targets := targetARN.FindAllStringSubmatch(string(settings.Notification), -1)
+		if len(targets) == 0 || s3.CheckBucketName(bucket) != nil {
+			continue
+		}
+		rules, _, err := r.client.Notifications(ctx, bucket)
+		if isAbsent(err) {
+			continue
+		} else if err != nil {
+			return r.explainUnfinished(ctx, err)
+		}
+		for _, arn := range targets {
+			name, kind := arn[1], arn[2]
+			if at := slices.IndexFunc(rules, func(rule client.NotificationRule) bool { return rule.Webhook == name }); at >= 0 && kind == "webhook" {
+				rules = slices.Delete(rules, at, at+1)
+			} else {
+				addLostRule(&found, kind, name, bucket, "the rule has not moved in; the log says why, and names each such bucket")
+			}
+		}
+	}
+	return cmp.Or(ctx.Err(), r.checkSafeguards(ctx, found))
+}
+
+// addLostRule names each target once, which bounds the record of what was accepted.
+func addLostRule(found *minio.Safeguards, kind, name, bucket, why string) {
+	setting := "notify_" + kind + ":" + text.SafeName(name)
+	if !slices.ContainsFunc(found.List, func(s minio.Safeguard) bool { return s.Setting == setting }) {
+		loss := "a notification rule of the bucket " + bucket + " sent events there; here it sends none, because " + why
+		found.List = append(found.List, minio.Safeguard{Setting: setting, Loss: loss})
+	}
 }
 
 // registerWebhooks returns, for each of MinIO's webhooks, why the cluster has refused it, or "".

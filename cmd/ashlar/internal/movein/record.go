@@ -8,12 +8,13 @@ import (
 	"io"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
 	// recordName is an object in protocol.GatewayBucket. It is stored inline, so reading it needs no blockserver.
-	recordName   = "minio-move"
+	recordName   = importrecord.MoveObject
 	recordFormat = 1
 )
 

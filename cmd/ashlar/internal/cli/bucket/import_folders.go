@@ -54,7 +54,9 @@ func (f *importFlags) importFolders(cmd *cobra.Command, a *app.App, m s3.Import,
 	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 		m.Client, m.Source.MinIO, m.BytesPerSecond = c, &folders, f.source.BytesPerSecond
 		if miniomode.HasStoreOf(c.Cluster(), drives) {
-			a.Screen.Notef("this store has moved in from these folders, so what clients have deleted since counts as missing, and an import brings it back")
+			m.BarePrefixes = true
+			a.Screen.Notef("this store has moved in from these folders, so what clients have deleted since counts as missing, and an import brings it back. " +
+				"A whole bucket comes with its policy and its rules, and BUCKET/PREFIX without them")
 		}
 		if len(places) > 0 {
 			return runImport(cmd.Context(), a, m, places)
