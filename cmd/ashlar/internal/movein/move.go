@@ -45,6 +45,9 @@ func (r *run) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkStoredRules(ctx); err != nil { // It comes first, because only its choice is recorded.
+		return err
+	}
 	if r.record.IsFreed {
 		r.record.Offered = r.skipChoice(settings)
 	}
@@ -136,11 +139,16 @@ func (r *run) checkLosses(ctx context.Context, out outcome, skip string) error {
 	if err := r.enter(ctx, r.record.Phase); err != nil {
 		return err
 	}
-	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
-		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")),
+	choices := []string{
 		"If you can fix the cause, start again. The move resumes.",
-		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip), r.describeWayBack(),
-		"If only MinIO can read them, or a bucket needs another name, "+OnlineImport+".")
+		offer("go on without these items, which stay in MinIO's files, and serve older versions where there are any", skip),
+		r.describeWayBack(),
+	}
+	if !HasFreed(r.disks()) {
+		choices = append(choices, "If only MinIO can read them, or a bucket needs another name, "+OnlineImport+".")
+	}
+	return refuse(fmt.Sprintf("the move from MinIO has stopped, because %s cannot be copied; the log has the full list:\n  %s",
+		text.Count(out.Lost, "item"), strings.Join(out.examples, "\n  ")), choices...)
 }
 
 type outcome struct {
@@ -187,7 +195,7 @@ func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, 
 	b := &batcher{run: r, out: &out, progress: &progress{total: total, present: before.Size}}
 	stop := r.showProgress(b.progress)
 	defer stop()
-	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, SkipFailed: skipFailed}, Places: places}); err != nil {
+	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, HoldNotifications: true, SkipFailed: skipFailed}, Places: places}); err != nil {
 		return out, r.explainUnfinished(ctx, err)
 	}
 	out.Versions += before.Size.Versions
