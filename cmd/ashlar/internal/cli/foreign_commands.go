@@ -120,7 +120,7 @@ const (
 	makesBucket    = "`ashlar bucket create BUCKET` creates a bucket"
 	removesBucket  = "`ashlar bucket rm BUCKET` deletes an empty bucket"
 	listsBuckets   = "`ashlar ls` lists the buckets"
-	showsSizes     = "`ashlar du BUCKET` shows the size of a bucket, and `ashlar ls -l -r BUCKET/PREFIX` that of each object"
+	showsSizes     = "`ashlar du BUCKET` shows the size of a bucket, `ashlar du --depth 1 BUCKET` that of its folders, and `ashlar ls -l -r BUCKET/PREFIX` that of each object"
 	printsObject   = "`ashlar get BUCKET/KEY -` prints an object"
 	storesInput    = "`ashlar put - BUCKET/KEY` stores standard input"
 	listsAll       = "`ashlar ls -r BUCKET/PREFIX` lists all names below a prefix"

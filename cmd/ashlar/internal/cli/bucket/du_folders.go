@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/ashlar/ashlar/client"
@@ -55,6 +56,10 @@ func showFolders(ctx context.Context, a *app.App, c *client.Client, o location.O
 	if found.Omitted > 0 {
 		a.Screen.Notef("ashlar: these are the largest %d of %d folders; for others, name a longer prefix or a lower --depth",
 			maxListedFolders, maxListedFolders+found.Omitted)
+	}
+	if slices.ContainsFunc(found.Folders, func(f foldersize.Folder) bool { return o.Key != "" && f.Prefix == o.Key+"/" }) {
+		a.Screen.Notef("ashlar: to count the depth from inside that folder, end it with a slash: `%s`",
+			formatDu(o.Bucket+"/"+o.Key+"/", "--depth", strconv.Itoa(depth)))
 	}
 	if other := usage.Total.Bytes - usage.Current.Bytes; other > 0 {
 		a.Screen.Notef("ashlar: the bucket has another %s in noncurrent versions, the trash, snapshots or uploads; `%s` shows which",
