@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/metaserver/api/admin"
+	metaadmin "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -145,7 +145,7 @@ func prepareMetaserversReturn(s *store) func() {
 	for n := range changed {
 		must(s.t, missed.put(s.ctx, s.sdk, n))
 	}
-	operator := admin.NewTLSClient(protocol.ID{}, s.roles.Trust())
+	operator := metaadmin.NewTLSClient(protocol.ID{}, s.roles.Trust())
 	defer operator.Close()
 	must(s.t, operator.Snapshot(s.ctx, leader.Admin))
 	return func() {

@@ -70,6 +70,7 @@ func newWorld(t *testing.T) *world {
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Pick(0, cluster.ScenarioTimeout, 2*time.Hour))
 	t.Cleanup(cancel)
 	w.ctx = ctx
+	var err error
 	for _, s := range []*site{&w.source, &w.target} {
 		s.Cluster, _ = cluster.StartTest(t, cluster.Config{Binary: binary, Machines: true})
 		s.client, err = s.Client(ctx)
