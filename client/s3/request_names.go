@@ -97,18 +97,17 @@ func (q *request) isNameInUse(r access.Request) (bool, error) {
 	return isFound(err)
 }
 
-// isForbiddenNameInUse looks for an object that the client may not use. A gateway without operator rights cannot look
-// itself, so it finds only what the client can list.
+// isForbiddenNameInUse looks for an object that the client may not use. It lists, because a Deny for everybody also
+// keeps the gateway from the object. A gateway without operator rights finds only what the client can list.
 func (q *request) isForbiddenNameInUse(bucket, name string) (bool, error) {
 	rights, err := q.gateway.privileges.find(asGateway(q.ctx()), q.gateway.client)
 	if err != nil {
 		return false, err
 	}
-	if rights.isOperator {
-		_, err = q.gateway.client.Stat(asGateway(q.ctx()), bucket, name)
-		return isFound(err)
+	ctx := asGateway(q.ctx())
+	if !rights.isOperator {
+		ctx, err = q.serving(access.Request{Action: access.ListBucket, Bucket: bucket, Name: name})
 	}
-	ctx, err := q.serving(access.Request{Action: access.ListBucket, Bucket: bucket, Name: name})
 	if err != nil {
 		return false, err
 	}
