@@ -135,11 +135,11 @@ func (v volume) findShortfall(bytes int64, width int) (missing int64) {
 		return 0
 	}
 	share := bytes/int64(width) + spacePerDrive
-	missing = share * int64(width)
 	var drives int64
 	for _, s := range v {
 		drives += s.folders
 	}
+	missing = share * min(int64(width), drives) // Other machines take the other copies.
 	for _, s := range v {
 		free := s.free
 		if drives > int64(width) { // The others can do without a full one.
