@@ -40,6 +40,7 @@ type Redundancy struct {
 	Copies int
 }
 
+// String names the replication factor and the erasure code, for messages.
 func (r Redundancy) String() string {
 	if r.Code == 0 {
 		return text.Count(r.Copies, "copy")
