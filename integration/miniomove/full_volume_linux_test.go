@@ -264,8 +264,13 @@ func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
 	w.choose("free", w.refused("not enough free space"))
 	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
 	w.damageLargeBlocks()
-	for range 2 {
-		w.refused("store/0000", "its original is damaged too")
+	originals := w.findLeft("*/part.1")
+	w.launch(w.minio.Folders...)
+	wait.Until(t, "the move names the loss, and offers to go on without freeing", func() bool {
+		return strings.Contains(w.Log(), "its original is damaged too") && strings.Contains(w.Log(), "ASHLAR_MINIO_MOVE=keep-")
+	})
+	if !slices.Equal(w.findLeft("*/part.1"), originals) || w.Output() != "" {
+		t.Errorf("beside a lost block, %s must stay, and nothing be served", originals)
 	}
 }
 
