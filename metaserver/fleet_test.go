@@ -100,14 +100,18 @@ func testPlanAndApply(t *testing.T, g *group, late *node) {
 // testStopping: if two operators ask to stop a node for maintenance, only one may.
 func testStopping(t *testing.T, g *group) {
 	var stop pb.NodeStopAnswer
-	g.mustCall(protocol.PathNodeStop, &pb.NodeStopRequest{Node: 1}, &stop)
-	if !stop.MayStop || stop.Why != "" {
-		t.Errorf("node 1 may stop: %v", &stop)
-	}
+	// On a busy machine a node can miss a ping, and then no other may stop.
+	wait.Until(t, "node 1 may stop", func() bool {
+		stop.Reset()
+		g.mustCall(protocol.PathNodeStop, &pb.NodeStopRequest{Node: 1}, &stop)
+		return stop.MayStop && stop.Why == ""
+	})
 	set := func(node uint32, state pb.NodeState) *pb.NodeSetRequest {
 		return &pb.NodeSetRequest{Node: node, State: state}
 	}
-	g.mustCall(protocol.PathNodeSet, set(1, pb.NodeState_NODE_STATE_MAINTENANCE), &pb.NodeSetAnswer{})
+	wait.Until(t, "node 1 is in maintenance", func() bool {
+		return g.callLeader(protocol.PathNodeSet, set(1, pb.NodeState_NODE_STATE_MAINTENANCE), &pb.NodeSetAnswer{}) == nil
+	})
 	g.mustCall(protocol.PathNodeSet, set(1, pb.NodeState_NODE_STATE_MAINTENANCE), &pb.NodeSetAnswer{})
 	g.wantError(protocol.PreconditionFailed, protocol.PathNodeSet, set(2, pb.NodeState_NODE_STATE_MAINTENANCE), &pb.NodeSetAnswer{})
 	stop.Reset()
