@@ -150,6 +150,10 @@ func (g *Gateway) listen(place gatewayPlace) (err error) {
 			return err
 		}
 	}
+	if len(g.httpsHosts) > 0 && g.cfg.Certificate == nil {
+		g.cfg.S3.Logger.Warn("--https-hosts has no effect, because this gateway serves only plain HTTP; " +
+			"for HTTPS, give --listen an address that other machines reach, or give --https-cert")
+	}
 	g.url = EndpointOf(g.listener, g.cfg.Certificate)
 	return nil
 }
