@@ -202,9 +202,15 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	if change.QuotaBytes != nil || change.QuotaObjects != nil {
 		warnIfOverQuota(ctx, a, c, b.Name)
 	}
-	if s, found := (client.Bucket{Settings: change.Settings}).Setting(pb.SettingKind_SETTING_KIND_WEBSITE); found && !s.Remove {
-		b.Settings = &client.Settings{s} // The response has no settings.
+	// The response has no settings.
+	var given client.Settings
+	for _, kind := range []pb.SettingKind{pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_WEBSITE} {
+		s, found := (client.Bucket{Settings: change.Settings}).Setting(kind)
+		if found && !s.Remove {
+			given = append(given, s)
+		}
 	}
+	b.Settings = &given
 	err := printBucket(ctx, a, c, b, nil)
 	if change.Settings != nil || change.WebsiteSnapshot != nil {
 		cmdutil.WarnUnlessEmpty(a, report.WarnOfUnserved(ctx, c, b.Name))
