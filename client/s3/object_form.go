@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"mime/multipart"
@@ -21,6 +22,8 @@ import (
 const (
 	maxFormFields = 100
 	maxFormBytes  = 64 << 10
+	// maxLateBytes bounds the values of the fields after the file. They are discarded, and may be large, such as a thumbnail.
+	maxLateBytes = 16 << 20
 
 	tokenField = "x-amz-security-token"
 )
@@ -90,7 +93,8 @@ func (q *request) postForm() error {
 		return err
 	}
 	for name := range q.http.Header {
-		if q.isDroppedByForm(name, listIn(q.http.Header, name), h) {
+		// The header Content-MD5 describes the whole form, so it cannot be sent as a field.
+		if name != "Content-Md5" && q.isDroppedByForm(name, listIn(q.http.Header, name), h) {
 			return refuse("InvalidArgument", "the header "+strings.ToLower(name)+" has no effect on a form; send it as a field")
 		}
 	}
@@ -101,10 +105,7 @@ func (q *request) postForm() error {
 	if q.signature, err = sigv4.Unsigned(q.http); err != nil {
 		return err
 	}
-	checkEnd := func() error {
-		head.left = maxFormBytes
-		return q.checkLateFields(form, h)
-	}
+	checkEnd := func() error { return q.checkLateFields(form, head, h) }
 	q.http.Body, q.http.ContentLength = io.NopCloser(&limitedFile{file: file, policy: policy, checkEnd: checkEnd}), -1
 	o, sum, err := q.storeObject()
 	if err != nil {
@@ -241,31 +242,49 @@ func (q *request) isDroppedByForm(name, value string, h http.Header) bool {
 	if value == "" || value == listIn(h, name) || holdsAnyway {
 		return false
 	}
-	return q.refuseHeaders(http.Header{name: {value}}, nil) != nil || checksumOf(name) != nil
+	isCheck := name == "If-Match" || name == "If-None-Match" || name == "Content-Md5" || checksumOf(name) != nil
+	return isCheck || q.refuseHeaders(http.Header{name: {value}}, nil) != nil
 }
 
 // checkLateFields reads the fields after the file, before the object is committed. S3 ignores them, because browsers
-// put the submit button there. But a second file or a lock must not get lost in silence. Only the first maxFormBytes are
-// checked, because a harmless field, such as a thumbnail, may have any size.
-func (q *request) checkLateFields(form *multipart.Reader, h http.Header) error {
-	for { // formHead ends the loop.
+// put the submit button there. But a second file or a lock must not get lost in silence.
+func (q *request) checkLateFields(form *multipart.Reader, head *formHead, h http.Header) error {
+	left := int64(maxLateBytes)
+	for range maxFormFields + 1 { // The last round finds the end.
+		head.left = maxFormBytes // NextPart keeps the field's headers in memory.
 		part, err := form.NextPart()
-		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn && refusal.Code != "MaxPostPreDataLengthExceeded" {
+		if err == nil {
+			head.left = left
+			err = q.checkLateField(part, h)
+			left = head.left
+		}
+		if head.left <= 0 {
+			break
+		}
+		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn {
 			return refusal
 		}
 		if err != nil { // The file is complete, even if the form does not end properly.
 			return nil
 		}
-		name := strings.ToLower(part.FormName())
-		value, _ := io.ReadAll(part)                      // NextPart returns the error again.
-		isUsed := part.FileName() != "" || len(value) > 0 // Browsers also send an input in which no file is chosen.
-		if name == "file" && isUsed {
-			return refuse("InvalidArgument", "the form has several fields named file; send one form for each file")
-		}
-		if q.isDroppedByForm(http.CanonicalHeaderKey(name), string(value), h) {
-			return refuse("InvalidArgument", "the field "+protocol.Quote(name)+" has no effect after the file; put it before the file")
-		}
 	}
+	return refuse("MaxPostPreDataLengthExceeded",
+		fmt.Sprintf("a form may have at most %d fields and %d MiB after the file; remove those that the upload does not need", maxFormFields, maxLateBytes>>20))
+}
+
+// checkLateField checks the start of a field, and discards the rest.
+func (q *request) checkLateField(part *multipart.Part, h http.Header) error {
+	name := strings.ToLower(part.FormName())
+	value, _ := io.ReadAll(io.LimitReader(part, maxFormBytes)) // Copy returns the error again.
+	isUsed := part.FileName() != "" || len(value) > 0          // Browsers also send an input in which no file is chosen.
+	if name == "file" && isUsed {
+		return refuse("InvalidArgument", "the form has several fields named file; send one form for each file")
+	}
+	if q.isDroppedByForm(http.CanonicalHeaderKey(name), string(value), h) {
+		return refuse("InvalidArgument", "the field "+protocol.Quote(name)+" has no effect after the file; put it before the file")
+	}
+	_, err := io.Copy(io.Discard, part)
+	return err
 }
 
 // limitedFile reads the file of a form. It fails if the file is larger or smaller than the policy says.

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -69,6 +70,18 @@ func testDroppedFields(_ *testing.T, w *world) {
 	w.has(post(nil, "key", "a", "file", "content", `file"; filename="empty.txt`, ""), "one form for each file")
 	w.has(post(nil, "key", "a", "x-amz-meta-a b", "c", "file", "content"), "x-amz-meta-a b")
 	w.has(post([]string{sseHeader, "AES256"}, "key", "a", "file", "content"), "send it as a field")
+	for _, name := range []string{"Content-MD5", "If-Match", "If-None-Match"} {
+		w.has(post(nil, "key", "a", "file", "content", name, "*"), strings.ToLower(name), "before the file")
+	}
+	w.has(post([]string{"If-Match", "*"}, "key", "a", "file", "content"), "send it as a field")
+	w.has(post([]string{"If-None-Match", "*"}, "key", "a", "file", "content"), "send it as a field")
+	w.has(post(nil, "key", "a", "file", "content", "thumbnail", long, "x-amz-object-lock-legal-hold", "ON"), "before the file")
+	w.has(post(nil, "key", "a", "file", "content", "thumbnail", long, "file", "second"), "one form for each file")
+	half := strings.Repeat("x", 8<<20+16<<10)
+	w.has(post(nil, "key", "a", "file", "content", "one", half, "two", half), "16 MiB after the file")
+	w.has(post(nil, "key", "a", "file", "content", long, "value"), "16 MiB after the file")
+	many := append([]string{"key", "a", "file", "content"}, slices.Repeat([]string{"submit", "Go"}, 101)...)
+	w.has(post(nil, many...), "at most 100 fields")
 	w.must(404, "GET", "/fields/a", "")
 
 	sum := []string{checksum, sha256Of("content")}
@@ -76,6 +89,7 @@ func testDroppedFields(_ *testing.T, w *world) {
 	w.has(w.must(200, "GET", "/fields/a", ""), "content")
 	w.lacks(post(nil, "key", "b", "file", "content", "thumbnail", long, "submit", "Go"), "<Error>")
 	w.hasContent("/fields/b", "content")
+	w.lacks(post([]string{"Content-Md5", base64Of(md5Of("form"))}, many[:len(many)-2]...), "<Error>")
 }
 
 // TestConditionAtStartOfUpload uses a key that may only write.
