@@ -161,8 +161,8 @@ func (q *request) preferRefusal(err error) error {
 }
 
 // decideInstead authorizes action r instead of the request's own action, using the request's policy condition values.
-func (q *request) decideInstead(r access.Request) error {
-	ctx, err := q.serving(r)
+func (q *request) decideInstead(r access.Request, facts ...access.Fact) error {
+	ctx, err := q.serving(r, facts...)
 	if err == nil {
 		_, err = q.gateway.client.Bucket(ctx, q.bucket)
 	}

@@ -63,6 +63,7 @@ func (q *request) readListQuery() (l listQuery, err error) {
 	if !q.key.allows(List, q.bucket, l.prefix) {
 		return l, refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
 	}
+	q.warnOfPrefix(l.prefix)
 	if text := q.query.Get("max-keys"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {

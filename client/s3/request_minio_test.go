@@ -2,8 +2,11 @@ package s3_test
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +24,8 @@ func TestLikeMinIO(t *testing.T) {
 		"OldNames": testOldNames, "OldVersions": testOldVersions, "OldUploads": testOldUploads,
 		"PoliciesOnShortNames": testPoliciesOnShortNames, "OriginalBytes": testOriginalBytes, "OnlyInMinIOMode": testOnlyInMinIOMode,
 		"ForbiddenOldNames": testForbiddenOldNames, "VersionOfSource": testVersionOfSource, "RemovedHash": testRemovedHash,
-		"OldNullVersions": testOldNullVersions,
+		"OldNullVersions": testOldNullVersions, "RenamedVersions": testRenamedVersions, "DeniedListing": testDeniedListing,
+		"ConditionOnOldName": testConditionOnOldName, "PrefixWithSlash": testPrefixWithSlash,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)
@@ -112,6 +116,9 @@ func testVersionOfSource(_ *testing.T, plain, minio *granted) {
 		w.must(200, "PUT", "/source-version/copy", "", "X-Amz-Copy-Source", "source-version/"+name+"?versionId="+id)
 		plain.hasContent("/source-version/copy", name)
 	}
+	id := plain.must(200, "PUT", "/source-version/a b", "space").header.Get("X-Amz-Version-Id")
+	w.must(200, "PUT", "/source-version/copy", "", "X-Amz-Copy-Source", "source-version/a+b?versionId="+id)
+	plain.hasContent("/source-version/copy", "space")
 }
 
 // testRemovedHash: the signature of an empty upload is not valid for another body.
@@ -131,10 +138,88 @@ func testOldVersions(_ *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/old-versions?versioning", enableVersioning)
 	plain.must(200, "PUT", "/old-versions/a", "short")
 	id := plain.must(200, "PUT", "/old-versions//a", "long").header.Get("X-Amz-Version-Id")
-	minio.must(204, "DELETE", "/old-versions//a", "")
-	minio.must(404, "GET", "/old-versions//a", "")
-	minio.hasContent("/old-versions//a?versionId="+id, "long")
+	for range 2 {
+		minio.must(409, "DELETE", "/old-versions//a", "")
+	}
+	minio.hasContent("/old-versions//a", "long")
+	for range 2 {
+		minio.must(204, "DELETE", "/old-versions//a?versionId="+id, "")
+	}
+	plain.must(404, "GET", "/old-versions//a", "")
 	minio.hasContent("/old-versions/a", "short")
+
+	id = plain.must(200, "PUT", "/old-versions//b", "long").header.Get("X-Amz-Version-Id")
+	marker := minio.must(204, "DELETE", "/old-versions//b", "").header.Get("X-Amz-Version-Id")
+	minio.must(404, "GET", "/old-versions//b", "")
+	minio.hasContent("/old-versions//b?versionId="+id, "long")
+	minio.must(204, "DELETE", "/old-versions//b?versionId="+marker, "")
+	minio.hasContent("/old-versions//b", "long")
+}
+
+func testRenamedVersions(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/renamed", "")
+	plain.must(200, "PUT", "/renamed?versioning", enableVersioning)
+	old := plain.must(200, "PUT", "/renamed//a", "old").header.Get("X-Amz-Version-Id")
+	moved := plain.check(plain.c.Move(t.Context(), client.Source{Bucket: "renamed", Name: "/a"}, "renamed", "a"))
+	minio.hasContent("/renamed//a", "old")
+	id := minio.must(200, "PUT", "/renamed//a", "new").header.Get("X-Amz-Version-Id")
+	plain.hasContent("/renamed/a", "new")
+	for id, want := range map[string]string{old: "old", moved.VersionID: "old", id: "new"} {
+		minio.hasContent("/renamed//a?versionId="+id, want)
+	}
+	minio.must(204, "DELETE", "/renamed//a", "")
+	plain.must(404, "GET", "/renamed/a", "")
+}
+
+func testDeniedListing(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/unlisted", "")
+	plain.must(200, "PUT", "/unlisted?versioning", enableVersioning)
+	plain.must(200, "PUT", "/unlisted/a", "short")
+	id := plain.must(200, "PUT", "/unlisted//a", "long").header.Get("X-Amz-Version-Id")
+	plain.setPolicy("unlisted", `{"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Resource": "BUCKET"}`)
+	key := plain.newKeyWithPolicy("", `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::unlisted/a"}]}`)
+	minio.server = minio.listen(minio.gateway(s3.Config{Client: plain.c, MinIORequests: true}))
+	w := minio.as(key)
+	w.must(403, "PUT", "/unlisted//a", "new")
+	w.must(403, "DELETE", "/unlisted//a", "")
+	plain.hasContent("/unlisted/a", "short")
+
+	plain.must(204, "DELETE", "/unlisted//a", "")
+	w.must(403, "DELETE", "/unlisted//a?versionId="+id, "")
+	plain.setPolicy("unlisted", `{"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": "BUCKET//*"}`)
+	w.must(403, "DELETE", "/unlisted//a?versionId="+id, "")
+	w.must(200, "PUT", "/unlisted//a", "new")
+	plain.hasContent("/unlisted/a", "new")
+}
+
+func testConditionOnOldName(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/old-condition", "")
+	etag := plain.must(200, "PUT", "/old-condition//a", "same").header.Get("Etag")
+	plain.must(200, "PUT", "/old-condition/a", "same")
+	w := minio.as(plain.newKeyWithPolicy("", `{"Statement":[{"Effect":"Allow","Action":["s3:DeleteObject","s3:GetObject"],`+
+		`"Resource":"arn:aws:s3:::old-condition/*","Condition":{"Null":{"s3:if-match":"false"}}}]}`))
+	deletion := "<Delete><Object><Key>/a</Key><ETag>" + etag + "</ETag></Object></Delete>"
+	w.has(w.must(200, "POST", "/old-condition?delete", deletion), "OperationAborted")
+	plain.hasContent("/old-condition/a", "same")
+	plain.must(204, "DELETE", "/old-condition/a", "")
+	w.lacks(w.must(200, "POST", "/old-condition?delete", deletion), "<Error>")
+	plain.must(404, "HEAD", "/old-condition//a", "")
+}
+
+func testPrefixWithSlash(t *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/prefixes", "")
+	var log strings.Builder
+	g := minio.gateway(s3.Config{MinIORequests: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	const repeats = 100
+	for _, prefix := range append([]string{"plain/"}, slices.Repeat([]string{"/a//b"}, repeats)...) {
+		r := minio.request("GET", "/prefixes?prefix="+prefix, "")
+		sign(r, minio.key, time.Now(), "")
+		g.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	got := log.String()
+	if n := strings.Count(got, "bucket=prefixes prefix=/a//b use=a/b"); n == 0 || n == repeats || strings.Contains(got, "plain/") {
+		t.Errorf("the log has %s", got)
+	}
 }
 
 func testOldUploads(_ *testing.T, plain, minio *granted) {
@@ -142,8 +227,14 @@ func testOldUploads(_ *testing.T, plain, minio *granted) {
 	begun := plain.must(200, "POST", "/old-uploads//a?uploads", "")
 	id := regexp.MustCompile(`<UploadId>(.*)</UploadId>`).FindStringSubmatch(begun.body)[1]
 	part := minio.must(200, "PUT", "/old-uploads//a?partNumber=1&uploadId="+id, "part")
-	minio.must(200, "POST", "/old-uploads//a?uploadId="+id, completion(part.header.Get("Etag")))
+	for range 2 {
+		minio.must(200, "POST", "/old-uploads//a?uploadId="+id, completion(part.header.Get("Etag")))
+	}
 	plain.hasContent("/old-uploads//a", "part")
+
+	id = plain.beginUpload("/old-uploads/a")
+	minio.must(200, "POST", "/old-uploads//a?uploadId="+id, completion(minio.putPart("/old-uploads//a", id, 1, "short")))
+	plain.hasContent("/old-uploads/a", "short")
 }
 
 func testPoliciesOnShortNames(t *testing.T, plain, minio *granted) {

@@ -2,7 +2,10 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"iter"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,9 +22,10 @@ import (
 // applications say /a//b for a/b. Where the gateway follows MinIO, it resolves such a name once, before it authorizes
 // the request. So policies, locks and events all see the name that is really used.
 //
-// The SDK or an earlier release may have stored an object under the long name. That name then means this object for as
-// long as it has a version or a delete marker, and the short name afterwards. Clients repeat requests, so a deletion is
-// refused if its repetition would delete the object with the short name (checkRepeatable).
+// The SDK or an earlier release may have stored an object under the long name. That name then means this object until it
+// is deleted or renamed, and the short name afterwards. With a version id, it means the one that has this version.
+// Clients repeat requests, so a deletion is refused if its repetition would delete the object with the short name
+// (checkRepeatable).
 
 // shortenName returns the name under which MinIO stores an object. A name that MinIO refuses stays as it is.
 func shortenName(name string) string {
@@ -60,14 +64,14 @@ func (q *request) chooseEarly(h http.Header, r access.Request, names ...string) 
 	if err := q.delegateToClient(h); err != nil {
 		return "", err
 	}
-	return q.chooseName(r, names...)
+	return q.chooseName(r, names)
 }
 
 // chooseName returns the first of the names that is in use for r, or else the last one.
-func (q *request) chooseName(r access.Request, names ...string) (string, error) {
+func (q *request) chooseName(r access.Request, names []string, facts ...access.Fact) (string, error) {
 	last := names[len(names)-1]
 	for _, r.Name = range names[:slices.Index(names, last)] {
-		if isInUse, err := q.isNameInUse(r); err != nil || isInUse {
+		if isInUse, err := q.isNameInUse(r, facts); err != nil || isInUse {
 			return r.Name, err
 		}
 	}
@@ -77,45 +81,89 @@ func (q *request) chooseName(r access.Request, names ...string) (string, error) 
 // isNameInUse reports whether an object has exactly the name in r, or for a step of a multipart upload, whether that
 // upload has. It asks on behalf of the client, so a read does not reveal an object that the client may not use. A write
 // must be refused for such an object, and not change another one instead.
-func (q *request) isNameInUse(r access.Request) (bool, error) {
-	if protocol.CheckName(r.Name) != nil {
+func (q *request) isNameInUse(r access.Request, facts []access.Fact) (bool, error) {
+	if protocol.CheckName(r.Name) != nil || protocol.CheckVersionID(r.VersionID) != nil {
 		return false, nil
 	}
-	if isTarget := r.Action == q.operation.action; isTarget && r.Name == q.name && q.query.Has("uploadId") {
-		_, _, err := q.findUpload(asGateway(q.ctx()))
-		return isFound(err)
-	}
-	ctx, err := q.serving(r)
+	ctx, err := q.serving(r, facts...)
 	if err != nil {
 		return false, err
 	}
-	_, err = q.gateway.client.Stat(ctx, r.Bucket, r.Name)
+	if isTarget := r.Action == q.operation.action; isTarget && r.Name == q.name && q.query.Has("uploadId") {
+		return q.hasUpload(ctx)
+	}
+	err = q.lookUpName(ctx, r)
 	isRead := q.http.Method == http.MethodGet || q.http.Method == http.MethodHead
 	if !isRead && errors.Is(err, client.ErrUnauthorized) {
-		return q.isForbiddenNameInUse(r.Bucket, r.Name)
+		return q.isForbiddenNameInUse(r)
 	}
 	return isFound(err)
 }
 
-// isForbiddenNameInUse looks for an object that the client may not use. It lists, because a Deny for everybody also
-// keeps the gateway from the object. A gateway without operator rights finds only what the client can list.
-func (q *request) isForbiddenNameInUse(bucket, name string) (bool, error) {
-	rights, err := q.gateway.privileges.find(asGateway(q.ctx()), q.gateway.client)
-	if err != nil {
-		return false, err
+// hasUpload reports whether the request's multipart upload belongs to q.name. A completion removes the upload's record,
+// so its retry is recognized by the object.
+func (q *request) hasUpload(ctx context.Context) (bool, error) {
+	_, id, err := q.findUpload(asGateway(ctx))
+	if isOpen, err := isFound(err); isOpen || err != nil || q.http.Method != http.MethodPost {
+		return isOpen, err
 	}
+	made, err := q.gateway.client.Stat(ctx, q.bucket, q.name)
+	if err == nil && made.UserMetadata[keyUpload] != id {
+		return false, nil
+	}
+	return isFound(err)
+}
+
+// lookUpName looks up the object or the version in r, for isFound. Without a version id, a delete marker counts as
+// missing, because a rename leaves one.
+func (q *request) lookUpName(ctx context.Context, r access.Request) error {
+	id := r.VersionID
+	if id == protocol.NullVersionID { // The bucket may have no versioning (see idIn), so any version counts.
+		id = ""
+	}
+	_, err := q.gateway.client.Stat(ctx, r.Bucket, r.Name, client.WithVersionID(id))
+	if marker, isMarker := errors.AsType[*client.DeleteMarkerError](err); isMarker && r.VersionID == "" {
+		return marker.Unwrap()
+	}
+	return err
+}
+
+// isForbiddenNameInUse looks for an object that the client may not use. A Deny for everybody also keeps the gateway from
+// the object, and then it lists. A gateway without operator rights finds only what the client can list.
+func (q *request) isForbiddenNameInUse(r access.Request) (bool, error) {
 	ctx := asGateway(q.ctx())
-	if !rights.isOperator {
-		ctx, err = q.serving(access.Request{Action: access.ListBucket, Bucket: bucket, Name: name})
-	}
+	rights, err := q.gateway.privileges.find(ctx, q.gateway.client)
 	if err != nil {
 		return false, err
 	}
-	for e, err := range q.gateway.client.List(ctx, bucket, client.WithPrefix(name), client.WithPageSize(1)) {
+	if rights.isOperator {
+		if err := q.lookUpName(ctx, r); !errors.Is(err, client.ErrUnauthorized) {
+			return isFound(err)
+		}
+	}
+	if isListed, err := isNameListed(q, r, rights, access.ListBucket, q.gateway.client.List); isListed || err != nil || r.VersionID == "" {
+		return isListed, err
+	}
+	return isNameListed(q, r, rights, access.ListBucketVersions, q.gateway.client.ListVersions)
+}
+
+// isNameListed reports whether a listing has the name in r. Without operator rights, the client must be allowed the action.
+func isNameListed[E interface{ Key() string }](
+	q *request, r access.Request, rights *privileges, action access.Action,
+	list func(context.Context, string, ...client.Option) iter.Seq2[E, error],
+) (bool, error) {
+	ctx, err := q.serving(access.Request{Action: action, Bucket: r.Bucket, Name: r.Name})
+	if err != nil {
+		return false, err
+	}
+	if rights.isOperator {
+		ctx = asGateway(ctx)
+	}
+	for e, err := range list(ctx, r.Bucket, client.WithPrefix(r.Name), client.WithPageSize(1)) {
 		if err != nil {
 			return isFound(err)
 		}
-		return e.Name == name, nil
+		return e.Key() == r.Name, nil
 	}
 	return false, nil
 }
@@ -139,12 +187,6 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 	if !q.isLikeMinIO || short.Name == r.Name {
 		return nil
 	}
-	if err := q.freshRow(); err != nil {
-		return err
-	}
-	if r.VersionID == "" && hasVersioning(q.row) { // The delete marker keeps the long name in use.
-		return nil
-	}
 	ctx, err := q.serving(short, facts...)
 	if err != nil {
 		return err
@@ -153,7 +195,7 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 	if isInUse, err := isFound(err); !isInUse {
 		return err
 	}
-	if err := q.decideInstead(r); err != nil {
+	if err := q.decideInstead(r, facts...); err != nil {
 		return err
 	}
 	return refuse("OperationAborted", "the bucket has both "+protocol.Quote(r.Name)+" and "+protocol.Quote(short.Name)+
@@ -178,7 +220,7 @@ func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err 
 			facts = []access.Fact{{Key: access.KeyIfMatch, Value: o.ETag}}
 		}
 		lookups.Go(func() (err error) {
-			if r.Name, err = q.chooseName(r, o.Key, shortenName(o.Key)); err != nil {
+			if r.Name, err = q.chooseName(r, []string{o.Key, shortenName(o.Key)}, facts...); err != nil {
 				return err
 			}
 			objects[i].Key = r.Name
@@ -187,6 +229,16 @@ func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err 
 		})
 	}
 	return refusals, lookups.Wait()
+}
+
+// warnOfPrefix logs a listing that misses the objects whose names were shortened. As in MinIO, the client gets no error.
+func (q *request) warnOfPrefix(prefix string) {
+	if !q.isLikeMinIO || !strings.HasPrefix(prefix, "/") {
+		return
+	}
+	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, "prefix in " + q.bucket}, slog.LevelWarn,
+		"an S3 client lists a prefix that begins with a slash, but new objects are stored without it; make the client use the other prefix",
+		"bucket", q.bucket, "prefix", clip(prefix), "use", clip(strings.TrimLeft(shortenName(prefix), "/")))
 }
 
 // resolveCopySource rewrites the header of a copy, so that parseCopySource finds in it the object that MinIO would.
