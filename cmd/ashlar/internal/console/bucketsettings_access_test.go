@@ -8,8 +8,11 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // addressOf returns the first link or form of the settings page whose address continues with suffix.
@@ -63,6 +66,25 @@ func testPublicReading(s settingsSite) {
 	set("folders", "/img\r\n\r\na b/\r\n").Expect(200, "Some folders a b/ img/")
 	expectReadable("img/a", "img/denied", "a b/<c>")
 	set("off", "img/").Expect(200, "Turned off public reading", "has no policy")
+	expectReadable()
+
+	store := func(kind pb.SettingKind, m interface{ MarshalVT() ([]byte, error) }) {
+		value, err := m.MarshalVT()
+		s.must(err)
+		_, err = s.client.SetBucket(s.Context(), s.bucket, client.BucketChange{Settings: &client.Settings{{Kind: kind, Value: value}}})
+		s.must(err)
+	}
+	store(pb.SettingKind_SETTING_KIND_ACL, &pb.ACL{Entries: []*pb.ACLEntry{{Grantee: protocol.Everybody, Permission: protocol.PermissionRead}}})
+	s.Get(s.url("")).Expect(200, "ACL gives access to anybody").ExpectNo("but not list them. Off")
+
+	// An imported policy keeps public ACLs without effect, so it stays until something else does that.
+	s.must(s.client.SetBucketPolicy(s.Context(), s.bucket, `{"Id": "imported from MinIO", "Statement": `+
+		`{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::`+s.bucket+`/img/*"}}`))
+	set("off", "").Expect(400, "IgnorePublicAcls")
+	s.Post(s.addressOf("/policy/remove")).Expect(400, "IgnorePublicAcls")
+	expectReadable("img/a", "img/denied")
+	store(pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, &pb.PublicAccessBlock{IgnorePublicAcls: true})
+	set("off", "").Expect(200, "Turned off public reading", "but not list them. Off")
 	expectReadable()
 
 	// The form finds a statement that was written by hand, and keeps those that it cannot write.

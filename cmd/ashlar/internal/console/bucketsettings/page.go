@@ -26,6 +26,8 @@ type settingsView struct {
 	Rules  *storedRules
 	Policy *storedPolicy
 	CORS   *storedCORS
+	// Access is also read for a live update, unlike that of web.Page.
+	Access web.PublicAccess
 	// Website is the bucket as fetched with its website configuration, or nil if the signed-in key may not read that.
 	Website *client.Bucket
 	// Endpoint is "" if the console knows no gateway. EndpointWarning says why clients may not reach it.
@@ -63,6 +65,7 @@ func showSettings(r *web.Request) (err error) {
 	if v.Website, err = ifReadable(readBucket(r, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))); err != nil {
 		return err
 	}
+	v.Access = r.ReadPublicAccess(name)
 	if v.Policy != nil || v.Website != nil {
 		v.VisitorsWarning = report.WarnOfUnserved(r.DirectContext(), r.Direct, name)
 	}

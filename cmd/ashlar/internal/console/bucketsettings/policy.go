@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -72,7 +73,26 @@ func savePolicy(r *web.Request) error {
 	return finish(r, "#policy", toast)
 }
 
+// checkRemovable refuses to remove a policy that keeps the public ACLs of objects without effect. MinIO's applications
+// send public-read for data that has always been private.
+func (p storedPolicy) checkRemovable(r *web.Request) error {
+	policy, err := access.ParseBucketPolicy([]byte(p.Text), p.Bucket)
+	if err != nil || policy.ID() != miniopolicy.Imported || r.ReadPublicAccess(p.Bucket).IgnoresACLs {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "this would remove the policy that was imported from MinIO, "+
+		"and objects with a public ACL would then become public; first set IgnorePublicAcls in the bucket's public access block, "+
+		"for example with `aws s3api put-public-access-block`")
+}
+
 func removePolicy(r *web.Request) error {
+	stored, err := ifReadable(readPolicy(r))
+	if err == nil && stored != nil {
+		err = stored.checkRemovable(r)
+	}
+	if err != nil {
+		return err
+	}
 	if err := replace(r, client.PolicySetting("")); err != nil {
 		return err
 	}

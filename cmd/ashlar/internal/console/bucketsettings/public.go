@@ -209,6 +209,9 @@ func savePublicReading(r *web.Request) error {
 	if !slices.Equal(reading.Folders, folders) {
 		reading.Folders = folders
 		text, err := reading.encode()
+		if err == nil && text == "" {
+			err = stored.checkRemovable(r)
+		}
 		if err == nil {
 			err = replace(r, client.PolicySetting(text))
 		}

@@ -28,8 +28,10 @@ type PublicAccess struct {
 	IsPublic bool
 	// Unknown is the reason why the console cannot tell, or "".
 	Unknown string
-	// onlyByACL is set if the bucket would be private without its ACL.
-	onlyByACL bool
+	// ByACL is set if the bucket's ACL makes it public, and byPolicy if its policy does.
+	ByACL, byPolicy bool
+	// IgnoresACLs is set if a setting keeps all public ACLs without effect, also those of objects.
+	IgnoresACLs bool
 }
 
 // FindPublicAccess describes a bucket from a listing. It calls the cluster at most once, and not at all if this sign-in
@@ -46,8 +48,8 @@ func (r *Request) ReadPublicAccess(bucket string) PublicAccess {
 
 // dropIgnoredACL applies --minio-access. The result is not cached, because that flag changes no bucket's version.
 func (r *Request) dropIgnoredACL(stored PublicAccess) PublicAccess {
-	if stored.onlyByACL && r.signIn.checked.Load().GetMinioAccess() {
-		return PublicAccess{}
+	if r.signIn.checked.Load().GetMinioAccess() {
+		stored.IsPublic, stored.ByACL, stored.IgnoresACLs = stored.byPolicy, false, true
 	}
 	return stored
 }
@@ -105,8 +107,9 @@ func evaluateAccess(b client.Bucket) PublicAccess {
 		return PublicAccess{Unknown: DescribeError(err)}
 	}
 	byACL := slices.ContainsFunc(acl.GetEntries(), func(e *pb.ACLEntry) bool { return access.ACLEntry{Grantee: e.GetGrantee()}.IsPublic() })
-	byACL = byACL && !block.GetIgnorePublicAcls() && string(value(kindOwnership)) != protocol.BucketOwnerEnforced
-	return PublicAccess{IsPublic: byPolicy || byACL, onlyByACL: byACL && !byPolicy}
+	ignoresACLs := block.GetIgnorePublicAcls() || string(value(kindOwnership)) == protocol.BucketOwnerEnforced
+	byACL = byACL && !ignoresACLs
+	return PublicAccess{IsPublic: byPolicy || byACL, ByACL: byACL, byPolicy: byPolicy, IgnoresACLs: ignoresACLs}
 }
 
 // accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting
