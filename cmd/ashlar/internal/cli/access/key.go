@@ -266,7 +266,7 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 			}
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
 				if id == args[0] {
-					cmdutil.WarnOfKeysNamed(ctx, a, c, id)
+					cmdutil.WarnOfKeysNamed(ctx, a, c, id, false)
 				}
 				return showSecret(a, save, "", func() (*pb.KeyInfo, string, error) {
 					resp, err := c.RotateKey(ctx, id, time.Duration(keepMs)*time.Millisecond)
@@ -288,7 +288,7 @@ func keyRevokeCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withKey(cmd.Context(), a, args[0], func(ctx context.Context, c *admin.Client, id string) error {
 				if id == args[0] {
-					cmdutil.WarnOfKeysNamed(ctx, a, c, id)
+					cmdutil.WarnOfKeysNamed(ctx, a, c, id, true)
 				}
 				if err := c.RevokeKey(ctx, id); err != nil {
 					return err

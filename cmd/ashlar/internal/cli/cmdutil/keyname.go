@@ -49,11 +49,17 @@ func FindKeyID(ctx context.Context, a *app.App, c *admin.Client, input string) (
 
 // WarnOfKeysNamed warns if other keys have the id of a key as their name, because the user may mean those. It ignores
 // failures, which must not prevent a revocation.
-func WarnOfKeysNamed(ctx context.Context, a *app.App, c *admin.Client, id string) {
-	if named, _ := listKeysNamed(ctx, c, id); len(named) > 0 {
-		WarnUnlessEmpty(a, fmt.Sprintf("only the key with the id %s is changed, not those with that name; if you mean one of them, give its id, such as %s",
-			protocol.Quote(id), joinKeyIDs(named)))
+func WarnOfKeysNamed(ctx context.Context, a *app.App, c *admin.Client, id string, isRevocation bool) {
+	named, _ := listKeysNamed(ctx, c, id)
+	if len(named) == 0 {
+		return
 	}
+	warning := fmt.Sprintf("only the key with the id %s is changed, not those with that name; if you mean one of them, give its id, such as %s",
+		protocol.Quote(id), joinKeyIDs(named))
+	if isRevocation && len(named) == 1 {
+		warning += ". If you repeat this command, it revokes that key too"
+	}
+	WarnUnlessEmpty(a, warning)
 }
 
 // listKeysNamed returns the keys that have name as their name, but not as their id. The form of a generated id is never a
