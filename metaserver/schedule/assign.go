@@ -11,6 +11,15 @@ import (
 // and if no node is left. Any shard may be on any of the stripe's nodes in the layout, as far as zones.go allows.
 // The result does not depend on how busy the nodes are, so that successive plans for one stripe agree.
 func (p *planner) assignNodes(s *stripe) []uint32 {
+	to := p.assignTargets(s)
+	// Handle shards with a transfer in flight first, so that the placement of the others accounts for their new zones.
+	p.assignFallbacks(s, to, true)
+	p.assignFallbacks(s, to, false)
+	return to
+}
+
+// assignTargets distributes the missing and misplaced shards among the stripe's target nodes that respond.
+func (p *planner) assignTargets(s *stripe) []uint32 {
 	free := p.usableFreeNodes(s)
 	if len(free) == 0 {
 		return make([]uint32, len(s.Pieces))
@@ -56,53 +65,57 @@ func (p *planner) assignNodes(s *stripe) []uint32 {
 			takeFirst(at, func(node uint32) bool { return p.isFull(node) == full && mayHold(node) && isUrgent && isSafe(at, node) })
 		}
 	}
-	// Handle shards with a transfer in flight first, so that the placement of the others accounts for their new zones.
-	p.avoidFullNodes(s, to, true)
-	p.avoidFullNodes(s, to, false)
 	return to
 }
 
-// avoidFullNodes redirects a lost or draining shard from a full target to another node. The shard moves to the target
-// once that has free space.
-func (p *planner) avoidFullNodes(s *stripe, to []uint32, onlyOrdered bool) {
+// assignFallbacks sends a shard to another node if its target is full, or if it is lost and no target that responds is
+// left for it. The shard moves to a target once that takes blocks again.
+func (p *planner) assignFallbacks(s *stripe, to []uint32, onlyOrdered bool) {
 	for at, node := range to {
-		b := s.blocks[at]
-		if !p.waitsForRoom(seat{s, at}, node) {
+		shard, isLost := seat{s, at}, p.isPieceLost(&p.obs, s.Pieces[at])
+		isStranded := isLost && node == 0
+		if !isStranded && !p.waitsForRoom(shard, node) {
 			continue
 		}
-		// Skip spare nodes that already have a copy of the block: it may be encoded differently from the shard, and the
-		// order to create the shard would then be retried forever.
-		spares := slices.DeleteFunc(p.sparesFor(&p.obs, seat{s, at}), func(spare uint32) bool {
-			return onlyOrdered && !p.isOrdered(s.hashAt(at), spare) ||
-				!p.makesPieces(spare) || p.isFull(spare) || slices.Contains(to, spare) || copyOn(b, spare) != nil ||
-				!p.isPieceLost(&p.obs, s.Pieces[at]) && !p.keepsSpread(seat{s, at}, spare, to) || !p.keepsZoneSurvival(seat{s, at}, spare)
-		})
-		best := slices.IndexFunc(spares, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) })
+		var usable []uint32
+		for _, spare := range p.sparesFor(&p.obs, shard) {
+			if len(usable) == maxFallbacks {
+				break
+			}
+			if onlyOrdered && !p.isOrdered(s.hashAt(at), spare) {
+				continue
+			}
+			// A node's copy of the block may be encoded differently from the shard, and the order to create the shard
+			// would then be retried forever.
+			takesShard := p.makesPieces(spare) && !p.isFull(spare) && !slices.Contains(to, spare) && copyOn(p.blocksOf(s)[at], spare) == nil
+			if takesShard && (isLost || p.keepsSpread(shard, spare, to)) && p.keepsZoneSurvival(shard, spare) {
+				usable = append(usable, spare)
+			}
+		}
+		if len(usable) == 0 {
+			continue
+		}
+		best := slices.IndexFunc(usable, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) })
 		if best < 0 {
-			tried := spares[:min(len(spares), maxFallbacks)]
-			best = slices.IndexFunc(tried, func(spare uint32) bool { return p.keepsSpread(seat{s, at}, spare, to) })
+			best = slices.IndexFunc(usable, func(spare uint32) bool { return p.keepsSpread(shard, spare, to) })
 		}
-		if len(spares) > 0 {
-			to[at] = spares[max(best, 0)]
-		}
+		to[at] = usable[max(best, 0)]
 	}
 }
 
-// isPieceLost reports whether a shard is missing, or on a node that is away and unreachable.
+// isPieceLost reports whether a shard is missing, or on a node that is lost.
 func (p *planningState) isPieceLost(obs *Observation, piece *record.Piece) bool {
-	own := obs.node(piece.Node)
-	return piece.Node == 0 || p.isAway(piece.Node) && (own == nil || !own.Reachable)
+	return piece.Node == 0 || p.isNodeLost(obs, piece.Node)
 }
 
-// sparesFor returns the fallback nodes for a shard while one of its possible targets is full: the partition's spare
-// nodes, and then any node that is up. Only a lost or draining shard gains from a fallback.
+// sparesFor returns the fallback nodes for a lost or draining shard that does not wait for one of its possible targets:
+// the partition's spare nodes, and then any node that is up.
 func (p *planningState) sparesFor(obs *Observation, s seat) []uint32 {
-	isFull := func(node uint32) bool {
-		n := obs.node(node)
-		return n != nil && n.Full
-	}
 	isLost, drains := p.isPieceLost(obs, s.piece()), p.isDraining(s.piece().Node) && p.allowsSubstitutes()
-	if !isLost && !drains || !s.replacesCopies() || !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), isFull) {
+	if !isLost && !drains || !s.replacesCopies() {
+		return nil
+	}
+	if !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return obs.skipsTarget(node, isLost) }) {
 		return nil
 	}
 	wanted := p.placing.WantedForStripe(s.code, s.Partition)

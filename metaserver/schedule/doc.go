@@ -18,7 +18,8 @@
 //     work (the class move).
 //   - move: a rebalancing scan (sweep) has found misplaced copies. The target nodes are ordered to copy the block. When
 //     all of them have confirmed copies, the copies elsewhere are dropped. The scan also advances, unless too many
-//     blocks already wait to move. A drain does not wait for a full node if another can take the copy.
+//     blocks already wait to move. A drain does not wait for a full node if another can take the copy, and the
+//     replacement of a lost copy does not wait for an unreachable one either.
 //   - delete: a node has not yet acknowledged deleting a copy. Deletes have their own share of a node's concurrency
 //     limit, so deletes and copies do not delay each other. If the block needs the dropped file again, the file is
 //     reinstated as a copy instead.

@@ -11,14 +11,20 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// failDiskInEachMachine fails nodes 1 to 3 of three machines with two disks each, and lets repair run after each.
-func failDiskInEachMachine(t *testing.T, level uint32) (*stripeBed, []string) {
+// newMachinesBed returns a bed of three machines with two disks each. Nodes n and n+3 share a machine.
+func newMachinesBed(t *testing.T, level uint32) *stripeBed {
 	b := &stripeBed{bed: newBed(t, 6, func(s *record.Settings) { s.FeatureLevel = level })}
 	var zones []*pb.NodeChange
 	for n := range uint32(6) {
 		zones = append(zones, &pb.NodeChange{Node: n + 1, Kind: pb.NodeChange_ZONE, Zone: fmt.Sprint("zone", n%3)})
 	}
 	b.applyChanges(zones)
+	return b
+}
+
+// failDiskInEachMachine fails nodes 1 to 3, and lets repair run after each.
+func failDiskInEachMachine(t *testing.T, level uint32) (*stripeBed, []string) {
+	b := newMachinesBed(t, level)
 	texts := b.commitBlocks(30)
 	for n := range uint32(3) {
 		b.setAway(true, n+1)
@@ -124,5 +130,125 @@ func TestShardGoesBeyondTheSparesThatAreFull(t *testing.T) {
 	b.pass(0)
 	if node := b.nodeOfPiece(text); node == 0 || b.full[node] {
 		t.Errorf("the shard is on node %d", node)
+	}
+}
+
+// obstacles are the ways in which nodes take no blocks, although they stay target nodes.
+var obstacles = map[string]func(b *stripeBed, nodes ...uint32){
+	"full": (*stripeBed).fillNodes,
+	"down": func(b *stripeBed, nodes ...uint32) { b.stopNodes(pb.NodeState_NODE_STATE_DOWN, nodes...) },
+	"one in maintenance, the others full": func(b *stripeBed, nodes ...uint32) {
+		b.stopNodes(pb.NodeState_NODE_STATE_MAINTENANCE, nodes[0])
+		b.fillNodes(nodes[1:]...)
+	},
+}
+
+func (b *stripeBed) fillNodes(nodes ...uint32) {
+	b.full = map[protocol.NodeID]bool{}
+	for _, node := range nodes {
+		b.full[protocol.NodeID(node)] = true
+	}
+}
+
+func (b *stripeBed) stopNodes(s pb.NodeState, nodes ...uint32) {
+	b.tb.Helper()
+	for _, node := range nodes {
+		if r := b.setNodeState(node, s, false); r.Kind != 0 {
+			b.tb.Fatalf("node %d cannot stop: %s", node, r.Detail)
+		}
+		b.down[protocol.NodeID(node)] = true
+	}
+}
+
+func (b *stripeBed) removeObstacles(nodes ...uint32) {
+	b.full = nil
+	b.setAway(false, nodes...)
+	b.pass(0)
+}
+
+func TestLostCopyDoesNotWaitForItsTarget(t *testing.T) {
+	for name, obstruct := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			b := &stripeBed{bed: newBed(t, 6, func(s *record.Settings) { s.FeatureLevel = 7 })}
+			text := b.commitBlocks(1)[0]
+			nodes := b.partitionNodes(text)
+			obstruct(b, nodes[3:]...)
+			b.setAway(true, nodes[0])
+			b.pass(0)
+			b.wantCopies(3, text)
+			b.removeObstacles(nodes[3:]...)
+			b.wantInPlace([]string{text}, protocol.NodeID(nodes[0]))
+		})
+	}
+}
+
+// TestLostCopyDoesNotWaitForItsZone: one disk of a machine has failed, and its other disk takes no blocks.
+func TestLostCopyDoesNotWaitForItsZone(t *testing.T) {
+	for name, obstruct := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			b := newMachinesBed(t, 7)
+			text := b.commitBlocks(1)[0]
+			spare := b.partitionNodes(text)[3]
+			lost := (spare+2)%6 + 1
+			obstruct(b, spare)
+			b.setAway(true, lost)
+			b.pass(0)
+			b.wantCopies(3, text)
+			b.removeObstacles(spare)
+			b.wantInPlace([]string{text}, protocol.NodeID(lost))
+		})
+	}
+}
+
+func TestLostShardsDoNotWaitForTheirTargets(t *testing.T) {
+	for name, obstruct := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			b := newStripeBedAt(t, 7, 12)
+			texts := b.commitBlocks(4)
+			b.pass(2 * codeAfterMs)
+			placing, err := state.ReadPlacing(b.table)
+			b.require(err)
+			_, s := b.stripeOf(texts[0])
+			spares := placing.StripeNodes(fourThree, s.Partition)[fourThree.Pieces():]
+			obstruct(b, spares...)
+			lost := []uint32{s.Pieces[0].Node, s.Pieces[fourThree.Data()].Node}
+			b.setAway(true, lost...)
+			b.pass(0)
+			_, s = b.stripeOf(texts[0])
+			for at, piece := range s.Pieces {
+				if piece.Node == 0 || slices.Contains(lost, piece.Node) || slices.Contains(spares, piece.Node) {
+					t.Fatalf("shard %d is on node %d; planned:\n%s", at, piece.Node, b.plan(b.sight()))
+				}
+			}
+			b.removeObstacles(spares...)
+			b.wantCoded(texts...)
+		})
+	}
+}
+
+// A draining node still serves its data, so a detour would only move it twice.
+func TestDrainWaitsForASilentTarget(t *testing.T) {
+	for name, wait := range map[string]int64{"copies": 0, "shards": 2 * codeAfterMs} {
+		t.Run(name, func(t *testing.T) {
+			b := newStripeBedAt(t, 7, 12)
+			text := b.commitBlocks(4)[0]
+			b.pass(wait)
+			before := b.holdersOf(hashBytes(text))
+			b.changeLayout(pb.NodeChange_DRAIN, before[0])
+			targets := b.standing(text).Lacking
+			if wait > 0 {
+				placing, err := state.ReadPlacing(b.table)
+				b.require(err)
+				_, s := b.stripeOf(text)
+				targets = placing.FreeNodes(s)
+			}
+			for _, node := range targets {
+				b.down[protocol.NodeID(node)] = true
+			}
+			b.pass(0)
+			if after := b.holdersOf(hashBytes(text)); !slices.Equal(after, before) {
+				t.Errorf("the block was on %v, and is on %v", before, after)
+			}
+		})
 	}
 }

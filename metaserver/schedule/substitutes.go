@@ -9,8 +9,25 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A copy or shard on a draining or down (away) node does not wait for a full target node. Another node takes it as a
-// substitute, unless the block would then tolerate fewer zone failures.
+// A copy or shard on a draining node does not wait for a full target node. Another node takes it as a substitute, unless
+// the block would then tolerate fewer zone failures. A lost copy or shard does not wait for an unreachable target
+// either, and goes to any zone if it must.
+
+// isNodeLost reports whether a node is away and unreachable, so that its copies and shards give no redundancy.
+func (p *planningState) isNodeLost(obs *Observation, node uint32) bool {
+	n := obs.node(node)
+	return p.isAway(node) && (n == nil || !n.Reachable)
+}
+
+// skipsTarget reports whether a copy or shard goes to a substitute instead of waiting for this target node. One that can
+// still be read waits for an unreachable target, so that a restart does not make it move twice.
+func (o *Observation) skipsTarget(node uint32, isLost bool) bool {
+	n := o.node(node)
+	if n == nil {
+		return isLost
+	}
+	return n.Full || isLost && !n.Reachable
+}
 
 // allowsSubstitutes reports whether, at the cluster's feature level, a copy on a fallback node (used while the target
 // is full) allows dropping the old copy.
@@ -36,10 +53,10 @@ func (p *planningState) listUpNodes(h protocol.Hash) (nodes []uint32) {
 	return rotate(nodes, scramble(seedOf(h)))
 }
 
-// findSubstitute returns a fallback node for a copy of the block if all target nodes that lack a copy are full, and
+// findSubstitute returns a fallback node for a copy of the block if it skips all target nodes that lack a copy, and
 // otherwise 0.
 func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Standing) uint32 {
-	if !p.allowsSubstitutes() || len(s.Lacking) == 0 || slices.ContainsFunc(s.Lacking, func(node uint32) bool { return !p.isFull(node) }) {
+	if !p.allowsSubstitutes() || len(s.Lacking) == 0 || p.anyTakesBlocks(s.Lacking) {
 		return 0
 	}
 	var staying []uint32
@@ -49,15 +66,18 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 		}
 	}
 	copies := p.placing.RedundancyOf(b)
-	if len(staying) == len(b.Copies) || p.placing.StandsIn(staying, h[:], copies) {
+	isLost := len(staying) < int(copies) && slices.ContainsFunc(b.Copies, func(c *record.Held) bool { return p.isNodeLost(&p.obs, c.Node) })
+	waits := slices.ContainsFunc(s.Lacking, func(node uint32) bool { return !p.obs.skipsTarget(node, isLost) })
+	if waits || len(staying) == len(b.Copies) || p.placing.StandsIn(staying, h[:], copies) {
 		return 0
 	}
 	// Repeating the nodes satisfies the copy count, so that only the spread over zones is checked.
 	hasZones := p.placing.StandsIn(slices.Repeat(staying, int(copies)), h[:], copies)
-	candidates := slices.DeleteFunc(p.listUpNodes(h), func(node uint32) bool {
-		sharesZone := slices.ContainsFunc(staying, func(other uint32) bool { return p.node(other).Zone == p.node(node).Zone })
-		return copyOn(b, node) != nil || !p.anyTakesBlocks([]uint32{node}) || sharesZone && !hasZones
-	})
+	candidates := slices.DeleteFunc(p.listUpNodes(h), func(node uint32) bool { return copyOn(b, node) != nil || !p.anyTakesBlocks([]uint32{node}) })
+	keepsZones := func(node uint32) bool { return hasZones || p.countInZoneOf(node, staying) == 0 }
+	if !isLost || slices.ContainsFunc(candidates, keepsZones) {
+		candidates = slices.DeleteFunc(candidates, func(node uint32) bool { return !keepsZones(node) })
+	}
 	if len(candidates) == 0 {
 		return 0
 	}
@@ -103,5 +123,5 @@ func (p *planner) keepsSpread(s seat, node uint32, to []uint32) bool {
 
 // waitsForRoom reports whether a shard cannot move to this node now, because the node is full.
 func (p *planner) waitsForRoom(s seat, node uint32) bool {
-	return p.isFull(node) && copyOn(s.blocks[s.at], node) == nil && !p.isOrdered(s.hashAt(s.at), node)
+	return p.isFull(node) && copyOn(p.blocksOf(s.stripe)[s.at], node) == nil && !p.isOrdered(s.hashAt(s.at), node)
 }
