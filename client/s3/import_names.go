@@ -240,7 +240,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 	listing.Outvoted = func(name string) {
 		outvoted++
 		if outvoted <= maxNamedOutvoted {
-			b.warn(remote.Version{Name: name}, "a minority of the drives has a version of it that MinIO did not show, as after a failed write or a missed delete; that is not imported")
+			b.warn(remote.Version{Name: name}, "a minority of the drives, or another pool, has a version of it that MinIO did not show, as after a failed write or a missed delete; that is not imported")
 		}
 	}
 	err := b.pairNames(work.ctx, listing, func(theirs []remote.Version, ours []ownVersion) {
@@ -269,7 +269,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 		return err
 	}
 	if outvoted > maxNamedOutvoted {
-		b.warn(remote.Version{}, "%d objects have versions on only a minority of the drives, and the first %d are named; a drive may have been offline",
+		b.warn(remote.Version{}, "%d objects have versions that MinIO did not show, and the first %d are named; a drive may have been offline",
 			outvoted, maxNamedOutvoted)
 	}
 	return b.bringUnlisted(ctx, unlisted)

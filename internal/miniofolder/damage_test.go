@@ -136,6 +136,26 @@ func get(t *testing.T, s *Store, bucket, name string) ([]byte, error) {
 	return read(t, s, o.Versions[len(o.Versions)-1])
 }
 
+func TestOlderVersionInAnotherPoolIsOutvoted(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "two-pools")
+	s := open(t, folders...)
+	plant := func(source string, pool []string) Version {
+		o := must(s.Object(t.Context(), "plain", source))
+		for i, folder := range pool {
+			write(t, folder, "plain/twice/"+metaFile, must(os.ReadFile(o.metaFiles[i])))
+		}
+		return o.Versions[0]
+	}
+	first := plant("empty", folders[:4])
+	for source, isOutvoted := range map[string]bool{"empty": false, "large": true} {
+		second := plant(source, folders[4:])
+		o := must(s.Object(t.Context(), "plain", "twice"))
+		same(t, isOutvoted, o.Outvoted)
+		same(t, 1, len(o.Versions))
+		same(t, max(first.Modified.UnixNano(), second.Modified.UnixNano()), o.Versions[0].Modified.UnixNano())
+	}
+}
+
 func TestOpenRefuses(t *testing.T) {
 	folders, _ := miniotest.Unpack(t, "two-pools")
 	refuses := func(kind error, folders ...string) {

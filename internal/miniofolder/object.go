@@ -21,8 +21,8 @@ type Object struct {
 	Versions []Version
 	// Err means that the versions are unknown. Versions is then empty.
 	Err error
-	// Outvoted means that a minority of the drives has other versions, which MinIO does not show either. If there are
-	// only such versions, Objects lists the name with neither Versions nor Err.
+	// Outvoted means that a minority of the drives, or another pool, has other versions, which MinIO does not show either.
+	// If there are only such versions, Objects lists the name with neither Versions nor Err.
 	Outvoted bool
 
 	metaFiles []string
@@ -151,14 +151,16 @@ func (s *Store) lookUp(bucket, name string, sets []set) Object {
 	}
 	// Two pools can have the same id, as after an interrupted rebalancing. The newest counts.
 	slices.SortStableFunc(accepted, func(x, y *candidate) int { return cmp.Or(cmp.Compare(y.modified, x.modified), y.votes-x.votes) })
-	seen := map[string]bool{}
+	shown := map[string]*candidate{}
 	for _, c := range accepted {
-		if !seen[c.id] {
-			v := s.describe(bucket, name, &c.stored)
-			v.Err = cmp.Or(v.Err, c.err)
-			o.Versions = append(o.Versions, v)
+		if newest := shown[c.id]; newest != nil {
+			o.Outvoted = o.Outvoted || c.modified != newest.modified
+			continue
 		}
-		seen[c.id] = true
+		shown[c.id] = c
+		v := s.describe(bucket, name, &c.stored)
+		v.Err = cmp.Or(v.Err, c.err)
+		o.Versions = append(o.Versions, v)
 	}
 	slices.Reverse(o.Versions)
 	return o

@@ -87,7 +87,7 @@ type Listing struct {
 	Attributes bool
 	// After makes Folders leave out the names up to and including it.
 	After string
-	// Outvoted may be nil. Folders calls it for each name of which a minority of the drives has other versions.
+	// Outvoted may be nil. Folders calls it for each name of which a minority of the drives, or another pool, has other versions.
 	Outvoted func(name string)
 }
 
