@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -59,16 +60,18 @@ func testImportOddHeaders(t *testing.T, w *importWorld) {
 			ans.Header().Set("Content-Disposition", "M\xfcller")
 			ans.Header().Set("Content-Language", strings.Repeat("x", 5000))
 			ans.Header().Set("X-Amz-Meta-Tab", "a\tb")
-			ans.Header().Set("X-Amz-Meta-Long", strings.Repeat("x", 1500))
+			ans.Header().Set("Expires", strings.Repeat("\t-", 1000))             // It fits, but not with its original.
+			ans.Header().Set("X-Amz-Meta-Widened", strings.Repeat("\xfc", 1010)) // It fits beside Long, but not as UTF-8.
+			ans.Header().Set("X-Amz-Meta-Long", strings.Repeat("x", 1000))
 			ans.Header().Set("X-Amz-Meta-Longer", strings.Repeat("x", 1600))
 		}
 		return strings.HasSuffix(r.URL.Path, "/odd") && r.URL.Query().Has("tagging") &&
 			respondWith(out, "<Tagging><TagSet><Tag><Key></Key></Tag><Tag><Key>good</Key><Value>tag</Value></Tag></TagSet></Tagging>")
 	})
-	const headers = "without Content-Type, Content-Disposition, Content-Language, X-Amz-Meta-Longer, X-Amz-Meta-Tab,"
+	const headers = "without Content-Language, Content-Type, Expires, X-Amz-Meta-Longer, X-Amz-Meta-Widened,"
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 2}, "without its tag", headers)
 	got := w.to.must(200, "GET", "/"+w.bucket+"/odd", "")
-	if h := got.header; got.body != "content" || h.Get("X-Amz-Meta-Good") != "kept" || h.Get("Cache-Control") != "no-store" || len(h.Get("X-Amz-Meta-Long")) != 1500 {
+	if h := got.header; got.body != "content" || h.Get("X-Amz-Meta-Good") != "kept" || h.Get("Cache-Control") != "no-store" || len(h.Get("X-Amz-Meta-Long")) != 1000 {
 		t.Errorf("it arrives as %q with %v", got.body, h)
 	}
 	w.wantFound(client.Tags{"good": "tag"}, "odd")
@@ -80,6 +83,28 @@ func testImportOddHeaders(t *testing.T, w *importWorld) {
 	w.put("odd", "other content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 1})
 	w.wantRecord(0, 0)
+}
+
+func testImportHeaderBytes(t *testing.T, w *importWorld) {
+	w.put("name", "content")
+	w.setFault(func(_ http.ResponseWriter, r *http.Request, ans *httptest.ResponseRecorder) bool {
+		if readsContent(r) {
+			ans.Header().Set("Content-Type", "text/plain; name=grün")
+			ans.Header().Set("Content-Disposition", "M\xfcller")
+			ans.Header().Set("X-Amz-Meta-Tab", "a\tb")
+		}
+		return false
+	})
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1})
+	w.to.hasHeaders(w.to.must(200, "GET", "/"+w.bucket+"/name", ""),
+		"Content-Type", "text/plain", "Content-Disposition", "Müller", "X-Amz-Meta-Tab", "a b")
+	o, err := w.to.c.Stat(t.Context(), w.bucket, "name")
+	for name, sent := range map[string]string{"content-type": "text/plain; name=grün", "content-disposition": "M\xfcller", "x-amz-meta-tab": "a\tb"} {
+		if o.UserMetadata["s3:original:"+name] != base64.StdEncoding.EncodeToString([]byte(sent)) {
+			t.Errorf("the bytes of %s are not in %v: %v", name, o.UserMetadata, err)
+		}
+	}
 }
 
 // testImportRefusals imports with a key that lacks one right, and then with one that has all.

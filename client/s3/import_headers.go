@@ -36,9 +36,6 @@ type importedHeaders struct {
 // holds the tags and object lock that were read from the source with separate requests.
 func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (out importedHeaders, err error) {
 	out.leftOut = untoldProperties(h, told)
-	if out.contentType = h.Get("Content-Type"); protocol.CheckContentType(out.contentType) != nil {
-		out.contentType, out.leftOut = "", append(out.leftOut, "Content-Type")
-	}
 	if h.Get("X-Amz-Missing-Meta") != "" {
 		out.leftOut = append(out.leftOut, "the metadata that the source cannot send as headers")
 	}
@@ -51,7 +48,9 @@ func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (o
 		kept, odd = chooseHeaders(h, maxKeptHeaders-len(keyLeftOut)-maxLeftOut)
 	}
 	out.leftOut = append(out.leftOut, odd...)
-	if out.metadata, err = readMetadata(kept); err != nil {
+	originals := replaceUnstorable(kept)
+	out.contentType = kept.Get("Content-Type")
+	if out.metadata, err = readMetadataWith(kept, originals); err != nil {
 		return out, asInvalid(err)
 	}
 	if out.metadata[protocol.GatewayMark] = ""; v.ETag != "" {
@@ -85,20 +84,23 @@ func untoldProperties(h http.Header, told client.Object) (names []string) {
 	return names
 }
 
-// chooseHeaders returns the headers that become metadata, and the names of those that are invalid or do not fit.
+// chooseHeaders returns the headers that can be stored after replaceUnstorable, and the names of those that are invalid or do not fit.
 // Short ones go first, so that few are left out.
 func chooseHeaders(h http.Header, ownRoom int) (kept http.Header, odd []string) {
 	kept, userRoom := http.Header{}, protocol.MaxUserMetadata
 	length := func(name string) int { return len(name) + len(strings.Join(h[name], ",")) }
 	for _, name := range slices.SortedFunc(maps.Keys(h), func(x, y string) int { return cmp.Or(length(x)-length(y), strings.Compare(x, y)) }) {
-		one, err := readMetadata(http.Header{name: h[name]})
+		storable := http.Header{name: h[name]}
+		originals := replaceUnstorable(storable)
+		one, err := readMetadataWith(storable, originals)
+		err = cmp.Or(err, protocol.CheckContentType(storable.Get("Content-Type")))
 		var size protocol.MetadataSize
 		for key, value := range one {
 			size.Add(key, value)
 			err = cmp.Or(err, protocol.CheckUserMetadata(key, value))
 		}
 		if strings.HasPrefix(name, metaHeader) {
-			size.User = length(name) - len(metaHeader)
+			size.User = len(name) - len(metaHeader) + len(listIn(storable, name))
 		}
 		if err != nil || size.User > userRoom || size.Own > ownRoom {
 			odd = append(odd, strings.Trim(fmt.Sprintf("%+q", name), `"`))

@@ -45,7 +45,7 @@ func TestImport(t *testing.T) {
 		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
-		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun),
+		"RefusedPrefix": with(testImportRefusedPrefix), "DryRun": with(testImportDryRun), "HeaderBytes": with(testImportHeaderBytes),
 		"EventHolds": with(testImportEventHolds), "UnknownElements": with(testImportUnknownElements),
 	})
 }
