@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
@@ -26,6 +28,25 @@ func (s *Start) refuseOrphans(CommandLine, *variables) error {
 			return protocol.Errorf(protocol.PreconditionFailed,
 				"%s may have objects of MinIO, but the server's user may not read it; give it to that user with `chown -R`, or move it out of %s",
 				orphan.Closed, w.dir)
+		}
+		if err := s.refuseBucketFiles(w.dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refuseBucketFiles is for the objects of FS mode. They are ordinary files, so only MINIO_DEFAULT_BUCKETS tells their folder
+// from one with certificates or scripts.
+func (s *Start) refuseBucketFiles(dir string) error {
+	for _, b := range s.buckets {
+		path := filepath.Join(dir, b.name)
+		if info, err := os.Lstat(path); err == nil && info.IsDir() && hasFiles(path) {
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"%s has files, but the bucket %s of MINIO_DEFAULT_BUCKETS would be empty. If they are MinIO's objects, copy the hidden folder %s "+
+					"from MinIO's volume, which `cp -r OLD/*` leaves out. Otherwise, or if that is lost, move the folder out of %s, start again, "+
+					"and upload the files with `ashlar sync` or an S3 client",
+				path, b.name, disks.MinIOFolder, dir)
 		}
 	}
 	return nil

@@ -136,7 +136,8 @@ func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *
 			} else if err := s3.CheckBucketName(e.Name()); err != nil {
 				log.Warn("a folder does not become a bucket", "folder", path, "error", err)
 			} else if hasFiles(path) {
-				log.Warn("a folder with files is not served; if they are ordinary files, upload them with `ashlar sync` or an S3 client", "folder", path)
+				log.Warn("a folder with files is not served; if they are ordinary files, upload them with `ashlar sync` or an S3 client. "+
+					"If they are MinIO's objects, copy the hidden folder "+disks.MinIOFolder+" from its volume too, and start again", "folder", path)
 			} else if err := (defaultBucket{name: e.Name()}).create(ctx, c, log); err != nil {
 				return err
 			} else if point, _ := mount.PointOf(path); point == path {

@@ -79,8 +79,8 @@ func Translate(line CommandLine, environ []string) (*Start, error) {
 	v.readWebhookFiles()
 	s.move.Variables = maps.Clone(v.unused)
 	for _, step := range []func(CommandLine, *variables) error{
-		s.findDisks, s.refuseOrphans, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption, s.checkParity,
-		s.readDefaultBuckets, s.readWebhooks, s.findAlias, s.prepareMove,
+		s.findDisks, s.readDefaultBuckets, s.refuseOrphans, s.readRootUser, s.readAddresses, s.findCertificate, s.readEncryption,
+		s.checkParity, s.readWebhooks, s.findAlias, s.prepareMove,
 	} {
 		if err := cmp.Or(step(line, v), v.err); err != nil {
 			return nil, cmp.Or(v.err, err)
