@@ -272,6 +272,12 @@ func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
 	if !slices.Equal(w.findLeft("*/part.1"), originals) || w.Output() != "" {
 		t.Errorf("beside a lost block, %s must stay, and nothing be served", originals)
 	}
+	w.Kill()
+	w.choose("keep", strings.ReplaceAll(w.Log(), `"`, " "))
+	w.refused("Do not start MinIO")
+	if !strings.Contains(w.Log(), "its original is damaged too") {
+		t.Error("without freeing, the move takes the bad copy for a good one")
+	}
 }
 
 func TestFreeOnTheWayOnTwoDrives(t *testing.T) {

@@ -49,10 +49,14 @@ func (r *run) prepareFreeing(ctx context.Context) (err error) {
 		return err
 	}
 	r.verifier = &verifier{Free: f, store: store, copies: r.redundancy.Copies, keepsStronger: true}
+	if err := r.finalizeUpgrade(ctx); err != nil {
+		return err
+	}
 	return r.awaitRedundancy(ctx)
 }
 
-// awaitRedundancy returns when every block has all its copies or verified parity, and every metaserver follows.
+// awaitRedundancy returns when every block has all its copies or verified parity, every metaserver follows, and the cluster
+// has freeingLevel.
 func (r *run) awaitRedundancy(ctx context.Context) error {
 	for begun := time.Now(); ; {
 		status, err := r.client.Status(ctx)
@@ -86,6 +90,8 @@ func (r *run) describeLack(status *pb.ClusterStatus) string {
 		return fmt.Sprintf("only %d of %d drives work", working, r.drives())
 	case len(members) < r.metaservers() || slices.ContainsFunc(members, (*pb.MetaMember).GetSilent):
 		return "the metadata is not on " + text.Count(r.metaservers(), "working drive")
+	case status.GetFeatureLevel() < freeingLevel:
+		return "the upgrade is not finalized"
 	case int(status.GetRedundancy()) < r.verifier.copies:
 		return fmt.Sprintf("the replication factor is below %d", r.verifier.copies)
 	case lacking > 0:

@@ -104,7 +104,8 @@ func TestMoveGoesOnWithoutFreeing(t *testing.T) {
 	})
 }
 
-func TestBadCopyIsCopiedAgain(t *testing.T) {
+// newMoveWithBadCopy returns an unfinished move that has passed files/a, whose copy differs from the original.
+func newMoveWithBadCopy(t *testing.T, change func(*record)) interruptedMove {
 	drive := newFSDrive(t)
 	original := write(t, filepath.Join(drive, "files", "a"), "wrong")
 	m := interruptedMove{t, []string{drive}, ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()}
@@ -113,10 +114,33 @@ func TestBadCopyIsCopiedAgain(t *testing.T) {
 	must(t, err)
 	must(t, os.Chtimes(write(t, original, "right"), before.ModTime(), before.ModTime()))
 	rec := m.load()
-	rec.restart()
-	rec.DoubtsCopies = true
+	rec.Phase = copying
+	change(rec)
 	must(t, rec.save(t.Context(), m.client))
+	return m
+}
 
+func TestKeepingTheOriginalsHidesNoBadCopy(t *testing.T) {
+	for name, interrupt := range map[string]func(*record){
+		"before the commit":   (*record).restart,
+		"during the deletion": func(rec *record) { rec.Batch = "plan" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMoveWithBadCopy(t, func(rec *record) {
+				rec.IsFreed = true
+				rec.FreesOnTheWay = true
+				interrupt(rec)
+			})
+			expectOffer(t, m.startWith(choiceFor("keep", m.client.Cluster(), "originals")), "the content differs", "skip")
+		})
+	}
+}
+
+func TestBadCopyIsCopiedAgain(t *testing.T) {
+	m := newMoveWithBadCopy(t, func(rec *record) {
+		rec.restart()
+		rec.DoubtsCopies = true
+	})
 	expectOffer(t, m.start(), "the content differs", "skip")
 	if _, err := m.client.Stat(t.Context(), "files", "a"); !isAbsent(err) {
 		t.Fatalf("skipping it would serve the bad copy: %v", err)

@@ -31,7 +31,7 @@ func (r *run) begin(ctx context.Context, now sourceState) error {
 			return err
 		}
 		// An operator who has gone back to MinIO must choose again.
-		rec.FreesOnTheWay = false
+		rec.stopFreeing()
 	}
 	isOfEarlierRelease := rec.Total == nil && rec.Seen.Fingerprint != ""
 	if mayDiffer := rec.MayBeRepaired || isOfEarlierRelease; mayDiffer && !rec.IsFreed && !hasRun {

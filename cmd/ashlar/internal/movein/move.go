@@ -32,6 +32,7 @@ func (r *run) move(ctx context.Context) error {
 	}
 	r.store = store
 	r.redundancy = readRedundancy(status)
+	r.needsFinalization = status.GetFeatureLevel() < freeingLevel
 	r.credit = spacePerDrive + int64(status.GetCounters().GetCopiesStoredBytes())/int64(r.drives())
 	if err := r.begin(ctx, now); err != nil {
 		return err

@@ -145,3 +145,24 @@ func TestPlanSparesChangedAndLinkedFiles(t *testing.T) {
 		t.Errorf("%v; left %s", err, left)
 	}
 }
+
+func TestNoRefusalLeadsBackToAFreedMinIO(t *testing.T) {
+	drive := t.TempDir()
+	m := &Mover{cfg: Config{Source: s3.MinIOFolders{Folders: []string{drive}}}}
+	must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
+	must(t, os.Mkdir(filepath.Join(drive, OldStorePrefix+"1"), 0o700))
+	expect := func(hasFreed bool, err error, advice ...string) {
+		said := err.Error() + strings.Join(err.(*Refusal).Choices, "\n")
+		for _, part := range advice {
+			if strings.Contains(said, part) == hasFreed || strings.Contains(said, "Do not start MinIO") != hasFreed {
+				t.Errorf("freed: %t; wrong about %q:\n%s", hasFreed, part, said)
+			}
+		}
+	}
+	for _, hasFreed := range []bool{false, true} {
+		full := m.refuseSpace(size{}, demand{Redundancy: replicate(1)}, volume{0: {folders: 1}}, "free-00000000")
+		expect(hasFreed, full, "unchanged", OnlineImport, "rename it")
+		expect(hasFreed, m.refuseUnreadable(t.Context(), os.ErrPermission), "unchanged", OnlineImport)
+		must(t, markFreed([]string{drive}, 1))
+	}
+}

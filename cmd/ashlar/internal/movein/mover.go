@@ -39,8 +39,10 @@ type Mover struct {
 	cfg    Config
 	server Server
 	// checked is what Check has counted, or nil.
-	checked  *size
-	obstacle atomic.Pointer[protocol.Obstacle]
+	checked *size
+	// needsFinalization means that Run has found the cluster below freeingLevel.
+	needsFinalization bool
+	obstacle          atomic.Pointer[protocol.Obstacle]
 }
 
 // New touches no folder.
@@ -100,8 +102,11 @@ func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
 	if errors.Is(err, miniofolder.ErrRunning) {
 		return refuse(err.Error())
 	}
-	return refuse(fmt.Sprintf("cannot move in MinIO's data in %s: %v", m.where(), err), m.describeWayBack(),
-		"If MinIO has drives on other machines, or only MinIO can read these, "+OnlineImport+".")
+	choices := []string{m.describeWayBack()}
+	if !HasFreed(m.disks()) {
+		choices = append(choices, "If MinIO has drives on other machines, or only MinIO can read these, "+OnlineImport+".")
+	}
+	return refuse(fmt.Sprintf("cannot move in MinIO's data in %s: %v", m.where(), err), choices...)
 }
 
 // NeedsCheck reports whether this start would create a store beside MinIO's data.

@@ -55,7 +55,7 @@ type record struct {
 	Freeing *freeing `json:"freeing,omitempty"`
 	// Deletions counts the committed plans. The marker on each drive gets the same number before a plan is executed.
 	Deletions int64 `json:"deletions,omitempty"`
-	// DoubtsCopies means that a copy has failed its verification, so copies are verified even if nothing more is freed.
+	// DoubtsCopies means that a copy has failed its verification, or may have, so copies are verified even if nothing more is freed.
 	DoubtsCopies bool `json:"doubts_copies,omitempty"`
 	// CodeAfterMs is the cluster's own delay of background coding, while the move has replaced it.
 	CodeAfterMs *uint64 `json:"code_after_ms,omitempty"`
@@ -80,10 +80,17 @@ func (r *record) restart() {
 	r.Batch = ""
 }
 
-// stopFreeing leaves the rest of an interrupted deletion to `ashlar minio free`.
+// stopFreeing leaves the rest of an interrupted deletion to `ashlar minio free`. Freeing may have stopped at a bad copy that
+// is not recorded, so the move goes on verifying copies, including those of that deletion.
 func (r *record) stopFreeing() {
+	if !r.FreesOnTheWay {
+		return
+	}
 	r.FreesOnTheWay = false
-	r.Batch = ""
+	r.DoubtsCopies = true
+	if r.Batch != "" {
+		r.restart()
+	}
 }
 
 // sourceState has what miniofolder reports under these names.

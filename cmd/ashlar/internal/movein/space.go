@@ -168,9 +168,13 @@ func (v volume) findLeastFree(otherwise int64) int64 {
 // refuseSpace offers free, the choice to free on the way, if the move can then succeed.
 func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
 	missing, missingWhenFreed := v.findShortfall(d.whole, d.width()), v.findShortfall(d.peak, d.width())
-	choices := []string{
-		fmt.Sprintf("Add at least %s of free space, and start again.", text.Size(uint64(missing))),
-		"Or " + OnlineImport + ".",
+	cause := fmt.Sprintf("not enough free space to move in: with %s, MinIO's %s can take %s more in %s, beyond the reserve that stays free",
+		d.Redundancy, all, text.Size(uint64(d.whole)+uint64(d.width())*spacePerDrive), m.where())
+	choices := []string{fmt.Sprintf("Add at least %s of free space, and start again.", text.Size(uint64(missing)))}
+	hasFreed := HasFreed(m.disks())
+	if !hasFreed {
+		cause += "; MinIO's files are unchanged"
+		choices = append(choices, "Or "+OnlineImport+".")
 	}
 	switch {
 	case d.link != "":
@@ -185,12 +189,12 @@ func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
 			text.Size(uint64(missingWhenFreed))))
 	}
 	choices = append(choices, offer("try it, because your data compresses or deduplicates well", anyway))
-	if old := listWithPrefix(m.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 {
+	if hasFreed {
+		choices = append(choices, m.describeWayBack())
+	} else if old := listWithPrefix(m.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 {
 		choices = append(choices, fmt.Sprintf("A store that was set aside is in %s, and only that has what clients wrote to Ashlar. "+
 			"To serve it again, rename it to %s in each data folder, and unset %s.", strings.Join(old, " or "), StoreFolder, ChoiceVariable))
 	}
-	cause := fmt.Sprintf("not enough free space to move in: with %s, MinIO's %s can take %s more in %s, beyond the reserve that stays free; MinIO's files are unchanged",
-		d.Redundancy, all, text.Size(uint64(d.whole)+uint64(d.width())*spacePerDrive), m.where())
 	if all.seconds() > maxDowntime.Seconds() {
 		cause += fmt.Sprintf("; clients would wait more than %s for the copy", text.Age(maxDowntime))
 	}
@@ -198,7 +202,9 @@ func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
 }
 
 func (m *Mover) offerFree(parity int, choice string) string {
-	facts := "Or free MinIO's files on the way: each original is deleted once its copy is verified. THAT ENDS THE WAY BACK to MinIO. " +
-		m.describeWeakerMetadata(parity)
-	return strings.TrimSpace(facts) + " " + offer("choose that", choice)
+	facts := "Or free MinIO's files on the way: each original is deleted once its copy is verified. THAT ENDS THE WAY BACK to MinIO. "
+	if m.needsFinalization {
+		facts += "It also FINALIZES THE UPGRADE, even a held one, so this store cannot go back to an earlier release of Ashlar. "
+	}
+	return strings.TrimSpace(facts+m.describeWeakerMetadata(parity)) + " " + offer("choose that", choice)
 }

@@ -1,0 +1,81 @@
+package server
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// Release 0.6 would say that MinIO's files are unchanged, and that Ashlar's are a partial copy.
+func TestFreeingOnTheWayEndsTheRollback(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+	m := NewMachine(t, released, nil)
+	var space unix.Statfs_t
+	must(t, unix.Statfs(m.Dir, &space))
+	free := int64(space.Bavail) * int64(space.Bsize)
+	if free > 400<<30 {
+		t.Skip("a move that does not fit here is refused for its duration")
+	}
+	line := []string{"server", "data", "--address", "127.0.0.1:0"}
+	refusedBy := func(binary string) string {
+		m.SetBinary(binary)
+		return m.RefusedRole("minio", line...)
+	}
+	choose := func(verb, refusal string) {
+		m.Env = append(m.Env, regexp.MustCompile(`ASHLAR_MINIO_MOVE=`+verb+`\S*`).FindString(refusal))
+	}
+	write := func(name, content string) string {
+		path := filepath.Join(m.Dir, "data", name)
+		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		must(t, os.WriteFile(path, []byte(content), 0o600))
+		return path
+	}
+	m.LaunchRole("minio", append(line, "-o", "json")...)
+	m.Await()
+	m.Stop()
+
+	// Sparse files bring the offer, and a broken link keeps the move unfinished.
+	write(".minio.sys/format.json", `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
+	original := write("files/a", "content")
+	must(t, os.Symlink("missing", filepath.Join(m.Dir, "data", "files", "z")))
+	for i := range 100 {
+		must(t, os.Truncate(write(fmt.Sprint("sparse/", i), ""), free/50))
+	}
+	offer := refusedBy(ashlar)
+	expect(t, offer, "FINALIZES THE UPGRADE")
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "data", "sparse")))
+	expect(t, refusedBy(released), "files/z", "Its files are unchanged")
+
+	choose("free", offer)
+	loss := refusedBy(ashlar)
+	expect(t, loss, "files/z", "Do not start MinIO")
+	if _, err := os.Stat(original); !os.IsNotExist(err) {
+		t.Fatalf("the original is not freed: %v", err)
+	}
+	choose("skip", loss)
+	said := refusedBy(released)
+	t.Log(said)
+	if !strings.Contains(said, "release") || strings.Contains(said, "To go back") {
+		t.Error("release 0.6 must refuse the store")
+	}
+
+	m.SetBinary(ashlar)
+	m.LaunchRole("minio", append(line, "-o", "json")...)
+	root := s3.OneKey{ID: "minioadmin", Secret: "minioadmin"}
+	got, err := m.S3(m.Await(), root).Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/files/a"})
+	must(t, err)
+	expect(t, string(got.Body), "content")
+}
