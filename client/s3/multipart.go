@@ -148,7 +148,7 @@ func (q *request) createUpload() error {
 	if err := refuseSnowball(h); err != nil {
 		return err
 	}
-	metadata, err := readMetadataWith(h, q.originals)
+	metadata, err := readMetadata(h, q.originals)
 	if err != nil {
 		return err
 	}

@@ -288,7 +288,7 @@ func (q *request) copyMetadata(from client.Object) (metadata map[string]string, 
 		setStorageClass(metadata, h)
 		return metadata, from.ContentType, setRedirect(metadata, h)
 	case "REPLACE":
-		if metadata, err = readMetadataWith(h, q.originals); err != nil {
+		if metadata, err = readMetadata(h, q.originals); err != nil {
 			return nil, "", err
 		}
 		// Copy the ETag and checksums explicitly. Objects from older gateways lack protocol.GatewayMark, so the SDK

@@ -66,11 +66,8 @@ func storageClassOf(o client.Object) string {
 	return cmp.Or(o.UserMetadata[keyStorageClass], standardClass)
 }
 
-// readMetadata returns the metadata in the headers of an upload.
-func readMetadata(h http.Header) (map[string]string, error) { return readMetadataWith(h, nil) }
-
-// readMetadataWith is readMetadata with further keys of the gateway, which count for its limit.
-func readMetadataWith(h http.Header, more map[string]string) (map[string]string, error) {
+// readMetadata returns the metadata in the headers of an upload, with more keys of the gateway, which count for its limit.
+func readMetadata(h http.Header, more map[string]string) (map[string]string, error) {
 	out, user := map[string]string{}, 0
 	maps.Copy(out, more)
 	for name, values := range h {
