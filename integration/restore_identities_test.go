@@ -48,7 +48,7 @@ func TestRestoreIdentities(t *testing.T) {
 	if after := listAll(); after != before {
 		t.Errorf("the backup had\n%s\nand the restore has\n%s", before, after)
 	}
-	if answer := run("key can laptop read docs/a"); !strings.HasPrefix(answer, "yes") || !strings.Contains(answer, "reading") {
+	if answer := run("key can laptop read docs/a"); !strings.Contains(answer, "\nyes") || !strings.Contains(answer, "reading") {
 		t.Errorf("the key of the user: %s", answer)
 	}
 	run("user set ann --leave staff")
