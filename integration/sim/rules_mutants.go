@@ -15,9 +15,11 @@ func openMachine(t state.Table, m Mutant) (*state.Machine, error) {
 func ruleMutants() (out []Mutant) {
 	for _, r := range state.Rules() {
 		// Other packages test some rules: locks simulates object lock, past simulates snapshots, and api simulates
-		// access control, with its authorization decisions. The rules of imports, of restores and CountIndexesTags need
-		// no faults, and have scenarios in package state.
-		if (r < state.LockHolds || r > state.NodesRememberLocks) && (r < state.SnapshotPins || r > state.CursorMovesOnce) {
+		// access control, with its authorization decisions. The rules of imports and of restores, CountIndexesTags and
+		// CopyOwnsInline need no faults, and have scenarios in package state.
+		isOfLocks := r >= state.LockHolds && r <= state.NodesRememberLocks
+		isOfOtherTests := r >= state.SnapshotPins && r <= state.CursorMovesOnce || r == state.CopyOwnsInline
+		if !isOfLocks && !isOfOtherTests {
 			out = append(out, Mutant{Rule: r})
 		}
 	}
