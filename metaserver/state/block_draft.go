@@ -76,7 +76,7 @@ func (a *applier) refreshFootprint(d *draft) footprint {
 		// After the replication factor was lowered, the rebalancing scan may finish before reindexing reaches this record.
 		redundancy = a.currentRedundancy(d.row)
 	}
-	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.hasNewStray(d, redundancy) || a.lacksZones(d))
+	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.hasNewStray(d, redundancy) || a.isFoundElsewhere(d) || a.lacksZones(d))
 	return footprintOf(d.row, limits)
 }
 
@@ -94,6 +94,13 @@ func (a *applier) hasNewSurplus(d *draft, redundancy uint32) bool {
 // rebalancing scan would move the misplaced copy.
 func (a *applier) hasNewStray(d *draft, redundancy uint32) bool {
 	return a.level() >= 3 && d.row.Phase == record.Block_LIVE && hasNewTargets(d, redundancy) && len(a.placing().StandingOf(d.hash, d.row).Elsewhere) > 0
+}
+
+// isFoundElsewhere reports whether a lost block regains a copy outside its target nodes. Rebalancing scans have skipped it
+// while it had no copy to move.
+func (a *applier) isFoundElsewhere(d *draft) bool {
+	wasLost := d.before.tally.phase == record.Block_LIVE && len(d.before.copies) == 0 && len(d.before.links) == 0
+	return a.level() >= 7 && wasLost && len(d.row.Copies) > 0 && len(a.placing().StandingOf(d.hash, d.row).Elsewhere) > 0
 }
 
 // hasNewTargets reports whether a live block's copies may have been placed for a replication factor other than

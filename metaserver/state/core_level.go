@@ -80,6 +80,7 @@ import (
 //	   the rows of metaservers have their flags that decide access, and the cluster keeps the resulting rules (access_rules.go)
 //	   the content of a small object has a row of its own (object_inline.go)
 //	   a partition that has run out of spares gets other target nodes (layout_fallback.go)
+//	   a lost block that is found outside its target nodes is marked for rebalancing (block_draft.go)
 const FeatureLevel = 7
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -105,3 +105,29 @@ func TestCopyOnASpareWaitsForASweep(t *testing.T) {
 		b.expectLanes("while R stays in the bucket "+bucket, state.ClassMove)
 	}
 }
+
+func TestALostBlockThatIsFoundElsewhereIsMarked(t *testing.T) {
+	for _, level := range []uint32{6, 7} {
+		for _, isElsewhere := range []bool{false, true} {
+			b, block := newTargetsBed(t, level), madeUpBlocks("a", 1)
+			wanted := b.placing().WantedFor(block.Hashes, 3)
+			b.putOn("plain", block, wanted)
+			lost := &record.Lost{}
+			for _, c := range b.block(block.Hashes).Copies {
+				version := &pb.Version{Generation: c.Generation, Counter: c.Counter}
+				lost.Items = append(lost.Items, &record.NodeBlock{Hash: block.Hashes, Node: c.Node, Version: version})
+			}
+			b.mustApply(&record.Command{Body: &record.Command_Lost{Lost: lost}})
+			finder := wanted[0]
+			for isElsewhere && slices.Contains(wanted, finder) {
+				finder = finder%10 + 1
+			}
+			found := &pb.ClaimsRequest{Blocks: block, Claims: claimsOf(1, b.Version(), finder)}
+			b.mustApply(&record.Command{Body: &record.Command_Copied{Copied: found}})
+			row := b.block(block.Hashes)
+			if isMarked := row.Moving != 0; len(row.Copies) != 1 || isMarked != (isElsewhere && level == 7) {
+				t.Errorf("at level %d, a block that belongs on %d is found on %d, and has the row %v", level, wanted, finder, row)
+			}
+		}
+	}
+}
