@@ -85,6 +85,10 @@ func (p *planner) assignFallbacks(s *stripe, to []uint32, onlyOrdered bool) {
 			if onlyOrdered && !p.isOrdered(s.hashAt(at), spare) {
 				continue
 			}
+			// One node stands for its zone, so that a large zone does not hide the others.
+			if slices.ContainsFunc(usable, func(other uint32) bool { return p.sharesZone(other, spare) }) {
+				continue
+			}
 			// A node's copy of the block may be encoded differently from the shard, and the order to create the shard
 			// would then be retried forever.
 			takesShard := p.makesPieces(spare) && !p.isFull(spare) && !slices.Contains(to, spare) && copyOn(p.blocksOf(s)[at], spare) == nil
@@ -95,10 +99,7 @@ func (p *planner) assignFallbacks(s *stripe, to []uint32, onlyOrdered bool) {
 		if len(usable) == 0 {
 			continue
 		}
-		best := slices.IndexFunc(usable, func(spare uint32) bool { return p.isOrdered(s.hashAt(at), spare) })
-		if best < 0 {
-			best = slices.IndexFunc(usable, func(spare uint32) bool { return p.keepsSpread(shard, spare, to) })
-		}
+		best := slices.IndexFunc(usable, func(spare uint32) bool { return p.keepsSpread(shard, spare, to) })
 		to[at] = usable[max(best, 0)]
 	}
 }
@@ -115,7 +116,8 @@ func (p *planningState) sparesFor(obs *Observation, s seat) []uint32 {
 	if !isLost && !drains || !s.replacesCopies() {
 		return nil
 	}
-	if !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return obs.skipsTarget(node, isLost) }) {
+	isGone := s.piece().Node == 0 || p.hasFailed(obs, s.piece().Node)
+	if !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return obs.skipsTarget(node, isGone) }) {
 		return nil
 	}
 	wanted := p.placing.WantedForStripe(s.code, s.Partition)

@@ -226,7 +226,37 @@ func TestLostShardsDoNotWaitForTheirTargets(t *testing.T) {
 	}
 }
 
-// A draining node still serves its data, so a detour would only move it twice.
+// Each machine has more disks than a plan tries, and numbers them in a row.
+func TestLostShardFindsAZoneBeyondALargeOne(t *testing.T) {
+	const machines, disks = 3, 24
+	b := &stripeBed{bed: newBed(t, machines*disks, func(s *record.Settings) { s.FeatureLevel = 7 })}
+	b.changeSettings(func(s *record.Settings) { s.CodeAfterMs = codeAfterMs })
+	var zones []*pb.NodeChange
+	for n := range uint32(machines * disks) {
+		zones = append(zones, &pb.NodeChange{Node: n + 1, Kind: pb.NodeChange_ZONE, Zone: fmt.Sprint("zone", n/disks)})
+	}
+	b.applyChanges(zones)
+	b.setCode("bucket", fourTwo)
+	text := b.commitBlocks(4)[0]
+	b.pass(2 * codeAfterMs)
+	placing, err := state.ReadPlacing(b.table)
+	b.require(err)
+	_, s := b.stripeOf(text)
+	lost := s.Pieces[0].Node
+	b.stopNodes(pb.NodeState_NODE_STATE_DOWN, placing.StripeNodes(fourTwo, s.Partition)[fourTwo.Pieces():]...)
+	b.setAway(true, lost)
+	b.pass(0)
+	_, s = b.stripeOf(text)
+	var inZone [machines]int
+	for _, piece := range s.Pieces {
+		inZone[(piece.Node-1)/disks]++
+	}
+	if s.Pieces[0].Node == lost || slices.Max(inZone[:]) > fourTwo.Parity() {
+		t.Errorf("the shard went from node %d to %d, and the zones have %v shards", lost, s.Pieces[0].Node, inZone)
+	}
+}
+
+// A draining node still serves its data, or does so again after a restart, so a detour would only move it twice.
 func TestDrainWaitsForASilentTarget(t *testing.T) {
 	for name, wait := range map[string]int64{"copies": 0, "shards": 2 * codeAfterMs} {
 		t.Run(name, func(t *testing.T) {
@@ -245,9 +275,13 @@ func TestDrainWaitsForASilentTarget(t *testing.T) {
 			for _, node := range targets {
 				b.down[protocol.NodeID(node)] = true
 			}
-			b.pass(0)
-			if after := b.holdersOf(hashBytes(text)); !slices.Equal(after, before) {
-				t.Errorf("the block was on %v, and is on %v", before, after)
+			for _, restarts := range []bool{false, true} {
+				b.down[protocol.NodeID(before[0])] = restarts
+				b.pass(0)
+				b.down[protocol.NodeID(before[0])] = false
+				if after := b.holdersOf(hashBytes(text)); !slices.Equal(after, before) {
+					t.Errorf("the block was on %v, and is on %v", before, after)
+				}
 			}
 		})
 	}

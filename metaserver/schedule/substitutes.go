@@ -19,6 +19,12 @@ func (p *planningState) isNodeLost(obs *Observation, node uint32) bool {
 	return p.isAway(node) && (n == nil || !n.Reachable)
 }
 
+// hasFailed reports whether a node is lost for longer than a restart takes. A draining node is away from the start, so
+// it may be lost only for a moment.
+func (p *planningState) hasFailed(obs *Observation, node uint32) bool {
+	return p.node(node).GetAway() && p.isNodeLost(obs, node)
+}
+
 // skipsTarget reports whether a copy or shard goes to a substitute instead of waiting for this target node. One that can
 // still be read waits for an unreachable target, so that a restart does not make it move twice.
 func (o *Observation) skipsTarget(node uint32, isLost bool) bool {
@@ -66,7 +72,7 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 		}
 	}
 	copies := p.placing.RedundancyOf(b)
-	isLost := len(staying) < int(copies) && slices.ContainsFunc(b.Copies, func(c *record.Held) bool { return p.isNodeLost(&p.obs, c.Node) })
+	isLost := len(staying) < int(copies) && slices.ContainsFunc(b.Copies, func(c *record.Held) bool { return p.hasFailed(&p.obs, c.Node) })
 	waits := slices.ContainsFunc(s.Lacking, func(node uint32) bool { return !p.obs.skipsTarget(node, isLost) })
 	if waits || len(staying) == len(b.Copies) || p.placing.StandsIn(staying, h[:], copies) {
 		return 0
@@ -80,6 +86,10 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 	}
 	if len(candidates) == 0 {
 		return 0
+	}
+	// The choice below changes with the number of candidates.
+	if at := slices.IndexFunc(candidates, func(node uint32) bool { return p.isOrdered(h, node) }); at >= 0 {
+		return candidates[at]
 	}
 	return candidates[scramble(seedOf(h))>>32%uint64(len(candidates))]
 }
