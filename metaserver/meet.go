@@ -79,6 +79,8 @@ func (s *Server) findLeader(ctx context.Context) (leaders []string, err error) {
 	}
 	err = protocol.Errorf(protocol.Unavailable, "no metaserver at %v names a leader", places)
 	refused, generation := 0, s.generation()
+	// A newcomer cannot tell a group that the cluster has left behind from the current one, so it hears every address.
+	isNewcomer := generation == 0
 	askAll(ctx, places, s.exchangeAddresses, func(addr string, a admin.Meeting, failed error) bool {
 		if failed != nil {
 			// A single permanent refusal is ignored, because that address may now belong to another cluster. It is
@@ -113,7 +115,7 @@ func (s *Server) findLeader(ctx context.Context) (leaders []string, err error) {
 		case a.LeaderAdmin != "":
 			leaders = append(leaders, a.LeaderAdmin)
 		}
-		return a.Leader != ""
+		return a.Leader != "" && !isNewcomer
 	})
 	return leaders, err
 }

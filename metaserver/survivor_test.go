@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -62,7 +63,7 @@ func (g *group) lost(join ...string) *group {
 
 // TestTheLostComeBackTogether: two lost metaservers are a majority of the old group, and find
 // nobody of the new one. They serve nothing once a blockserver tells that it has seen the new
-// generation. A newcomer that finds both groups joins the new one.
+// generation. A newcomer that finds both groups joins the new one, even if that responds later.
 func TestTheLostComeBackTogether(t *testing.T) {
 	t.Parallel()
 	g, cfg, blockserver := loseMajorityWith(t)
@@ -72,9 +73,15 @@ func TestTheLostComeBackTogether(t *testing.T) {
 	lost := g.lost() // the blockserver has not met the new group yet
 	lost.mustCall(protocol.PathCommit, lost.openSession().inlineCommit("not told yet", []byte("x")), &pb.CommitAnswer{})
 
+	far, err := proxy.New(ownHost()+":0", g.servers[2].AdminAddr(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(far.Close)
+	far.SetDelay(200*time.Millisecond, 0)
 	newcomer := elsewhere(metaserver.Config{
 		Dir: filepath.Join(g.dir, "newcomer"), Replica: quickReplicaConfig(), Logger: servers.Logger(t),
-		Join: []string{lost.servers[0].AdminAddr(), lost.servers[1].AdminAddr(), g.servers[2].AdminAddr()},
+		Join: []string{lost.servers[0].AdminAddr(), lost.servers[1].AdminAddr(), far.Address()},
 	})
 	g.configs = append(g.configs, newcomer)
 	g.start(3)
