@@ -289,6 +289,11 @@ func (n *node) answerPing(ctx *fasthttp.RequestCtx) error {
 	})
 }
 
+// handOrdersBack starts no order. A node whose batches fail would soon count as down.
+func handOrdersBack(ctx *fasthttp.RequestCtx) error {
+	return rpc.Reply(ctx, fasthttp.StatusOK, &pb.OrdersAnswer{})
+}
+
 func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.Read(b)
@@ -305,6 +310,7 @@ func (g *group) registerNode() *node {
 	health := rpc.NewServer(rpc.ServerConfig{Name: "fake"})
 	n := &node{health: health}
 	health.HandleRaw(protocol.PathStatus, n.answerPing)
+	health.HandleRaw(protocol.PathOrders, handOrdersBack)
 	served := make(chan error, 1)
 	go func() { served <- health.Serve(ln) }()
 	g.t.Cleanup(func() {
