@@ -137,9 +137,14 @@ func TestAShortAbsenceNeedsNoSnapshot(t *testing.T) {
 		wasLeader := absent == g.leader()
 		absent.kill()
 		if wasLeader {
+			others := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return m == absent })
 			wait.Until(t, "another member leads", func() bool {
-				g.members[2].makeCandidate(g.members[1])
-				return g.members[1].lead.now.Load().Leader
+				// On a busy machine, the other one can win the election.
+				if others[0].raftNode().State() == raft.Leader || others[1].raftNode().State() == raft.Leader {
+					return true
+				}
+				others[0].makeCandidate(others[1])
+				return false
 			})
 		}
 		g.writeAndSnapshot()
