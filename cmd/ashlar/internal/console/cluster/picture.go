@@ -60,14 +60,15 @@ func findMachines(f *facts) (machines []*machine) {
 		m := find(key{survival.HostOf(s.ClientAddress), s.Machine})
 		m.Metaservers = append(m.Metaservers, s)
 	}
+	hasLabels := slices.ContainsFunc(machines, func(m *machine) bool { return m.isServer })
 	for _, n := range f.Nodes {
 		if n.State == "removed" {
 			continue
 		}
 		// Match nodes to a machine by zone: `ashlar server` uses one name both as its metaserver's label and as its
-		// nodes' zone.
+		// nodes' zone. A fourth machine runs no metaserver.
 		k := key{survival.HostOf(n.Address), n.Zone}
-		if byKey[k] == nil {
+		if !hasLabels {
 			k.label = ""
 		}
 		m := find(k)

@@ -30,6 +30,7 @@ func TestPicture(t *testing.T) {
 	for want, servers := range map[string]struct{ meta, nodes []string }{
 		"(localhost[MM12])":                          {[]string{"127.0.0.1:1", "127.0.0.1:2"}, []string{"127.0.0.1:3 a", "127.0.0.1:4 b"}},
 		"(elm[M2] oak[M13])":                         {[]string{"h:1 oak", "h:2 elm"}, []string{"h:3 oak", "h:4 elm", "h:5 oak"}},
+		"(ash[2] oak[M1])":                           {[]string{"h:1 oak"}, []string{"h:3 oak", "h:4 ash"}},
 		"(meta[M]) a(host9[M2] host10[1]) b(far[3])": {[]string{"meta:1", "host9:1"}, []string{"host10:3 a", "HOST9:3 a", "far:3 b"}},
 	} {
 		f := &facts{}
