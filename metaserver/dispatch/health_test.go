@@ -3,6 +3,7 @@ package dispatch_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -113,6 +114,43 @@ func TestSilentNode(t *testing.T) {
 	})
 }
 
+func (b *bed) drain(node uint32) {
+	b.t.Helper()
+	plan, err := state.PlanLayout(b.rows.View(), []*pb.NodeChange{{Node: node, Kind: pb.NodeChange_DRAIN}})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.mustApply(&record.Command{Body: &record.Command_ChangeLayout{ChangeLayout: &record.ChangeLayout{
+		IfLayoutVersion: plan.LayoutVersion, Changes: plan.Changes, Algorithm: plan.Algorithm, TableDigest: plan.TableDigest,
+	}}})
+}
+
+// A node in maintenance stays a target, however long it is silent.
+func TestNodeDiesDuringItsDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const blocks = 40
+		b := newBed(t, 5)
+		for i := range blocks {
+			b.commitObject(fmt.Sprint("block", i), 1, 2, 3)
+		}
+		b.putSettings(&record.Settings{DownAfterMs: 1, AwayAfterMs: 100})
+		b.mustApply(&record.Command{Body: &record.Command_SetNodeState{SetNodeState: &record.SetNodeState{
+			Node: 4, State: pb.NodeState_NODE_STATE_MAINTENANCE, IfState: pb.NodeState_NODE_STATE_UP, IfIncarnation: 1,
+		}}})
+		b.drain(1)
+		d, silent := b.newPingingDispatcher()
+		silent.setSilent(1, true)
+		silent.setSilent(4, true)
+		b.runDispatcher(d, 1)
+		for i := range blocks {
+			wait.Until(b.t, "three copies without node 1", func() bool {
+				copies := b.blockRow(fmt.Sprint("block", i)).Copies
+				return len(slices.DeleteFunc(copies, func(c *record.Held) bool { return c.Node == 1 })) >= 3
+			})
+		}
+	})
+}
+
 // TestDrainEnds: a draining node becomes drained when no copy is counted on it any more.
 // Until then, Jobs and DescribeNodes report the progress.
 func TestDrainEnds(t *testing.T) {
@@ -126,13 +164,7 @@ func TestDrainEnds(t *testing.T) {
 		wait.Until(b.t, "all known", func() bool { return d.Observed(4).Known })
 		silent.setSilent(4, true)
 		wait.Until(b.t, "4 is missed", func() bool { return !d.Observed(4).Reachable })
-		plan, err := state.PlanLayout(b.rows.View(), []*pb.NodeChange{{Node: 1, Kind: pb.NodeChange_DRAIN}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.mustApply(&record.Command{Body: &record.Command_ChangeLayout{ChangeLayout: &record.ChangeLayout{
-			IfLayoutVersion: plan.LayoutVersion, Changes: plan.Changes, Algorithm: plan.Algorithm, TableDigest: plan.TableDigest,
-		}}})
+		b.drain(1)
 		wait.Until(b.t, "the drain names node 4", func() bool {
 			jobs, err := d.Jobs(t.Context(), false)
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
 	"github.com/ashlar/ashlar/metaserver/schedule"
@@ -161,6 +162,9 @@ func (l *leading) observe(r state.Reader) (schedule.Observation, error) {
 	}
 	obs.ElapsedMs = l.elapsed(cluster)
 	l.withMemory(func(m *nodememory.Memory) { err = m.Observe(r, time.Now(), &obs) })
+	for i, n := range obs.Nodes {
+		obs.Nodes[i].Overdue = l.healthSight(n.ID).Silent >= health.AwayAfter(cluster.GetSettings())
+	}
 	return obs, err
 }
 

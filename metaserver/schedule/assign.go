@@ -116,8 +116,7 @@ func (p *planningState) sparesFor(obs *Observation, s seat) []uint32 {
 	if !isLost && !drains || !s.replacesCopies() {
 		return nil
 	}
-	isGone := s.piece().Node == 0 || p.hasFailed(obs, s.piece().Node)
-	if !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return obs.skipsTarget(node, isGone) }) {
+	if !slices.ContainsFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return obs.skipsTarget(node, isLost) }) {
 		return nil
 	}
 	wanted := p.placing.WantedForStripe(s.code, s.Partition)

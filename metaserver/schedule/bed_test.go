@@ -24,6 +24,8 @@ type bed struct {
 	elapsed int64
 	files   []map[protocol.Hash]protocol.Version // by node: files[0] is node 1's
 	down    map[protocol.NodeID]bool
+	// overdue is a node that has been down for long, or 0.
+	overdue protocol.NodeID
 }
 
 // newBed returns a bed with n nodes, three copies of each block (R) and a quorum of two
@@ -147,7 +149,7 @@ func (b *bed) observe() schedule.Observation {
 	obs := schedule.Observation{NowUnixMs: b.now, ElapsedMs: b.elapsed, Chance: 7, Generation: b.m.Version().Generation, Term: 1, SessionsSettled: true}
 	for i := range b.files {
 		n := protocol.NodeID(i + 1)
-		obs.Nodes = append(obs.Nodes, schedule.Node{ID: n, Address: "n" + n.String(), Reachable: !b.down[n], FreeSlots: 16})
+		obs.Nodes = append(obs.Nodes, schedule.Node{ID: n, Address: "n" + n.String(), Reachable: !b.down[n], Overdue: n == b.overdue, FreeSlots: 16})
 	}
 	return obs
 }

@@ -257,6 +257,7 @@ func TestLostShardFindsAZoneBeyondALargeOne(t *testing.T) {
 }
 
 // A draining node still serves its data, or does so again after a restart, so a detour would only move it twice.
+// That ends when it stays silent.
 func TestDrainWaitsForASilentTarget(t *testing.T) {
 	for name, wait := range map[string]int64{"copies": 0, "shards": 2 * codeAfterMs} {
 		t.Run(name, func(t *testing.T) {
@@ -282,6 +283,14 @@ func TestDrainWaitsForASilentTarget(t *testing.T) {
 				if after := b.holdersOf(hashBytes(text)); !slices.Equal(after, before) {
 					t.Errorf("the block was on %v, and is on %v", before, after)
 				}
+			}
+
+			b.overdue = protocol.NodeID(before[0])
+			b.down[b.overdue] = true
+			b.pass(0)
+			after := b.holdersOf(hashBytes(text))
+			if !slices.ContainsFunc(after, func(node uint32) bool { return !slices.Contains(before, node) }) {
+				t.Errorf("the draining node %d has died, and the block is still only on %v", b.overdue, after)
 			}
 		})
 	}

@@ -61,6 +61,8 @@ type Node struct {
 	Address string
 	// Reachable says that the node responds.
 	Reachable bool
+	// Overdue says that the node has not responded for as long as the cluster waits before it re-replicates.
+	Overdue bool
 	// Full says that the node reports that it accepts no more blocks.
 	Full bool
 	// Room is how many more bytes of clients' blocks the node accepts. Filling says that writes at their recent rate

@@ -13,16 +13,19 @@ import (
 // the block would then tolerate fewer zone failures. A lost copy or shard does not wait for an unreachable target
 // either, and goes to any zone if it must.
 
-// isNodeLost reports whether a node is away and unreachable, so that its copies and shards give no redundancy.
+// isNodeLost reports whether a node is away and unreachable, so that its copies and shards give no redundancy. A draining
+// node is away from the start, so it gets as much time for a restart as any other.
 func (p *planningState) isNodeLost(obs *Observation, node uint32) bool {
-	n := obs.node(node)
-	return p.isAway(node) && (n == nil || !n.Reachable)
-}
-
-// hasFailed reports whether a node is lost for longer than a restart takes. A draining node is away from the start, so
-// it may be lost only for a moment.
-func (p *planningState) hasFailed(obs *Observation, node uint32) bool {
-	return p.node(node).GetAway() && p.isNodeLost(obs, node)
+	switch n := obs.node(node); {
+	case !p.isAway(node):
+		return false
+	case n == nil:
+		return true
+	case p.isDraining(node):
+		return n.Overdue
+	default:
+		return !n.Reachable
+	}
 }
 
 // skipsTarget reports whether a copy or shard goes to a substitute instead of waiting for this target node. One that can
@@ -72,7 +75,7 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 		}
 	}
 	copies := p.placing.RedundancyOf(b)
-	isLost := len(staying) < int(copies) && slices.ContainsFunc(b.Copies, func(c *record.Held) bool { return p.hasFailed(&p.obs, c.Node) })
+	isLost := len(staying) < int(copies) && slices.ContainsFunc(b.Copies, func(c *record.Held) bool { return p.isNodeLost(&p.obs, c.Node) })
 	waits := slices.ContainsFunc(s.Lacking, func(node uint32) bool { return !p.obs.skipsTarget(node, isLost) })
 	if waits || len(staying) == len(b.Copies) || p.placing.StandsIn(staying, h[:], copies) {
 		return 0
