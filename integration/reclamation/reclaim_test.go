@@ -82,22 +82,29 @@ func (s *site) randomBytes(n int) []byte {
 // putObjects stores n objects of one block each and returns their contents.
 func (s *site) putObjects(n int) (contents [][]byte) {
 	s.t.Helper()
-	s.withClient(func(ctx context.Context, c *client.Client) {
-		for i := range n {
-			contents = append(contents, s.randomBytes(8<<10))
-			if _, err := c.Put(ctx, "bucket", fmt.Sprint("object", i), bytes.NewReader(contents[i])); err != nil {
-				s.t.Fatal(err)
-			}
-		}
+	s.forEachObject(n, func(ctx context.Context, c *client.Client, name string) error {
+		content := s.randomBytes(8 << 10)
+		contents = append(contents, content)
+		_, err := c.Put(ctx, "bucket", name, bytes.NewReader(content))
+		return err
 	})
 	return contents
 }
 
 func (s *site) deleteObjects(n int) {
 	s.t.Helper()
-	s.withClient(func(ctx context.Context, c *client.Client) {
+	s.forEachObject(n, func(ctx context.Context, c *client.Client, name string) error { return c.Delete(ctx, "bucket", name) })
+}
+
+// forEachObject gives each request its own deadline, because one for all would test the machine's speed.
+func (s *site) forEachObject(n int, request func(ctx context.Context, c *client.Client, name string) error) {
+	s.t.Helper()
+	s.withClient(func(_ context.Context, c *client.Client) {
 		for i := range n {
-			if err := c.Delete(ctx, "bucket", fmt.Sprint("object", i)); err != nil {
+			ctx, cancel := context.WithTimeout(s.t.Context(), generous)
+			err := request(ctx, c, fmt.Sprint("object", i))
+			cancel()
+			if err != nil {
 				s.t.Fatal(err)
 			}
 		}
