@@ -36,6 +36,8 @@ var (
 		"3x1/link-blocks-in-large/blockserver",
 		"2x2/link-blocks-both-large/blockserver",
 		"roles-3x1/link-clients-in-everything/leader",
+		"roles-3x1/link-clients-in-new/leader",
+		"roles-3x1/link-all-out-new/leader",
 		"roles-3x1/link-orders-out-everything/leader",
 		"roles-3x1/link-blocks-out-everything/gateway",
 	}

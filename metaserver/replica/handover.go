@@ -126,13 +126,13 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 	refusal, resting := r.watcher.handovers.state()
 	failed := r.watcher.reach.failed.Load()
 	if failed.isLasting() && failed.isCurrent() && failed.lead == lead {
-		// A transfer that cannot succeed would only interrupt the clients that still have a connection. If nobody
-		// reports, all may be cut off, and only the cooldown keeps leadership from going round.
+		// A transfer that cannot succeed would only interrupt the clients that still have a connection. One report
+		// is enough, because a voter that is not cut off reaches a quorum. If nobody reports, all may be cut off, and only
+		// the cooldown keeps leadership from going round.
 		best := r.findFittest(now.others, link.Ready, link.Resting)
-		othersCanLead := best.known && best.hasQuorum
-		if othersCanLead || best.silent && !resting {
+		if best.known || best.silent && !resting {
 			hasFailed := r.transferTo(best.server, failed.why)
-			isOverdue := othersCanLead && failed.count >= 2*cutOffChecks
+			isOverdue := best.known && failed.count >= 2*cutOffChecks
 			if hasFailed && (failed.isStuck || isOverdue) {
 				r.stepDown(failed.why)
 			}
@@ -179,8 +179,6 @@ type fittest struct {
 	// health recently, for example because this member has no file descriptor left to ask them. Raft then chooses the
 	// next leader.
 	known, silent bool
-	// hasQuorum is set if the voters that have reported are a quorum without this member.
-	hasQuorum bool
 }
 
 // findFittest returns the other voter with the best level of free space, and among those the one with the lowest fsync
@@ -207,7 +205,6 @@ func (r *Replica) findFittest(others map[string]neighbour, suitable ...link.Read
 		}
 	}
 	best.silent = voters > 0 && heard == 0
-	best.hasQuorum = heard > (voters+1)/2
 	return best
 }
 

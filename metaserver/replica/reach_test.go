@@ -112,6 +112,45 @@ func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
 	}
 }
 
+// The leader cannot ask the follower that has restarted, so it must believe the other one.
+func TestALeaderThatHearsOnlyOneFollowerHandsOver(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	g := newGroupWithPorts(t, func(cfg *Config) { cfg.HeartbeatTimeout = InOneProcess().HeartbeatTimeout })
+	first := g.leader()
+	func() {
+		first.watcher.reach.checking.Lock()
+		defer first.watcher.reach.checking.Unlock()
+		g.net.block("m0", "m1")
+		g.net.closeDialed("m0", "m1")
+		wait.Until(t, "the last report of m1 is too old", func() bool {
+			syncs, _ := first.Fitness()
+			_, isHeard := syncs["m1"]
+			return !isHeard
+		})
+		g.net.block("m0", "m2")
+	}()
+	wait.Until(t, "it hands over", func() bool {
+		_, count := first.LastHandover()
+		return count > 0 && g.leader() != first
+	})
+	g.put("key", "value")
+}
+
+func TestALeaderThatIsCutOffStaysBesideADeadFollower(t *testing.T) {
+	t.Parallel()
+	g := newGroupWithPorts(t, nil)
+	first := g.leader()
+	term := first.logs.Term()
+	g.members[1].kill()
+	g.net.block("m2", "m0")
+	first.awaitCutOff()
+	g.put("key", "value")
+	if now := first.logs.Term(); now != term {
+		t.Errorf("term %d is now %d", term, now)
+	}
+}
+
 // The entry that is lost also keeps raft from transferring leadership.
 func TestALeaderThatLosesLargePacketsGivesWay(t *testing.T) {
 	tier.Need(t, tier.Full)
