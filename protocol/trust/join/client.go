@@ -87,8 +87,14 @@ func ask(
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	var last error
+	// Every follower names the same leader, and one wait for it is enough.
+	timeouts := map[string]error{}
 	for _, addr := range addresses {
 		for hop := 0; addr != "" && hop < maxHops; hop++ {
+			if timeout := timeouts[addr]; timeout != nil {
+				last = timeout
+				break
+			}
 			var a Answer
 			err := post(ctx, client, addr, path, q, &a)
 			if protocol.KindOf(err) == protocol.InvalidArgument && q.Server != (Candidate{}) {
@@ -105,6 +111,9 @@ func ask(
 				if errors.As(err, new(refusal)) {
 					return nil, protocol.AsError(err)
 				}
+			}
+			if cause, ok := errors.AsType[net.Error](err); ok && cause.Timeout() {
+				timeouts[addr] = err
 			}
 			// WrongCluster from one address must not replace an earlier, possibly retryable error from another address.
 			if last == nil || protocol.KindOf(err) != protocol.WrongCluster {
