@@ -261,11 +261,11 @@ func (q *request) checkLateFields(form *multipart.Reader, head *formHead, h http
 		if head.left <= 0 {
 			break
 		}
-		if refusal, isOwn := errors.AsType[*sigv4.Error](err); isOwn {
-			return refusal
-		}
-		if err != nil { // The file is complete, even if the form does not end properly.
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // The file is complete, even if the form is cut short.
 			return nil
+		}
+		if err != nil {
+			return explainForm(err, refuse("MalformedPOSTRequest", "a field after the file is not valid multipart/form-data; correct or remove it"))
 		}
 	}
 	return refuse("MaxPostPreDataLengthExceeded",

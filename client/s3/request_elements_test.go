@@ -77,6 +77,7 @@ func testDroppedFields(_ *testing.T, w *world) {
 	w.has(post([]string{"If-None-Match", "*"}, "key", "a", "file", "content"), "send it as a field")
 	w.has(post(nil, "key", "a", "file", "content", "thumbnail", long, "x-amz-object-lock-legal-hold", "ON"), "before the file")
 	w.has(post(nil, "key", "a", "file", "content", "thumbnail", long, "file", "second"), "one form for each file")
+	w.has(post(nil, "key", "a", "file", "content", "submit\"\r\nno header", "Go", "x-amz-object-lock-legal-hold", "ON"), "MalformedPOSTRequest")
 	half := strings.Repeat("x", 8<<20+16<<10)
 	w.has(post(nil, "key", "a", "file", "content", "one", half, "two", half), "16 MiB after the file")
 	w.has(post(nil, "key", "a", "file", "content", long, "value"), "16 MiB after the file")
