@@ -108,6 +108,7 @@ func testForbiddenOldNames(_ *testing.T, plain, minio *granted) {
 
 func testVersionOfSource(_ *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/source-version", "")
+	plain.must(200, "PUT", "/source-version/a b", "null")
 	plain.must(200, "PUT", "/source-version?versioning", enableVersioning)
 	w := minio.as(plain.newKeyWithPolicy("",
 		`{"Statement":[{"Effect":"Allow","Action":["s3:GetObjectVersion","s3:PutObject"],"Resource":"arn:aws:s3:::source-version/*"}]}`))
@@ -119,6 +120,8 @@ func testVersionOfSource(_ *testing.T, plain, minio *granted) {
 	id := plain.must(200, "PUT", "/source-version/a b", "space").header.Get("X-Amz-Version-Id")
 	w.must(200, "PUT", "/source-version/copy", "", "X-Amz-Copy-Source", "source-version/a+b?versionId="+id)
 	plain.hasContent("/source-version/copy", "space")
+	w.must(200, "PUT", "/source-version/copy", "", "X-Amz-Copy-Source", "source-version/a+b?versionId=null")
+	plain.hasContent("/source-version/copy", "null")
 }
 
 // testRemovedHash: the signature of an empty upload is not valid for another body.
@@ -147,6 +150,11 @@ func testOldVersions(_ *testing.T, plain, minio *granted) {
 	}
 	plain.must(404, "GET", "/old-versions//a", "")
 	minio.hasContent("/old-versions/a", "short")
+
+	plain.must(200, "PUT", "/old-versions//a", "long")
+	minio.must(204, "DELETE", "/old-versions/a", "")
+	minio.must(204, "DELETE", "/old-versions//a", "")
+	plain.must(404, "GET", "/old-versions//a", "")
 
 	id = plain.must(200, "PUT", "/old-versions//b", "long").header.Get("X-Amz-Version-Id")
 	marker := minio.must(204, "DELETE", "/old-versions//b", "").header.Get("X-Amz-Version-Id")

@@ -118,8 +118,12 @@ func (q *request) hasUpload(ctx context.Context) (bool, error) {
 // missing, because a rename leaves one.
 func (q *request) lookUpName(ctx context.Context, r access.Request) error {
 	id := r.VersionID
-	if id == protocol.NullVersionID { // The bucket may have no versioning (see idIn), so any version counts.
-		id = ""
+	if id == protocol.NullVersionID {
+		b, err := q.gateway.findBucket(asGateway(ctx), r.Bucket)
+		if err != nil {
+			return err
+		}
+		id = idIn(b, id)
 	}
 	_, err := q.gateway.client.Stat(ctx, r.Bucket, r.Name, client.WithVersionID(id))
 	if marker, isMarker := errors.AsType[*client.DeleteMarkerError](err); isMarker && r.VersionID == "" {
@@ -192,6 +196,10 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 		return err
 	}
 	_, err = q.gateway.client.Stat(ctx, short.Bucket, short.Name, client.WithVersionID(short.VersionID))
+	_, isMarker := errors.AsType[*client.DeleteMarkerError](err)
+	if isMarker && short.VersionID == "" && q.row.Versioning == client.VersioningEnabled {
+		return nil // A retry only adds another marker.
+	}
 	if isInUse, err := isFound(err); !isInUse {
 		return err
 	}
