@@ -82,6 +82,10 @@ func testPublicReading(s settingsSite) {
 		`{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::`+s.bucket+`/img/*"}}`))
 	set("off", "").Expect(400, "IgnorePublicAcls")
 	s.Post(s.addressOf("/policy/remove")).Expect(400, "IgnorePublicAcls")
+	private := `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::` + s.bucket + `/*"}}`
+	editor := strings.Replace(s.addressOf("/policy/remove"), "/remove", "", 1)
+	s.Post(editor, "text", private).Expect(400, "IgnorePublicAcls")
+	s.Post(editor, "text", "{").Expect(400).ExpectNo("IgnorePublicAcls")
 	expectReadable("img/a", "img/denied")
 	store(pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, &pb.PublicAccessBlock{IgnorePublicAcls: true})
 	set("off", "").Expect(200, "Turned off public reading", "but not list them. Off")

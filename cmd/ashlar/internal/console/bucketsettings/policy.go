@@ -63,7 +63,7 @@ func savePolicy(r *web.Request) error {
 	case isPublic(text, r.PathValue("bucket")) && !r.PostForm.Has("public"):
 		return protocol.Errorf(protocol.InvalidArgument, "this policy gives access to anybody, also without a key; if you want that, check Allow public access")
 	}
-	if err := replace(r, client.PolicySetting(text)); err != nil {
+	if err := replacePolicy(r, text); err != nil {
 		return err
 	}
 	toast := "Saved the policy"
@@ -73,27 +73,33 @@ func savePolicy(r *web.Request) error {
 	return finish(r, "#policy", toast)
 }
 
-// checkRemovable refuses to remove a policy that keeps the public ACLs of objects without effect. MinIO's applications
-// send public-read for data that has always been private.
-func (p storedPolicy) checkRemovable(r *web.Request) error {
-	policy, err := access.ParseBucketPolicy([]byte(p.Text), p.Bucket)
-	if err != nil || policy.ID() != miniopolicy.Imported || r.ReadPublicAccess(p.Bucket).IgnoresACLs {
-		return nil
-	}
-	return protocol.Errorf(protocol.InvalidArgument, "this would remove the policy that was imported from MinIO, "+
-		"and objects with a public ACL would then become public; first set IgnorePublicAcls in the bucket's public access block, "+
-		"for example with `aws s3api put-public-access-block`")
+func isImported(text, bucket string) bool {
+	policy, err := access.ParseBucketPolicy([]byte(text), bucket)
+	return err == nil && policy.ID() == miniopolicy.Imported
 }
 
-func removePolicy(r *web.Request) error {
+// replacePolicy stores a policy, or none if text is empty. It refuses to drop one that keeps the public ACLs of objects
+// without effect: MinIO's applications send public-read for data that has always been private.
+func replacePolicy(r *web.Request, text string) error {
 	stored, err := ifReadable(readPolicy(r))
-	if err == nil && stored != nil {
-		err = stored.checkRemovable(r)
-	}
 	if err != nil {
 		return err
 	}
-	if err := replace(r, client.PolicySetting("")); err != nil {
+	dropsImported := stored != nil && isImported(stored.Text, stored.Bucket) && !isImported(text, stored.Bucket)
+	if !dropsImported || r.ReadPublicAccess(stored.Bucket).IgnoresACLs {
+		return replace(r, client.PolicySetting(text))
+	}
+	if text != "" {
+		if _, err := access.ParseBucketPolicy([]byte(text), stored.Bucket); err != nil {
+			return err
+		}
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "without a policy that has the Id %q, objects with a public ACL would become public; "+
+		"first set IgnorePublicAcls in the bucket's public access block, for example with `aws s3api put-public-access-block`", miniopolicy.Imported)
+}
+
+func removePolicy(r *web.Request) error {
+	if err := replacePolicy(r, ""); err != nil {
 		return err
 	}
 	return finish(r, "#policy", "Removed the policy")

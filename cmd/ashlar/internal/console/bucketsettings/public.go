@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
@@ -209,11 +208,8 @@ func savePublicReading(r *web.Request) error {
 	if !slices.Equal(reading.Folders, folders) {
 		reading.Folders = folders
 		text, err := reading.encode()
-		if err == nil && text == "" {
-			err = stored.checkRemovable(r)
-		}
 		if err == nil {
-			err = replace(r, client.PolicySetting(text))
+			err = replacePolicy(r, text)
 		}
 		if err != nil {
 			return err
