@@ -257,6 +257,18 @@ func TestMinIOOnAVolumeOfAshlar(t *testing.T) {
 	w.refused("MinIO has changed", "=keep-")
 }
 
+// The store has begun while MinIO's files were missing, and a script has created its bucket.
+func TestMinIOsFilesArriveLate(t *testing.T) {
+	w := newSmallWorld(t, 1)
+	must(t, os.RemoveAll(w.minio.Folders[0]))
+	w.startOnVolume()
+	w.expectStatus(http.StatusOK, "PUT /files")
+	w.inMinIO("PUT /files", "PUT /files/late")
+	w.choose("again", w.refused("never moved in", "=keep-"))
+	w.startOnVolume()
+	w.expectStatus(http.StatusOK, "GET /files/late")
+}
+
 func TestMoveInWithoutDamagedObjects(t *testing.T) {
 	w := newSmallWorld(t, 1, "sound", "bad-content", "bad-metadata")
 	w.minio.Restart()

@@ -76,6 +76,12 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 }
 
 func (r *run) refuseChanged(keep string) error {
+	if r.record.Phase == "" {
+		cause := fmt.Sprintf("MinIO's data in %s was never moved in, and Ashlar's store in %s already has buckets; both are intact",
+			r.where(), strings.Join(r.disks(), " "))
+		return refuse(cause, offer("set Ashlar's store aside and copy MinIO's data", choiceFor("again", r.client.Cluster())),
+			offer("serve Ashlar's store without MinIO's objects", keep))
+	}
 	choices := []string{
 		offer("serve Ashlar's store, and leave MinIO's changes in its files, from where single objects can be copied later", keep),
 	}
