@@ -28,8 +28,9 @@ const (
 	// same time.
 	clockTimeout = time.Second
 	clocksAtOnce = 32
-	// lastCopiesTimeout bounds the wait for copies that clients are writing. A scrape waits two seconds for the findings.
-	lastCopiesTimeout = time.Second
+	// lastCopiesTimeout bounds the wait for copies that clients are writing. Busy hard disks take more than a second.
+	// A scrape waits four seconds for the findings, and a diagnosis five.
+	lastCopiesTimeout = 2500 * time.Millisecond
 )
 
 // findings returns the cluster's problems, as far as this server knows them. The leader adds the fault tolerance and

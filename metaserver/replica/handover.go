@@ -29,8 +29,10 @@ const (
 	// take slowFactor times as long as those of the next leader.
 	slowSync   = 250 * time.Millisecond
 	slowFactor = 5
-	// That must last for slowFor times Pace. When a load slows all disks, the leader knows of its own first.
-	slowFor = 3
+	// That must last for slowFor times Pace, and for syncsAhead of those syncs. When a load slows all disks, the leader
+	// knows of its own first: the others write each entry after it, and report later.
+	slowFor    = 3
+	syncsAhead = 2
 	// After a leadership transfer, a member has a cooldown of handOverCooldown times ElectionTimeout. Between two attempts to
 	// transfer, it waits for handOverRetry times Pace.
 	handOverCooldown = 60
@@ -161,7 +163,7 @@ func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
 		r.transferTo(best.server, "its disk is short of space for metadata")
 	case refusal != "" && (best.known || best.silent):
 		r.transferTo(best.server, refusal)
-	case slowerFor >= slowFor*r.cfg.Pace:
+	case slowerFor >= slowFor*r.cfg.Pace+syncsAhead*own.Sync:
 		r.transferTo(best.server,
 			fmt.Sprintf("its disk takes %v for each write of the log, that of %s %v",
 				own.Sync.Round(time.Millisecond), best.server.ID, best.sync.Round(time.Microsecond)))

@@ -178,7 +178,7 @@ func (c Collector) fitnessGauges() []gauge {
 
 // collectFindings sends how many findings `ashlar doctor` shows.
 func (c Collector) collectFindings(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 	defer cancel()
 	all := c.API.OwnFindings(ctx)
 	critical, warnings := api.CountSeverities(all)
