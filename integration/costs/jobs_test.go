@@ -112,29 +112,34 @@ func prepareReports(s *store) func() {
 }
 
 func prepareListing(s *store) func() {
-	return func() {
-		listed := 0
-		for _, err := range s.sdk.List(s.ctx, versionedBucket) {
-			must(s.t, err)
-			listed++
-			if listed == protocol.MaxListPage {
-				return
-			}
+	return func() { s.listPages(versionedBucket, 1) }
+}
+
+func (s *store) listPages(bucket string, pages int, options ...client.Option) {
+	listed := 0
+	for _, err := range s.sdk.List(s.ctx, bucket, options...) {
+		must(s.t, err)
+		listed++
+		if listed == pages*protocol.MaxListPage {
+			return
 		}
-		s.t.Fatalf("only %d objects are listed", listed)
 	}
+	s.t.Fatalf("only %d objects are listed", listed)
 }
 
 func prepareLifecycle(s *store) func() {
+	return func() { s.runLifecyclePass(versionedBucket) }
+}
+
+// runLifecyclePass sets a new rule that expires nothing.
+func (s *store) runLifecyclePass(bucket string) {
 	rule := lifecycle.Rule{ID: "never", Days: 1000 + s.random.Int64N(1000), NoncurrentDays: 1000}
-	return func() {
-		begun := time.Now().UnixMilli()
-		must(s.t, s.sdk.SetLifecycle(s.ctx, versionedBucket, lifecycle.Config{Rules: []lifecycle.Rule{rule}}))
-		wait.Within(s.t, s.ctx, "the pass ends", func() bool {
-			all, _ := admin.New(s.sdk).Jobs(s.ctx, true)
-			return slices.ContainsFunc(all, func(j *pb.JobInfo) bool { return j.Kind == protocol.JobLifecycle && j.EndedUnixMs >= begun })
-		})
-	}
+	begun := time.Now().UnixMilli()
+	must(s.t, s.sdk.SetLifecycle(s.ctx, bucket, lifecycle.Config{Rules: []lifecycle.Rule{rule}}))
+	wait.Within(s.t, s.ctx, "the pass ends", func() bool {
+		all, _ := admin.New(s.sdk).Jobs(s.ctx, true)
+		return slices.ContainsFunc(all, func(j *pb.JobInfo) bool { return j.Kind == protocol.JobLifecycle && j.EndedUnixMs >= begun })
+	})
 }
 
 func prepareMetaserversReturn(s *store) func() {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,11 +21,13 @@ import (
 	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var (
 	manyObjects = flag.Int("many.objects", 100_000, "objects in TestManyObjects; a tenth of them have a block file")
+	manyInline  = flag.Int("many.inline", usualLargestInline, "bytes of the largest object without a block file; at least 200")
 	manyMemory  = flag.Int("many.memory", 2048, "the most resident memory of each process, in MiB")
 	manyLink    = flag.Int64("many.link", 7_000_000, "bytes per second of the slow link")
 )
@@ -36,6 +39,10 @@ const (
 	missedWrites = 1000
 	// verifiedObjects is how many objects of the fill are read at each check.
 	verifiedObjects = 10_000
+	// listedPages is how many pages of the flat folder are measured.
+	listedPages = 50
+	// scatteredObjects is how many small objects are added between those of the fill. They have 48 MB.
+	scatteredObjects = 30_000
 )
 
 // manyStore is the store of TestManyObjects.
@@ -61,11 +68,14 @@ func TestManyObjects(t *testing.T) {
 	})
 	must(t, errorOf(s.sdk.CreateBucket(ctx, plainBucket, client.BucketChange{})))
 	s.filled, s.beside = s.newSeries(plainBucket, 10), s.newSeries(plainBucket, 10)
+	s.filled.largestInline = *manyInline
 
 	s.runStep("fill", func() { s.put(s.filled, *manyObjects) })
 	s.runStep("back up", s.backUp)
 	s.put(s.newSeries(plainBucket, 0), 1)
 	s.runStep("back up after one PUT", s.backUp)
+	s.measureScans()
+	s.measureScatteredWrites()
 
 	stopWriting := s.startWriting()
 	s.runStep("add a metaserver", func() { s.addMetaserver() })
@@ -86,8 +96,8 @@ func TestManyObjects(t *testing.T) {
 	stopWriting()
 	s.runStep("collect their blocks and space", func() {
 		s.collectGarbage()
-		// The deleted objects had about 700 bytes in the metadata for each object of the fill.
-		wait.Within(t, ctx, "the metadata shrinks", func() bool { return s.measureMetadata() < before-350*int64(*manyObjects) })
+		deletedInline := int64(*manyObjects) / 2 * 9 / 10 * int64(smallestInline+*manyInline) / 2
+		wait.Within(t, ctx, "the metadata shrinks", func() bool { return s.measureMetadata() < before-deletedInline/2 })
 	})
 	s.verifyObjects(func(n int) bool { return !isFlat(n) })
 	s.runStep("verify", func() { s.run("verify") })
@@ -105,6 +115,30 @@ func (s *manyStore) runStep(name string, step func()) {
 	if peak > *manyMemory {
 		s.t.Errorf("a server has needed %d MiB of memory", peak)
 	}
+}
+
+func (s *manyStore) measureScans() {
+	s.runStep(fmt.Sprintf("list %d pages", listedPages), func() {
+		s.listPages(plainBucket, listedPages, client.WithPrefix(s.filled.prefix+"flat/"))
+	})
+	s.runStep("lifecycle pass", func() { s.runLifecyclePass(plainBucket) })
+	must(s.t, s.sdk.SetLifecycle(s.ctx, plainBucket, lifecycle.Config{}))
+}
+
+// measureScatteredWrites adds objects all over the flat folder, and deletes them again after a backup.
+func (s *manyStore) measureScatteredWrites() {
+	scattered := s.newSeries(plainBucket, 0)
+	scattered.prefix = s.filled.prefix
+	s.runStep("scattered PUTs", func() {
+		must(s.t, forEach(s.ctx, scatteredObjects, func(ctx context.Context, n int) error { return scattered.put(ctx, s.sdk, 2*n) }))
+	})
+	before := s.readStatus().Counters.GetCopiesStoredBytes()
+	s.runStep("back up after them", s.backUp)
+	s.t.Logf("that backup has stored %d MB", int64(s.readStatus().Counters.GetCopiesStoredBytes()-before)/1e6)
+	must(s.t, forEach(s.ctx, scatteredObjects, func(ctx context.Context, n int) error {
+		name, _ := scattered.object(2 * n)
+		return s.sdk.Delete(ctx, plainBucket, name)
+	}))
 }
 
 // measureMetadata returns the size of the first metaserver's folder. Files of the same name and size count once, because

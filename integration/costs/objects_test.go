@@ -18,10 +18,16 @@ import (
 type series struct {
 	bucket, prefix string
 	seed           uint64
-	// blockEvery says that one in so many objects has a block file of 5 to 20 KiB, or none if it is 0. The others have
-	// 0.2 to 3 kB, and are in the metadata.
-	blockEvery int
+	// blockEvery says that one in so many objects has a block file of 5 to 20 KiB, or none if it is 0. The others are
+	// in the metadata, and have from smallestInline to largestInline bytes.
+	blockEvery    int
+	largestInline int
 }
+
+const (
+	smallestInline     = 200
+	usualLargestInline = 3000
+)
 
 func (s series) object(n int) (name string, content []byte) {
 	var key [32]byte
@@ -33,7 +39,7 @@ func (s series) object(n int) (name string, content []byte) {
 	if isFlat(n) {
 		name = fmt.Sprintf("%sflat/%016x%016x", s.prefix, random.Uint64(), random.Uint64())
 	}
-	size := 200 + random.IntN(2800)
+	size := smallestInline + random.IntN(s.largestInline-smallestInline+1)
 	if s.blockEvery > 0 && n/2%s.blockEvery == 0 {
 		size = 5<<10 + random.IntN(15<<10)
 	}

@@ -219,7 +219,7 @@ func (s *store) awaitRedundancy() {
 // newSeries returns objects with a prefix and content of their own.
 func (s *store) newSeries(bucket string, blockEvery int) series {
 	seed := s.random.Uint64()
-	return series{bucket: bucket, prefix: fmt.Sprintf("%016x/", seed), seed: seed, blockEvery: blockEvery}
+	return series{bucket: bucket, prefix: fmt.Sprintf("%016x/", seed), seed: seed, blockEvery: blockEvery, largestInline: usualLargestInline}
 }
 
 func (s *store) put(objects series, count int) {
