@@ -231,6 +231,9 @@ func (s *server) observe() (obs schedule.Observation, ok bool) {
 	}
 	if err == nil {
 		err = s.memory.Observe(s.table, s.now(), &obs)
+		for i, n := range obs.Nodes {
+			obs.Nodes[i].Overdue = !n.Reachable // The wait before that must not matter for safety.
+		}
 	}
 	if err != nil {
 		w.fail("state", "observe: %v", err)
