@@ -63,7 +63,7 @@ const otherIgnored = `| 'Size', 'LastModified' and 'ChecksumType' of a 'Part'; '
 | 'x-amz-checksum-type' in an upload without a checksum algorithm | The object has no checksum that could have a type. |
 | metadata and tags of a copy, without the directive 'REPLACE' | As in S3, the copy has those of its source. |
 | 'x-amz-acl' and 'x-amz-grant-*' under MinIO's rules of access | As in MinIO, only policies give access. |
-| form fields after the file | S3 ignores them too. A second file, a lock, encryption, a checksum or a condition is refused, and so are more than 100 fields or 16 MiB. |
+| form fields after the file | S3 ignores them too. A second file, a lock, encryption, a checksum, a condition or a malformed field is refused, and so are more than 100 fields or 16 MiB. |
 | headers, parameters and form fields that S3 does not have | S3 [ignores them too](s3-differences.md#requests-and-errors). |
 
 S3 has no conditions in 'CreateMultipartUpload'. The gateway tests 'If-Match' and 'If-None-Match' there when the upload begins, and again when it is completed, unless 'CompleteMultipartUpload' has a condition of its own.
