@@ -54,6 +54,8 @@ func TestAFailedDiskInEachPod(t *testing.T) {
 		s.awaitOutput("kubectl exec "+s.pod(ordinal)+" -- ashlar doctor || true", "disk forget /disk1")
 		s.follow("disk forget", "store-ashlar-2", s.pod(ordinal), "disk0", "disk1")
 	}
+	// The last disk may join the layout after all is well, because its pod's other disk has the copies.
+	s.awaitOutput(s.ashlar("node list"), `(?s)( up .*){6}`)
 	s.awaitWell()
 	s.expectNodes(6)
 	s.client.verify()
