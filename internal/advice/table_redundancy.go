@@ -14,7 +14,7 @@ var (
 	})
 	BlocksAtRisk = define(Kind{
 		code: "blocks-at-risk", severity: warning, topic: topicRedundancy,
-		cause:  "Blocks have fewer reachable copies than their replication factor. The leader waits a second for the last copies of running writes.",
+		cause:  "Blocks have fewer reachable copies than their replication factor. The leader waits up to 2.5 seconds for the last copies of running writes.",
 		remedy: "Remove the cause that the finding names. Repair is automatic.",
 	})
 	CopiesBad = define(Kind{
