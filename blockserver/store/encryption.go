@@ -114,10 +114,10 @@ func (d *disk) encryptBlock(p encodedBlock) (sealed encodedBlock, release func()
 	if d.key() == nil {
 		return p, func() {}
 	}
-	buf := getBuffer()
-	*buf = blockfile.SealBody(d.key(), p.hash, p.index, p.stored, *buf)
+	buf := getBuffer(len(p.stored))
+	buf.data = blockfile.SealBody(d.key(), p.hash, p.index, p.stored, buf.data)
 	sealed, release = p, sync.OnceFunc(func() { putBuffer(buf) })
-	sealed.index, sealed.stored, sealed.written = nil, *buf, func() {
+	sealed.index, sealed.stored, sealed.written = nil, buf.data, func() {
 		if release(); p.written != nil {
 			p.written()
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// TakeBuffer takes a buffer out of the pool, and returns its size. If it is 0, the pool had none.
-func TakeBuffer() int { return cap(*getBuffer()) }
+// TakeBuffer takes a buffer for size bytes out of its pool, and returns its capacity. If that is 0, the pool had none.
+func TakeBuffer(size int) int { return cap(getBuffer(size).data) }
 
 // WithoutEvent returns the bytes of a batch without its entries of one kind. Other bytes come
 // back as they are.

@@ -139,18 +139,3 @@ func (c *codecs) close() {
 		c.free <- codec
 	}
 }
-
-// maxPooledBuffer is the largest buffer that is kept for reuse, so that rare large blocks
-// do not stay in memory.
-const maxPooledBuffer = protocol.NewClusterBlockSize * 3 / 2
-
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
-
-func getBuffer() *[]byte { return buffers.Get().(*[]byte) }
-
-func putBuffer(b *[]byte) {
-	if cap(*b) <= maxPooledBuffer {
-		*b = (*b)[:0]
-		buffers.Put(b)
-	}
-}

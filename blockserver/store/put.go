@@ -76,7 +76,7 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 		return protocol.Claim{}, err
 	}
 	defer s.endAcknowledging(adm)
-	buf := getBuffer()
+	buf := getBuffer(len(r.Body))
 	giveBack := sync.OnceFunc(func() { putBuffer(buf) })
 	defer giveBack()
 	p, err := s.encodeBlock(ctx, r, buf)
@@ -121,7 +121,7 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 }
 
 // encodeBlock verifies the body and converts it to the stored encoding. If it has to compress the bytes, it uses buf.
-func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *[]byte) (encodedBlock, error) {
+func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *buffer) (encodedBlock, error) {
 	if r.Verified && r.Zstd && blockfile.IsStorable(r.Body, r.PlainSize) {
 		if r.PageHashes != nil && !r.PageHashes.Match(r.Hash, r.PlainSize) {
 			return encodedBlock{}, protocol.Errorf(protocol.HashMismatch, "the page hashes do not match block %s", r.Hash)
@@ -140,15 +140,15 @@ func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *[]byte) (enc
 		}
 		stored := r.Body
 		if v.WideWindow && !r.KeepForm {
-			stored = codec.Recompress((*buf)[:0])
+			stored = codec.Recompress(buf.data)
 		}
 		return encodedBlock{hash: r.Hash, plainSize: uint32(v.PlainSize), stored: stored, pageHashes: v.Hashes}, nil
 	}
 	if err := blockfile.CheckPlain(r.Hash, r.Body, r.PlainSize); err != nil {
 		return encodedBlock{}, err
 	}
-	*buf = codec.Compress(r.Body, (*buf)[:0])
-	return encodedBlock{hash: r.Hash, plainSize: uint32(len(r.Body)), stored: *buf}, nil
+	buf.data = codec.Compress(r.Body, buf.data)
+	return encodedBlock{hash: r.Hash, plainSize: uint32(len(r.Body)), stored: buf.data}, nil
 }
 
 // putLocked makes sure that h is stored at r.Version or above. The caller holds h's lock.

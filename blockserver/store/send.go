@@ -48,9 +48,9 @@ func (b *Block) ExplainSend(cause error) error {
 	if errors.Is(cause, syscall.EIO) { // No socket returns this, and a second read may succeed.
 		return b.disk.wrapError("read", cause)
 	}
-	buf := getBuffer()
+	buf := getBuffer(int(b.head.StoredSize))
 	defer putBuffer(buf)
 	var err error
-	*buf, err = b.AppendStored(*buf)
+	buf.data, err = b.AppendStored(buf.data)
 	return err
 }

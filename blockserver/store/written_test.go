@@ -70,6 +70,7 @@ func testBodyIsFree(t *testing.T, disks int, zstd bool) {
 // TestCompressedBytesAreFreeDuringTheSync: if the store has compressed a block, that buffer is given
 // back before the sync too, because the blockserver counts it no longer.
 func TestCompressedBytesAreFreeDuringTheSync(t *testing.T) {
+	const size = 200_000
 	files := crashfs.New(crashfs.Config{})
 	s, err := openRegistered(store.Config{Dirs: []store.Dir{{Path: "0", FS: files}}})
 	if err != nil {
@@ -78,21 +79,40 @@ func TestCompressedBytesAreFreeDuringTheSync(t *testing.T) {
 	defer s.Close()
 	found := 0
 	files.SetHook(func(op crashfs.Op) *crashfs.Fault {
-		if op.Verb == crashfs.VerbSync && strings.HasPrefix(op.Name, "tmp/") && store.TakeBuffer() > 0 {
+		if op.Verb == crashfs.VerbSync && strings.HasPrefix(op.Name, "tmp/") && store.TakeBuffer(size) > 0 {
 			found++
 		}
 		return nil
 	})
 	// A sync.Pool may lose what it was given, so one try is not enough.
 	for i := range 20 {
-		for store.TakeBuffer() > 0 {
+		for store.TakeBuffer(size) > 0 {
 		}
-		plain := storetest.Random(uint64(i), 200_000)
+		plain := storetest.Random(uint64(i), size)
 		if _, err := s.Put(t.Context(), store.PutRequest{Hash: protocol.HashOf(plain), Version: version(1), Body: plain, PlainSize: -1}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if found == 0 {
 		t.Error("during the sync, the buffer was never free")
+	}
+}
+
+func TestASmallBlockDoesNotGetTheBufferOfALargeOne(t *testing.T) {
+	const small, large = 10_000, 1 << 20
+	s, err := openRegistered(store.Config{Dirs: []store.Dir{{Path: "0", FS: crashfs.New(crashfs.Config{})}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	// A sync.Pool may lose what it was given, so one try is not enough.
+	for i := range 5 {
+		plain := storetest.Random(uint64(i), large)
+		if _, err := s.Put(t.Context(), store.PutRequest{Hash: protocol.HashOf(plain), Version: version(1), Body: plain, PlainSize: -1}); err != nil {
+			t.Fatal(err)
+		}
+		if got := store.TakeBuffer(small); got >= large {
+			t.Fatalf("a buffer for %d bytes has %d", small, got)
+		}
 	}
 }
