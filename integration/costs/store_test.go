@@ -200,9 +200,15 @@ func (s *store) readStatus() *pb.ClusterStatus {
 	return status
 }
 
+// awaitStatus asks less often the longer it waits. Each answer reads a sample of the blocks, which adds to the costs.
 func (s *store) awaitStatus(what string, reached func(*pb.ClusterStatus) bool) {
 	s.t.Helper()
+	begun, asked := time.Now(), time.Time{}
 	wait.Within(s.t, s.ctx, what, func() bool {
+		if time.Since(asked) < min(time.Since(begun)/10, 2*time.Second) {
+			return false
+		}
+		asked = time.Now()
 		status, err := s.sdk.Status(s.ctx)
 		return err == nil && reached(status)
 	})
