@@ -132,13 +132,20 @@ func (s *manyStore) measureScatteredWrites() {
 	s.runStep("scattered PUTs", func() {
 		must(s.t, forEach(s.ctx, scatteredObjects, func(ctx context.Context, n int) error { return scattered.put(ctx, s.sdk, 2*n) }))
 	})
-	before := s.readStatus().Counters.GetCopiesStoredBytes()
+	before := s.readReceivedBytes()
 	s.runStep("back up after them", s.backUp)
-	s.t.Logf("that backup has stored %d MB", int64(s.readStatus().Counters.GetCopiesStoredBytes()-before)/1e6)
+	s.t.Logf("that backup has stored %.0f MB", (s.readReceivedBytes()-before)/1e6)
 	must(s.t, forEach(s.ctx, scatteredObjects, func(ctx context.Context, n int) error {
 		name, _ := scattered.object(2 * n)
 		return s.sdk.Delete(ctx, plainBucket, name)
 	}))
+}
+
+// readReceivedBytes only grows, unlike the stored bytes, which fall when older backups are collected.
+func (s *manyStore) readReceivedBytes() float64 {
+	received, err := s.readMetric(s.roles.Block[0].Address, "ashlar_blockserver_received_bytes_total")
+	must(s.t, err)
+	return received
 }
 
 // measureMetadata returns the size of the first metaserver's folder. Files of the same name and size count once, because

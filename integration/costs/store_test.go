@@ -277,6 +277,17 @@ func (s *store) scrape(address string) (string, error) {
 	return string(text), err
 }
 
+// readMetric returns a metric that has no labels.
+func (s *store) readMetric(address, name string) (float64, error) {
+	metrics, err := s.scrape(address)
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
+	number, _, _ := strings.Cut(rest, "\n")
+	return strconv.ParseFloat(number, 64)
+}
+
 func (s *store) findLeader() *cluster.Member {
 	s.t.Helper()
 	leader, err := s.roles.Leader(s.ctx)
@@ -294,10 +305,7 @@ func (s *store) awaitCaughtUp(m *cluster.Member) {
 	s.t.Helper()
 	goal := s.readStatus().GetVersion().GetCounter()
 	wait.Within(s.t, s.ctx, m.Name+" catches up", func() bool {
-		metrics, _ := s.scrape(m.Admin)
-		_, rest, _ := strings.Cut(metrics, "\nashlar_meta_version_counter ")
-		number, _, _ := strings.Cut(rest, "\n")
-		counter, err := strconv.ParseFloat(number, 64)
+		counter, err := s.readMetric(m.Admin, "ashlar_meta_version_counter")
 		return err == nil && uint64(counter) >= goal
 	})
 }
