@@ -205,7 +205,7 @@ func (s *store) awaitStatus(what string, reached func(*pb.ClusterStatus) bool) {
 	s.t.Helper()
 	begun, asked := time.Now(), time.Time{}
 	wait.Within(s.t, s.ctx, what, func() bool {
-		if time.Since(asked) < min(time.Since(begun)/10, 2*time.Second) {
+		if time.Since(asked) < min(time.Since(begun)/50, time.Second) {
 			return false
 		}
 		asked = time.Now()
