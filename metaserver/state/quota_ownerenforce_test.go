@@ -98,7 +98,7 @@ func TestOwnerQuotaRefusesExactlyGrowth(t *testing.T) {
 			}
 			free.setLimit(eve, &pb.Limit{RequestsPerSecond: 1})
 			want := protocol.Kind(free.applyOne(c).Kind)
-			if c.GetDelete() != nil || c.GetDeleteBucket() != nil { // always allowed
+			if c.GetDelete() != nil || c.GetDeleteVersions() != nil || c.GetDeleteBucket() != nil { // always allowed
 				before = free.sumOfOwner("eve")
 			}
 			if exceeds(free) {
