@@ -65,6 +65,14 @@ func fillDisk(t *testing.T, path string) {
 	}
 }
 
+// fillDiskAtOnce fills the disk between two checks. A member that sees its disk fill up takes a snapshot, whose writes
+// would release the ballast to the growing file.
+func (m *member) fillDiskAtOnce(t *testing.T, path string) {
+	m.watcher.room.measuring.Lock()
+	defer m.watcher.room.measuring.Unlock()
+	fillDisk(t, path)
+}
+
 // TestHoldsLeaveHalfOfTheBallast: another program takes every byte, also those that were released for a hold.
 func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
 	t.Parallel()
@@ -76,10 +84,7 @@ func TestHoldsLeaveHalfOfTheBallast(t *testing.T) {
 	wait.Until(t, "there is ballast", isBallastWhole)
 	other := filepath.Join(m.dir, "..", "other")
 	holdOnAFullDisk := func() error {
-		// A member that sees its disk fill up takes a snapshot, whose writes would use the ballast.
-		m.watcher.room.measuring.Lock()
-		fillDisk(t, other)
-		m.watcher.room.measuring.Unlock()
+		m.fillDiskAtOnce(t, other)
 		wait.Until(t, "it sees the full disk", func() bool {
 			free, _, _ := m.DiskRoom()
 			return free < 1<<19

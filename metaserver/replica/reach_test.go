@@ -143,8 +143,16 @@ func TestALeaderThatIsCutOffStaysBesideADeadFollower(t *testing.T) {
 	first := g.leader()
 	term := first.logs.Term()
 	g.members[1].kill()
+	// A report counts for five heartbeat timeouts. That is less than the checks take, but not with this group's long timeouts.
+	first.watcher.room.measuring.Lock()
+	first.watcher.room.others = nil
+	first.watcher.room.measuring.Unlock()
 	g.net.block("m2", "m0")
 	first.awaitCutOff()
+	wait.Until(t, "it has had time to step down", func() bool { return first.watcher.reach.failed.Load().count >= 3*cutOffChecks })
+	if why, count := first.LastHandover(); count > 0 {
+		t.Fatalf("it has given way: %s", why)
+	}
 	g.put("key", "value")
 	if now := first.logs.Term(); now != term {
 		t.Errorf("term %d is now %d", term, now)

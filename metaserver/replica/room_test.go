@@ -291,13 +291,13 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		t.Logf("restarted: %v", restart)
 		key := fmt.Sprint("key", i)
 		g.put(key, "value")
+		other := filepath.Join(m.dir, "..", "other")
 		if restart {
 			m.stop()
-		}
-		other := filepath.Join(m.dir, "..", "other")
-		fillDisk(t, other)
-		if restart {
+			fillDisk(t, other)
 			m.start()
+		} else {
+			m.fillDiskAtOnce(t, other)
 		}
 		if got, err := g.leader().get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, key); err != nil || got != "value" {
 			t.Errorf("read %q, %v", got, err)
