@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	manyObjects = flag.Int("many.objects", 100_000, "objects in TestManyObjects; a tenth of them have a block file")
+	manyObjects = flag.Int("many.objects", 100_000, "objects in TestManyObjects, at least 100,000; a tenth of them have a block file")
 	manyInline  = flag.Int("many.inline", usualLargestInline, "bytes of the largest object without a block file; at least 200")
 	manyMemory  = flag.Int("many.memory", 2048, "the most resident memory of each process, in MiB")
 	manyLink    = flag.Int64("many.link", 7_000_000, "bytes per second of the slow link")
