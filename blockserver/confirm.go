@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/splitbrain"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -72,10 +72,10 @@ func (s *Server) confirm(ctx context.Context, m *membership, id []byte) error {
 		return followsError(c.leader)
 	}
 	s.store.SetFeatureLevel(c.GetFeatureLevel())
-	switch fork.Judge(m.start, seen, c.ConfirmAnswer) {
-	case fork.Obey:
+	switch splitbrain.Judge(m.start, seen, c.ConfirmAnswer) {
+	case splitbrain.Obey:
 		return nil
-	case fork.RegisterAgain:
+	case splitbrain.RegisterAgain:
 		return s.endRegistration(m, "the metadata at "+c.leader+" records another incarnation (process start) of this node, or was rolled back")
 	}
 	return followsError(c.leader)

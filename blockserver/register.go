@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -295,7 +295,7 @@ func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 	identity := s.store.Identity()
 	q := &pb.RegisterRequest{
 		Identity: identity[:], Address: s.cfg.Advertise, Zone: s.cfg.Zone,
-		HighestSeen: pbversion.To(s.store.HighestSeen()), Start: draw.IDBytes(), FirstLock: s.firstLock(),
+		HighestSeen: pbversion.To(s.store.HighestSeen()), Start: securerandom.IDBytes(), FirstLock: s.firstLock(),
 		Encryption: s.weakestEncryption(),
 	}
 	s.start.Store(&q.Start)

@@ -15,8 +15,8 @@ import (
 	"github.com/ashlar/ashlar/client/internal/meta"
 	"github.com/ashlar/ashlar/internal/confignames"
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/loglimit"
 	"github.com/ashlar/ashlar/internal/relay"
-	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -151,7 +151,7 @@ type Client struct {
 	hasOwnReadAhead bool
 
 	// failures rate-limits the client's reports to the servers about failed operations.
-	failures repeats.Limiter[protocol.Kind]
+	failures loglimit.Limiter[protocol.Kind]
 
 	// pulling has a channel for each block that a call of Pull is storing. The channel is closed when that attempt
 	// ends.

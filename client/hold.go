@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -31,7 +31,7 @@ type hold struct {
 }
 
 func (c *Client) newHold(bucket, name string, version *pb.Version) *hold {
-	return &hold{client: c, id: draw.IDBytes(), bucket: bucket, name: name, version: version}
+	return &hold{client: c, id: securerandom.IDBytes(), bucket: bucket, name: name, version: version}
 }
 
 // send creates or renews the hold that protects blocks from garbage collection. q lists the blocks, or none to protect

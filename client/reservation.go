@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -49,7 +49,7 @@ func (r *reservation) extend(ctx context.Context, size int64) error {
 		return r.refusal
 	}
 	if r.id == nil {
-		r.id, r.ended = draw.IDBytes(), make(chan struct{})
+		r.id, r.ended = securerandom.IDBytes(), make(chan struct{})
 		// The put is registered in calls, so Close waits for this goroutine too.
 		r.put.client.calls.Go(func() { r.renewUntilEnded(context.WithoutCancel(ctx)) })
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/direct"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -53,7 +53,7 @@ func TestDirectCalls(t *testing.T) {
 		return conn
 	}})
 	defer near.Close()
-	content := append(draw.Bytes(1<<20), bytes.Repeat([]byte("text "), 100_000)...)
+	content := append(securerandom.Bytes(1<<20), bytes.Repeat([]byte("text "), 100_000)...)
 	if _, err := near.Put(t.Context(), "bucket", "name", bytes.NewReader(content)); err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -17,7 +17,7 @@ import (
 // disk that is not mounted. A second cluster in such a folder would give clients two
 // clusters to write to. The root of a mounted disk is accepted.
 func refuseUnmounted(dir string) error {
-	entries, err := foreign.ReadDirWithout(dir)
+	entries, err := systemfile.ReadDirWithout(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return refuseBelowUnmounted(dir, mount.Table, mount.Now)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/featurelevel"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -61,7 +61,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 		if err := refuseWiped(ctx, cfg, own.raft); err != nil {
 			return identity{}, err
 		}
-		id = identity{Format: identityFormat, Cluster: draw.ID(), Server: draw.ID(), Bootstrap: true, Join: cfg.Join}
+		id = identity{Format: identityFormat, Cluster: securerandom.ID(), Server: securerandom.ID(), Bootstrap: true, Join: cfg.Join}
 	case len(cfg.Join) > 0:
 		cluster := cfg.joined
 		if cluster.IsZero() {
@@ -69,7 +69,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 				return identity{}, err
 			}
 		}
-		id = identity{Format: featurelevel.Automatic, Cluster: cluster, Server: draw.ID(), Join: cfg.Join}
+		id = identity{Format: featurelevel.Automatic, Cluster: cluster, Server: securerandom.ID(), Join: cfg.Join}
 	case cfg.RestoreFrom != "":
 		if err := cfg.checkRestoreGeneration(); err != nil {
 			return identity{}, err
@@ -78,7 +78,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 		if err != nil {
 			return identity{}, err
 		}
-		id = identity{Format: max(backup.Level, featurelevel.Automatic), Cluster: backup.Cluster, Server: draw.ID(), Restored: true}
+		id = identity{Format: max(backup.Level, featurelevel.Automatic), Cluster: backup.Cluster, Server: securerandom.ID(), Restored: true}
 	default:
 		return identity{}, protocol.Errorf(protocol.InvalidArgument,
 			"%s is empty: start the first metaserver of a cluster with --bootstrap, every other one with --join and the admin address of one that runs", cfg.Dir)

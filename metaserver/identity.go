@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -114,10 +114,10 @@ func parseIdentity(body []byte) (id identity, err error) {
 	return id, nil
 }
 
-// checkUnused returns errNoIdentity if dir is missing or empty. It ignores the names of package foreign, leftovers of
+// checkUnused returns errNoIdentity if dir is missing or empty. It ignores the names of package systemfile, leftovers of
 // an interrupted save, the cluster's CA, the file that protects access key secrets, and the marker file of refuseWiped.
 func checkUnused(dir string) error {
-	entries, err := foreign.ReadDirWithout(dir)
+	entries, err := systemfile.ReadDirWithout(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -129,7 +129,7 @@ func TestRestoreReplacesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	id := identity{Format: identityFormat, Cluster: draw.ID(), Server: draw.ID(), Bootstrap: true, Formed: true}
+	id := identity{Format: identityFormat, Cluster: securerandom.ID(), Server: securerandom.ID(), Bootstrap: true, Formed: true}
 	cfg, err := Config{Dir: dir, RestoreFrom: torn, RestoreGeneration: 2}.withDefaults()
 	if err = errors.Join(err, id.save(dir)); err != nil {
 		t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/pbversion"
-	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -178,18 +178,18 @@ func (l *loss) refuseIfRunning() error {
 	}
 	switch {
 	case l.original != "":
-		return running.NewRefusal(fmt.Errorf("this folder %w of the metaserver that runs at %s", ErrCopy, l.original), ". "+running.Advice)
+		return livecluster.NewRefusal(fmt.Errorf("this folder %w of the metaserver that runs at %s", ErrCopy, l.original), ". "+livecluster.Advice)
 	case l.successor != "":
-		return running.NewRefusal(fmt.Errorf("cluster %s has continued without this metaserver, in a later generation", l.survivor.Cluster),
-			"; move this folder away and start with --join "+l.successor+". "+running.Advice)
+		return livecluster.NewRefusal(fmt.Errorf("cluster %s has continued without this metaserver, in a later generation", l.survivor.Cluster),
+			"; move this folder away and start with --join "+l.successor+". "+livecluster.Advice)
 	case l.running != "":
-		return running.NewRefusal(fmt.Errorf("the metaserver at %s knows a leader, so the cluster has a quorum and nothing is lost", l.running),
-			"; start this one without --recover-from-survivor. "+running.Advice)
+		return livecluster.NewRefusal(fmt.Errorf("the metaserver at %s knows a leader, so the cluster has a quorum and nothing is lost", l.running),
+			"; start this one without --recover-from-survivor. "+livecluster.Advice)
 	case here > voters/2 && (l.witness == "" || len(l.responding) > 0):
-		return running.NewRefusal(fmt.Errorf("%d of %d metaservers are here or respond (%s), which is a majority, and nothing is lost", here, voters, l.left()),
+		return livecluster.NewRefusal(fmt.Errorf("%d of %d metaservers are here or respond (%s), which is a majority, and nothing is lost", here, voters, l.left()),
 			"; start this one without --recover-from-survivor")
 	case l.witness != "":
-		return running.Refuse(l.survivor.Cluster, l.witness)
+		return livecluster.Refuse(l.survivor.Cluster, l.witness)
 	}
 	return nil
 }

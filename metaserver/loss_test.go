@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -19,7 +19,7 @@ import (
 // recovery. This one was in a group of five.
 func TestWhoIsLeft(t *testing.T) {
 	t.Parallel()
-	cluster := draw.ID()
+	cluster := securerandom.ID()
 	own := httptest.NewServer(nil)
 	defer own.Close()
 	for _, tc := range []struct {
@@ -38,7 +38,7 @@ func TestWhoIsLeft(t *testing.T) {
 		{"a newcomer without metadata", []admin.Hello{{Server: "new", Leader: "newer"}}, protocol.PreconditionFailed, "knows a leader"},
 		{"a group that the cluster has left behind", []admin.Hello{{Server: "old", Leader: "old", Generation: 1}}, 0, ""},
 		{"a group that was recovered", []admin.Hello{{Server: "new", Leader: "new", Generation: 3}}, protocol.PreconditionFailed, "--join"},
-		{"another cluster", []admin.Hello{{Cluster: draw.ID(), Server: "b", Leader: "b", Generation: 3}}, 0, ""},
+		{"another cluster", []admin.Hello{{Cluster: securerandom.ID(), Server: "b", Leader: "b", Generation: 3}}, 0, ""},
 	} {
 		l := loss{survivor: replica.Survivor{Cluster: cluster, ID: "a", Version: protocol.Version{Generation: 2, Counter: 7}}}
 		for _, id := range []string{"a", "b", "c", "d", "e"} {
@@ -97,7 +97,7 @@ func TestRecoveryMayMissADemotion(t *testing.T) {
 
 func TestADeadLeaderThatIsStillNamedStopsNoRecovery(t *testing.T) {
 	t.Parallel()
-	cluster := draw.ID()
+	cluster := securerandom.ID()
 	var asked atomic.Int32
 	own, follower := httptest.NewServer(nil), httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		h := admin.Hello{Cluster: cluster, Server: "c"}

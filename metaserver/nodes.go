@@ -8,8 +8,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -34,7 +34,7 @@ type nodes struct {
 func (s *Server) BeginOrder() (id protocol.ID, end func()) { return s.nodes.beginOrder() }
 
 func (n *nodes) beginOrder() (id protocol.ID, end func()) {
-	id = draw.ID()
+	id = securerandom.ID()
 	key := string(id[:])
 	n.sent.Store(key, true)
 	return id, func() { n.sent.Delete(key) }

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -98,7 +98,7 @@ func (f Folder) Rebuild(ctx context.Context, cluster protocol.ID, from []string,
 		return nil, err
 	}
 	d := &Draft{
-		id:      identity{Format: featurelevel.Automatic, Cluster: cluster, Server: draw.ID(), Restored: true, KeyID: own.Key().ID()},
+		id:      identity{Format: featurelevel.Automatic, Cluster: cluster, Server: securerandom.ID(), Restored: true, KeyID: own.Key().ID()},
 		secrets: credentials.Folder{Dir: f.Dir, Key: own.Key()},
 	}
 	var replicas []replica.Config

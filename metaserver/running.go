@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -56,7 +56,7 @@ func (s *Server) refuseRestoreOfRunning(ctx context.Context) error {
 	for _, m := range members {
 		addresses = append(addresses, m.GetAdminAddress())
 	}
-	if err := running.Check(ctx, backup.Cluster, withoutOwnAddress(addresses, s.ports.admin)); err != nil {
+	if err := livecluster.Check(ctx, backup.Cluster, withoutOwnAddress(addresses, s.ports.admin)); err != nil {
 		return err
 	}
 	source := cfg.trust
@@ -66,7 +66,7 @@ func (s *Server) refuseRestoreOfRunning(ctx context.Context) error {
 		}
 	}
 	if witness := findWitness(ctx, backup.Cluster, source, nodes, nil); witness != "" {
-		return running.Refuse(backup.Cluster, witness)
+		return livecluster.Refuse(backup.Cluster, witness)
 	}
 	return ctx.Err()
 }
@@ -172,7 +172,7 @@ func (s *Server) refuseOtherLeader(ctx context.Context) error {
 		})
 	}
 	if witness != "" {
-		return running.Refuse(s.Cluster(), witness+", and not this one")
+		return livecluster.Refuse(s.Cluster(), witness+", and not this one")
 	}
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -94,7 +94,7 @@ func giveNewID(t *testing.T, dir string) {
 	mustDo(t, err)
 	var id map[string]any
 	mustDo(t, json.Unmarshal(body, &id))
-	id["server"], id["formed"], id["bootstrap"] = draw.ID(), false, false
+	id["server"], id["formed"], id["bootstrap"] = securerandom.ID(), false, false
 	body, err = json.Marshal(id)
 	mustDo(t, err)
 	write(t, path, body)

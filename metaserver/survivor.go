@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/damage"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -59,7 +59,7 @@ func (id identity) beginRecovery(ctx context.Context, cfg Config, own ports) (id
 	cfg.Join = slices.Concat(cfg.Join, id.Join)
 	next := id
 	next.Format = max(id.Format, featurelevel.Automatic)
-	next.Server, next.Bootstrap, next.Join, next.Restored, next.Formed = draw.ID(), false, nil, true, false
+	next.Server, next.Bootstrap, next.Join, next.Restored, next.Formed = securerandom.ID(), false, nil, true, false
 	l, err := next.buildSuccessor(ctx, cfg, own)
 	if err == nil {
 		err = l.refuseRecovery(cfg.AcceptLoss)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/leaving"
+	"github.com/ashlar/ashlar/internal/decommission"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/suffrage"
@@ -124,7 +124,7 @@ func (s *Server) markLeaving(members []suffrage.Member) error {
 	for _, row := range status.GetMembers() {
 		row.Voter = slices.ContainsFunc(members, func(m suffrage.Member) bool { return m.ID == row.GetId() && m.Voter })
 	}
-	found := leaving.Find(status)
+	found := decommission.Find(status)
 	for i, m := range members {
 		members[i].Leaving, members[i].HasAllBlocks = slices.Contains(found.Leaving, m.Machine), m.Machine != "" && m.Machine == found.Last
 	}

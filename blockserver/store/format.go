@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -123,7 +123,7 @@ func (d *disk) findForeignName(dir string, allowed ...string) (string, error) {
 		return "", d.wrapError("list "+dir, err)
 	}
 	for _, e := range entries {
-		if !slices.Contains(allowed, e.Name) && !foreign.Is(e.Name) {
+		if !slices.Contains(allowed, e.Name) && !systemfile.Is(e.Name) {
 			return dir + "/" + e.Name, nil
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -115,7 +115,7 @@ func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
 	}
 	hashes := make([]protocol.Hash, 0, len(entries))
 	for _, e := range entries {
-		if foreign.Is(e.Name) {
+		if systemfile.Is(e.Name) {
 			continue
 		}
 		h, err := protocol.ParseHash(e.Name)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -193,7 +193,7 @@ func (d *disk) loadQuarantine() error {
 		return d.wrapError("list "+dirQuarantine, err)
 	}
 	for _, e := range entries {
-		if foreign.Is(e.Name) {
+		if systemfile.Is(e.Name) {
 			continue
 		}
 		digits, version, _ := strings.Cut(e.Name, "-")

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -58,7 +58,7 @@ func (d *disk) removeTmpFiles() error {
 		return d.wrapError("list "+dirTmp, err)
 	}
 	for _, e := range entries {
-		if e.Type.IsDir() || foreign.Is(e.Name) {
+		if e.Type.IsDir() || systemfile.Is(e.Name) {
 			continue // another program has made it
 		}
 		if err := d.fs.Remove(dirTmp + "/" + e.Name); err != nil {

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -46,7 +46,7 @@ func callIdentities[A any, PA response[A]](ctx context.Context, a *Client, path 
 func (a *Client) PutIdentity(ctx context.Context, q *pb.IdentityPutRequest) (*pb.IdentityPutAnswer, error) {
 	if x := q.GetIdentity(); x != nil && x.Id == "" && q.IfVersion == nil {
 		q = proto.CloneOf(q) // an id makes retries idempotent
-		q.Identity.Id = identities.MakeID(x.Kind, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize)))
+		q.Identity.Id = identities.MakeID(x.Kind, [identities.RandomSize]byte(securerandom.Bytes(identities.RandomSize)))
 	}
 	return callIdentities[pb.IdentityPutAnswer](ctx, a, protocol.PathIdentityPut, q)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -43,7 +43,7 @@ func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.Key
 		}
 	}
 	return call[pb.KeyCreateAnswer](ctx, a, protocol.PathKeyCreate, &pb.KeyCreateRequest{
-		Name: q.GetName(), Grants: q.GetGrants(), KeepMs: q.GetKeepMs(), Id: access.MakeID([10]byte(draw.Bytes(10))), Secret: drawSecret(),
+		Name: q.GetName(), Grants: q.GetGrants(), KeepMs: q.GetKeepMs(), Id: access.MakeID([10]byte(securerandom.Bytes(10))), Secret: drawSecret(),
 		Owner: q.GetOwner(), Policy: q.GetPolicy(), User: q.GetUser(),
 	})
 }
@@ -79,7 +79,7 @@ func (a *Client) KeyCan(ctx context.Context, q *pb.KeyCanRequest) (*pb.KeyCanAns
 	return call[pb.KeyCanAnswer](ctx, a, protocol.PathKeyCan, q)
 }
 
-func drawSecret() string { return access.Secret(draw.Bytes(len(access.Secret{}))).Text() }
+func drawSecret() string { return access.Secret(securerandom.Bytes(len(access.Secret{}))).Text() }
 
 // Key returns the key with this id. It fails with [protocol.NotFound] if there is none.
 func (a *Client) Key(ctx context.Context, id string) (*pb.KeyInfo, error) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -33,7 +33,7 @@ func (a *Client) FinishSignIn(ctx context.Context, q *pb.SignInFinishRequest) (*
 func (a *Client) CreateOwnKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
 	return call[pb.KeyCreateAnswer](ctx, a, protocol.PathOwnKeyCreate, &pb.KeyCreateRequest{
 		Name: q.GetName(), Grants: q.GetGrants(), Policy: q.GetPolicy(), KeepMs: q.GetKeepMs(),
-		Id: access.MakeID([10]byte(draw.Bytes(10))), Secret: drawSecret(),
+		Id: access.MakeID([10]byte(securerandom.Bytes(10))), Secret: drawSecret(),
 	})
 }
 

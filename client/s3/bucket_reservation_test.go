@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -40,7 +40,7 @@ func TestUploadsReserveQuota(t *testing.T) {
 	}
 	w.limitedBucket("neighbor", size)
 	w.must(200, "PUT", "/reserved/first", body)
-	running := &pb.QuotaReservation{Id: draw.IDBytes()}
+	running := &pb.QuotaReservation{Id: securerandom.IDBytes()}
 	wait.Until(t, "the rest of the quota is reserved", func() bool { return reserve(running, quota-size) })
 	w.must(200, "PUT", "/neighbor/a", body)
 

@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/internal/load"
+	"github.com/ashlar/ashlar/internal/loglimit"
 	"github.com/ashlar/ashlar/internal/ratelimit"
-	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -111,7 +111,7 @@ type Gateway struct {
 	// watches is the context of all event streams. EndWatches cancels it.
 	watches    context.Context
 	endWatches context.CancelFunc
-	repeats    repeats.Limiter[incident]
+	repeats    loglimit.Limiter[incident]
 	// recorder is set while ReportLoad runs.
 	recorder atomic.Pointer[load.Recorder]
 }

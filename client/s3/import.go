@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -330,7 +330,7 @@ func (b *bucketImport) isOfCluster(err error) bool {
 	}
 	refusals := []protocol.Kind{protocol.InvalidArgument, protocol.TooLarge, protocol.PreconditionFailed, protocol.Conflict, protocol.Locked}
 	e, isTyped := errors.AsType[*protocol.Error](err)
-	return retry.IsTemporary(err) || errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
+	return outage.IsTemporary(err) || errors.Is(err, outage.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
 		isTyped && b.writes() && !slices.Contains(refusals, e.Kind)
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -192,7 +192,7 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	if !differs {
 		return nil
 	}
-	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+	_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 		return b.Client.SetBucket(ctx, b.place.Into, change)
 	})
 	return err

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -277,12 +277,12 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 
 // isInterrupted reports whether err comes from an outage or from the end of the run, and so says nothing about one setting.
 func isInterrupted(ctx context.Context, err error) bool {
-	return retry.IsTemporary(err) || err != nil && ctx.Err() != nil
+	return outage.IsTemporary(err) || err != nil && ctx.Err() != nil
 }
 
 // endsImport reports whether the next object of the bucket would fail too.
 func endsImport(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
+	return ctx.Err() != nil || errors.Is(err, outage.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle)) ||
 		slices.Contains([]protocol.Kind{protocol.Full, protocol.QuotaExceeded, protocol.NoSuchBucket}, protocol.KindOf(err))
 }
 
@@ -296,7 +296,7 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 		return err
 	}
 	b.failWith(v, "", err)
-	if retry.IsTemporary(err) || b.isOfCluster(err) {
+	if outage.IsTemporary(err) || b.isOfCluster(err) {
 		return err
 	}
 	return nil

@@ -19,8 +19,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -512,7 +512,7 @@ func (b *bucketImport) storeSetting(ctx context.Context, s importedSetting) (err
 	case carry.Quota:
 		change = client.BucketChange{QuotaBytes: &s.quota}
 	}
-	_, err = retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+	_, err = outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 		return b.Client.SetBucket(ctx, b.place.Into, change)
 	})
 	return err

@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,7 +80,7 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 
 // writeOnce repeats write through outages of this cluster. After an unknown outcome it first looks v up.
 func (b *bucketImport) writeOnce(ctx context.Context, v remote.Version, write func() error) error {
-	return retry.ForCluster(b.Client).DoWrite(ctx, write, func() (bool, error) {
+	return outage.ForCluster(b.Client).DoWrite(ctx, write, func() (bool, error) {
 		ours, err := b.findOwnName(ctx, v.Name)
 		return slices.ContainsFunc(ours, func(o ownVersion) bool { return o.ID == importedID(v) && o.is(v) }), err
 	})
@@ -95,7 +95,7 @@ func (b *bucketImport) putMarker(ctx context.Context, v remote.Version) error {
 
 func (b *bucketImport) putPartTable(ctx context.Context, v remote.Version, table []byte, metadata map[string]string) error {
 	write := func() error { return storePartTable(ctx, b.Client, b.place.Into, v.Name, table, metadata) }
-	return retry.ForCluster(b.Client).DoWrite(ctx, write, nil)
+	return outage.ForCluster(b.Client).DoWrite(ctx, write, nil)
 }
 
 // sentVersion is what an attempt to copy an object version has learned about it.
@@ -326,7 +326,7 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 	}
 	others := attributes.ReplaceTags || change.LegalHold != nil
 	if b.writes() && others {
-		_, err = retry.Idempotent(ctx, b.Client, func() (client.Version, error) {
+		_, err = outage.Idempotent(ctx, b.Client, func() (client.Version, error) {
 			return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v), attributes, client.LockChange{LegalHold: change.LegalHold})
 		})
 	}
@@ -334,7 +334,7 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 		if !b.writes() {
 			err = b.previewUnlock(ctx, v, change.Retention)
 		} else {
-			_, err = retry.Idempotent(ctx, b.Client, func() (client.Version, error) {
+			_, err = outage.Idempotent(ctx, b.Client, func() (client.Version, error) {
 				return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v),
 					client.AttributeChange{}, client.LockChange{Retention: change.Retention})
 			})
@@ -361,7 +361,7 @@ func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version, told
 		return err
 	}
 	var o client.Object
-	err = retry.ForCluster(b.Client).Do(ctx, func() error {
+	err = outage.ForCluster(b.Client).Do(ctx, func() error {
 		ours, err := b.Client.Get(ctx, b.place.Into, v.Name, client.WithVersionID(importedID(v)))
 		if err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -307,7 +307,7 @@ func (g *Gateway) newUploadID(ctx context.Context) (string, error) {
 		return "", err
 	}
 	id := binary.BigEndian.AppendUint64(nil, status.GetElapsedMs())[8-idTime:]
-	id = append(id, draw.Bytes(idLength/2-idTime)...)
+	id = append(id, securerandom.Bytes(idLength/2-idTime)...)
 	return hex.EncodeToString(id), nil
 }
 

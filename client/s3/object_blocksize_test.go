@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -111,11 +111,11 @@ func TestPartsWithLargeBlocks(t *testing.T) {
 	text := func(size int) string {
 		var b strings.Builder
 		for b.Len() < size {
-			b.WriteString("the id of this line is " + hex.EncodeToString(draw.Bytes(16)))
+			b.WriteString("the id of this line is " + hex.EncodeToString(securerandom.Bytes(16)))
 		}
 		return b.String()[:size]
 	}
-	for _, content := range []string{text(5 << 20), text(8 << 20), string(draw.Bytes(5 << 20)), string(draw.Bytes(8 << 20)), text(10 << 20)} {
+	for _, content := range []string{text(5 << 20), text(8 << 20), string(securerandom.Bytes(5 << 20)), string(securerandom.Bytes(8 << 20)), text(10 << 20)} {
 		if blocks, sent, coded := upload("coded", content); blocks != 4 || coded != sent {
 			t.Errorf("a part of %d bytes: %d blocks, and %d of %d bytes coded", len(content), blocks, coded, sent)
 		}
@@ -134,7 +134,7 @@ func TestPartsWithLargeBlocks(t *testing.T) {
 func TestTwentyUploadsIn256MiB(t *testing.T) {
 	tier.Need(t, tier.Full)
 	const uploads, size = 20, 5 << 20
-	w, content := newLargeBlockWorld(t), string(draw.Bytes(size+2*uploads))
+	w, content := newLargeBlockWorld(t), string(securerandom.Bytes(size+2*uploads))
 	g := w.newGateway(s3.Config{MaxMemory: 256 << 20})
 	for round, bucket := range []string{"copies", "coded"} {
 		var all sync.WaitGroup

@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -42,7 +42,7 @@ func TestCodeCostsLink(t *testing.T) {
 	upload := func(bucket string, objects int) (rate, sent float64) {
 		var contents [][]byte
 		for range objects {
-			contents = append(contents, draw.Bytes(objectSize))
+			contents = append(contents, securerandom.Bytes(objectSize))
 		}
 		var puts errgroup.Group
 		puts.SetLimit(atOnce)

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 )
 
 // A direct call that is refused goes over HTTP without a word, so only the metrics show whether the short cut works.
@@ -32,7 +32,7 @@ func TestTheGatewayReachesItsDiskWithoutASocket(t *testing.T) {
 	c := m.S3(started, started.Key())
 	NewLoad(t, c)
 	login := filepath.Join(m.Dir, "a", "login.pem")
-	content := draw.Bytes(blocks * blockSize)
+	content := securerandom.Bytes(blocks * blockSize)
 	for _, q := range []s3test.Request{{Method: http.MethodPut, Body: content}, {Method: http.MethodGet}} {
 		q.Path = "/" + loadBucket + "/large"
 		before := countDirectRequests(t, login, address)

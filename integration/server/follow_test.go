@@ -23,7 +23,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/loglimit"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -64,9 +64,9 @@ func TestARequestCanBeFollowed(t *testing.T) {
 			_, err := stranger.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: fmt.Sprint("/docs/missing", i)})
 			must(t, err)
 		}
-		most := repeats.DefaultBurst + bits.Len(uint(time.Since(begun)/time.Second))
+		most := loglimit.DefaultBurst + bits.Len(uint(time.Since(begun)/time.Second))
 		count := func() int { return strings.Count(m.Log(), `"path":"/docs/missing`) }
-		wait.Until(t, "the first failures are logged", func() bool { return count() >= repeats.DefaultBurst })
+		wait.Until(t, "the first failures are logged", func() bool { return count() >= loglimit.DefaultBurst })
 		if count() > most {
 			t.Errorf("200 failures have %d lines", count())
 		}

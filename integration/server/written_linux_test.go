@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -97,8 +97,8 @@ func putRandomObjects(t *testing.T, c *s3test.Client, size, atOnce int) {
 	for range atOnce {
 		group.Go(func() (err error) {
 			for err == nil && begun.Add(1) <= int64(*writtenPuts) {
-				path := fmt.Sprintf("/%s/%x", loadBucket, draw.Bytes(8))
-				_, err = send(t.Context(), c, s3test.Request{Method: http.MethodPut, Path: path, Body: draw.Bytes(size)})
+				path := fmt.Sprintf("/%s/%x", loadBucket, securerandom.Bytes(8))
+				_, err = send(t.Context(), c, s3test.Request{Method: http.MethodPut, Path: path, Body: securerandom.Bytes(size)})
 			}
 			return err
 		})

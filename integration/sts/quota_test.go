@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -138,7 +138,7 @@ func TestOnlyWritersReachQuota(t *testing.T) {
 		}
 	}
 
-	sdk, id, opened, created := w.connect(confined), draw.IDBytes(), &pb.SessionOpenAnswer{}, &pb.UploadCreateAnswer{}
+	sdk, id, opened, created := w.connect(confined), securerandom.IDBytes(), &pb.SessionOpenAnswer{}, &pb.UploadCreateAnswer{}
 	w.noError(sdk.Ask(ctx, protocol.PathSessionOpen, &pb.SessionOpenRequest{Session: id}, opened))
 	call := &pb.Call{Session: id, Sequence: 1, LowestUnacked: 1, Opened: opened.Version}
 	w.noError(sdk.Ask(ctx, protocol.PathUploadCreate, &pb.UploadCreateRequest{Call: call, Bucket: "books"}, created))

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -50,7 +50,7 @@ func TestReservationsUnderPolicies(t *testing.T) {
 	_, err = sdk.Put(ctx, "books", "a", strings.NewReader(tooLong[1:]), client.IfAbsent())
 	w.noError(err)
 
-	q := &pb.QuotaCheckRequest{Bucket: "books", Name: "b", Size: 1, Reservation: &pb.QuotaReservation{Id: draw.IDBytes()}}
+	q := &pb.QuotaCheckRequest{Bucket: "books", Name: "b", Size: 1, Reservation: &pb.QuotaReservation{Id: securerandom.IDBytes()}}
 	err = w.connect(newKey("web", "all:*")).Ask(ctx, protocol.PathQuotaCheck, q, &pb.QuotaCheckAnswer{})
 	if protocol.KindOf(err) != protocol.Unauthorized {
 		t.Errorf("another tenant reserves: %v", err)

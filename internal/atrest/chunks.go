@@ -7,7 +7,7 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -49,7 +49,7 @@ func (k *Key) NewWriter(w io.Writer, purpose string) io.WriteCloser {
 	if k == nil {
 		return plainWriter{w}
 	}
-	salt := draw.Bytes(SaltSize)
+	salt := securerandom.Bytes(SaltSize)
 	return &chunkWriter{chunks: k.chunksOf(purpose, salt), to: w, header: append([]byte(chunksMagic), salt...), chunk: make([]byte, 0, chunkSize+tagSize)}
 }
 

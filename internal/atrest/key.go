@@ -8,7 +8,7 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -38,7 +38,7 @@ type Key struct {
 }
 
 // NewKey generates a random key. Unless it is wrapped, data encrypted with it is unreadable once the process ends.
-func NewKey() *Key { return keyOf(draw.Bytes(keySize)) }
+func NewKey() *Key { return keyOf(securerandom.Bytes(keySize)) }
 
 func keyOf(secret []byte) *Key { return &Key{func() []byte { return secret }} }
 
@@ -57,7 +57,7 @@ func (k *Key) Seal(dst []byte, purpose string, plain, authenticated []byte) []by
 	if k == nil {
 		return append(dst, plain...)
 	}
-	salt := draw.Bytes(SaltSize)
+	salt := securerandom.Bytes(SaltSize)
 	dst = append(slices.Grow(dst, len(plain)+Overhead), salt...)
 	return newGCM(k.derive(salt, "record "+purpose)).Seal(dst, make([]byte, nonceSize), plain, authenticated)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 )
 
 // A paged record is encrypted in independent pages, so that it can be read at any offset:
@@ -35,7 +35,7 @@ func PagedSize(plain int) int { return SaltSize + plain + (plain+PageSize-1)/Pag
 
 // SealPages appends a paged record to dst. Its content is head followed by rest. k must not be nil.
 func (k *Key) SealPages(dst []byte, purpose string, head, rest, authenticated []byte) []byte {
-	salt, size := draw.Bytes(SaltSize), len(head)+len(rest)
+	salt, size := securerandom.Bytes(SaltSize), len(head)+len(rest)
 	dst = append(slices.Grow(dst, PagedSize(size)), salt...)
 	gcm, nonce := newGCM(k.derive(salt, "pages "+purpose)), make([]byte, nonceSize)
 	for at := 0; at < size; at += PageSize {

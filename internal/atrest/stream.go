@@ -7,7 +7,7 @@ import (
 	"crypto/hmac"
 	"encoding/binary"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 )
 
 // The header of a Stream is:
@@ -28,7 +28,7 @@ type Stream struct{ cipher cipher.Block }
 
 // NewStream returns the Stream for a new file, and the header to store with it. k must not be nil.
 func (k *Key) NewStream(purpose string) (s *Stream, header []byte) {
-	return k.streamOf(purpose, draw.Bytes(SaltSize))
+	return k.streamOf(purpose, securerandom.Bytes(SaltSize))
 }
 
 // OpenStream returns the Stream of the file with this header. The error is Corrupt. k must not be nil.

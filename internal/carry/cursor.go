@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 )
 
 // MoveCursor is Client.MoveCursor for importers. After an unknown outcome it reads the cursor, because a repeated move
 // would fail as if a second import were running.
 func MoveCursor(ctx context.Context, c *client.Client, bucket string, move client.CursorMove) (moved client.Version, err error) {
-	err = retry.ForCluster(c).DoWrite(ctx, func() (err error) {
+	err = outage.ForCluster(c).DoWrite(ctx, func() (err error) {
 		moved, err = c.MoveCursor(ctx, bucket, move)
 		return err
 	}, func() (bool, error) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -24,7 +24,7 @@ func markUnreadable(err error) error {
 	if err == nil {
 		return nil
 	}
-	return retry.Mark(unreadable{err}, retry.Permanent)
+	return outage.Mark(unreadable{err}, outage.Permanent)
 }
 
 // IsUnreadable reports whether err comes from Folders.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 )
 
 // lasting is an error that a retry cannot fix.
@@ -30,17 +30,17 @@ func mayPass(err error) bool {
 // stores also send it for an object on a dead disk.
 func (c call) classify(err error) error {
 	if err == nil || !mayPass(err) {
-		return retry.Mark(err, retry.Permanent)
+		return outage.Mark(err, outage.Permanent)
 	}
 	switch status := StatusOf(err); {
 	case status == http.StatusTooManyRequests:
-		return retry.Mark(err, retry.Outage)
+		return outage.Mark(err, outage.Outage)
 	case status == http.StatusInternalServerError, c.isRead() && c.name != "":
-		return retry.Mark(err, retry.Transient)
+		return outage.Mark(err, outage.Transient)
 	case status == http.StatusServiceUnavailable, c.isDone == nil:
-		return retry.Mark(err, retry.Outage)
+		return outage.Mark(err, outage.Outage)
 	}
-	return retry.Mark(err, retry.OutcomeUnknown)
+	return outage.Mark(err, outage.OutcomeUnknown)
 }
 
 func (c call) isRead() bool {
@@ -52,7 +52,7 @@ func (s *Store) retry(ctx context.Context, c call, try func() error) error {
 	err := s.budget.DoWrite(ctx, func() error { return c.classify(try()) }, func() (bool, error) {
 		done, err := c.isDone()
 		if err != nil && mayPass(err) && StatusOf(err) != http.StatusInternalServerError {
-			return false, retry.Mark(err, retry.Outage)
+			return false, outage.Mark(err, outage.Outage)
 		}
 		return done && err == nil, nil
 	})

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -87,7 +87,7 @@ func (p *pager) fetch(ctx context.Context, from ...string) (*page, error) {
 	if p.Attributes && p.store.IsMinIO() {
 		// With metadata, a page can be refused, too large, or invalid XML, because MinIO makes an element of each header.
 		got, err := p.fetchPage(ctx, append(slices.Clip(query), "metadata", "true"))
-		if err == nil || errors.Is(err, retry.ErrGaveUp) {
+		if err == nil || errors.Is(err, outage.ErrGaveUp) {
 			return got, err
 		}
 	}

@@ -1,6 +1,6 @@
 // Package remote is the client of another S3 store, for imports and exports. A [Store] sends only GET and HEAD, and a
 // [Writer] also changes objects. Both send only to the endpoint that they were given. They pass on names, ids, headers
-// and documents as the store sends them, and outlast outages as package retry lays out. [Folders] gives an import
+// and documents as the store sends them, and outlast outages as package outage lays out. [Folders] gives an import
 // the same view of a stopped MinIO.
 package remote
 
@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -62,7 +62,7 @@ type Store struct {
 	isMinIO  atomic.Bool
 	http     *http.Client
 
-	budget       retry.Budget
+	budget       outage.Budget
 	hasResponded atomic.Bool
 	// lastRead and lastDownload are requests that have succeeded, for probes.
 	lastRead, lastDownload atomic.Pointer[call]
@@ -84,7 +84,7 @@ func New(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}}
 	s.http = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	s.region.Store(&cfg.Region)
-	s.budget = retry.Budget{Side: "the " + cfg.Role + " " + u.Host, Probe: s.probe, HasResponded: s.hasResponded.Load, FirstPause: cfg.Backoff}
+	s.budget = outage.Budget{Side: "the " + cfg.Role + " " + u.Host, Probe: s.probe, HasResponded: s.hasResponded.Load, FirstPause: cfg.Backoff}
 	return s, nil
 }
 

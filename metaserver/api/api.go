@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/internal/load"
-	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/loglimit"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
@@ -178,7 +178,7 @@ type API struct {
 	roles   rolesCheck
 
 	ignoredACLWarning sync.Once
-	unauditedExports  repeats.Limiter[string]
+	unauditedExports  loglimit.Limiter[string]
 
 	replacedKeys replacedKeys
 	joins        joins

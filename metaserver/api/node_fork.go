@@ -7,8 +7,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/splitbrain"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -38,7 +38,7 @@ func (a *API) confirm(ctx context.Context, q *pb.ConfirmRequest) (*pb.ConfirmAns
 // checkNotCopy rejects the registration of a blockserver that runs on a clone of a node's disks, before it can displace
 // the real node or halt the cluster.
 func (a *API) checkNotCopy(ctx context.Context, q *pb.RegisterRequest) error {
-	var known fork.Known
+	var known splitbrain.Known
 	nodes, err := readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, _ *pb.RegisterRequest) ([]*record.Node, error) {
 		cluster, err := state.ClusterRow(r)
 		if err != nil || cluster.GetMet() != nil {
@@ -66,12 +66,12 @@ func (a *API) checkNotCopy(ctx context.Context, q *pb.RegisterRequest) error {
 	if known.Responder, err = a.askFormerAddress(ctx, known); err != nil {
 		return err
 	}
-	return fork.CheckRegister(q, known)
+	return splitbrain.CheckRegister(q, known)
 }
 
 // askFormerAddress returns the status of the server at a node's recorded address, or nil if none responds. One failed
 // request does not prove that the node has moved, so the registering process waits until the pings fail too.
-func (a *API) askFormerAddress(ctx context.Context, known fork.Known) (*pb.BlockserverStatus, error) {
+func (a *API) askFormerAddress(ctx context.Context, known splitbrain.Known) (*pb.BlockserverStatus, error) {
 	if known.Address == "" || a.cfg.AskNode == nil {
 		return nil, nil
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -154,7 +154,7 @@ func TestActForKeyWithoutTLS(t *testing.T) {
 	log, addr := serveNotebook(t)
 	c := rpc.NewClient(rpc.ClientConfig{})
 	defer c.Close()
-	call := &pb.Call{Session: draw.IDBytes(), Sequence: 1, LowestUnacked: 1, Opened: &pb.Version{Generation: 1, Counter: 1}, ForKey: access.MakeID([10]byte{1})}
+	call := &pb.Call{Session: securerandom.IDBytes(), Sequence: 1, LowestUnacked: 1, Opened: &pb.Version{Generation: 1, Counter: 1}, ForKey: access.MakeID([10]byte{1})}
 	if err := c.Call(t.Context(), addr, protocol.PathCommit, &pb.CommitRequest{Call: call, Bucket: "docs", Name: "a"}, &pb.CommitAnswer{}); err != nil {
 		t.Fatal(err)
 	}

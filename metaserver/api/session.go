@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,7 +28,7 @@ type sessionRoom interface {
 func (a *API) sessionOpen(ctx context.Context, q *pb.SessionOpenRequest) (*pb.SessionOpenAnswer, error) {
 	id := q.GetSession()
 	if len(id) == 0 {
-		id = draw.IDBytes()
+		id = securerandom.IDBytes()
 	}
 	open := func() (*record.Result, error) {
 		return a.propose(ctx, &record.Command{Body: &record.Command_OpenSession{OpenSession: &record.OpenSession{Session: id}}})

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/internal/oidc"
@@ -179,7 +179,7 @@ func (a *API) proposeSignIn(ctx context.Context, provider state.Identity, verifi
 	}
 	return a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
 		ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: p.groups,
-		NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))),
+		NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(securerandom.Bytes(identities.RandomSize))),
 		Names:     chooseUserNames(provider.Identity, who), Verified: verified,
 	}}})
 }

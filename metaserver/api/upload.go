@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -11,7 +11,7 @@ import (
 // uploadCreate starts a staged upload, for an object whose block list is too large for one Raft log entry. The server
 // generates the upload id; a retry of the same call returns the same id.
 func (a *API) uploadCreate(ctx context.Context, q *pb.UploadCreateRequest) (*pb.UploadCreateAnswer, error) {
-	cmd := &record.CreateUpload{Call: q.GetCall(), Upload: draw.IDBytes(), Bucket: q.GetBucket(), Part: q.GetPart()}
+	cmd := &record.CreateUpload{Call: q.GetCall(), Upload: securerandom.IDBytes(), Bucket: q.GetBucket(), Part: q.GetPart()}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_CreateUpload{CreateUpload: cmd}})
 	if err != nil {
 		return nil, err

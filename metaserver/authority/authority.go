@@ -22,7 +22,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -55,7 +55,7 @@ type Authority struct {
 // New makes a CA with a random name. The CA itself never expires, so that a cluster
 // that was off for years still starts.
 func New() (*Authority, error) {
-	return newNamed(hex.EncodeToString(draw.Bytes(8)))
+	return newNamed(hex.EncodeToString(securerandom.Bytes(8)))
 }
 
 func newNamed(name string) (*Authority, error) {
@@ -124,7 +124,7 @@ func (a *Authority) Secret() ([]byte, error) {
 }
 
 // newSerial returns 128 random bits.
-func newSerial() *big.Int { return new(big.Int).SetBytes(draw.IDBytes()) }
+func newSerial() *big.Int { return new(big.Int).SetBytes(securerandom.IDBytes()) }
 
 // PEM block types of a CA file, which holds the certificates and then the private key. After a CA rotation, it also
 // holds the inherited key material that protects access key secrets.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
@@ -115,7 +115,7 @@ func Restore(cfg Config, backup io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if entries, err := foreign.ReadDirWithout(cfg.Dir); err == nil && len(entries) > 0 {
+	if entries, err := systemfile.ReadDirWithout(cfg.Dir); err == nil && len(entries) > 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "restore: %s is not empty", cfg.Dir)
 	}
 	r := &Replica{cfg: cfg, progress: &progress{}, ended: make(chan struct{})}

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
@@ -125,7 +125,7 @@ func (g *generation) identifyFiles(ctx context.Context, paths []string, key *atr
 			return nil, ctx.Err()
 		}
 		if id.IsZero() {
-			id = draw.ID()
+			id = securerandom.ID()
 		}
 		if isOwn {
 			next[name] = id

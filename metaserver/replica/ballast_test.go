@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -14,7 +14,7 @@ import (
 
 // holdCommand returns the hold of a read of this version, or of a put if version is nil.
 func holdCommand(version *pb.Version) *record.Command {
-	q := &pb.HoldRequest{Hold: draw.IDBytes(), Bucket: "bucket", Name: "film", Version: version}
+	q := &pb.HoldRequest{Hold: securerandom.IDBytes(), Bucket: "bucket", Name: "film", Version: version}
 	return &record.Command{Body: &record.Command_Hold{Hold: q}}
 }
 

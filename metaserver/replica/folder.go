@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -183,7 +183,7 @@ func cloneCheckpoint(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	entries, err := foreign.ReadDirWithout(from)
+	entries, err := systemfile.ReadDirWithout(from)
 	if err != nil {
 		return err
 	}

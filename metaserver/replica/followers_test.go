@@ -18,7 +18,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
 	"github.com/ashlar/ashlar/protocol"
@@ -67,7 +67,7 @@ func (g *group) fill(objects int) (names []string) {
 	var puts sync.WaitGroup
 	for i := range objects {
 		names = append(names, fmt.Sprintf("object-%05d", i))
-		puts.Go(func() { g.put(fmt.Sprintf("object-%05d", i), string(draw.Bytes(objectSize))) })
+		puts.Go(func() { g.put(fmt.Sprintf("object-%05d", i), string(securerandom.Bytes(objectSize))) })
 		if i%200 == 199 {
 			puts.Wait()
 		}
@@ -289,7 +289,7 @@ func TestALongLogLeavesWithoutFurtherWrites(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1, func(cfg *Config) { cfg.LogInSegments, cfg.smallLog = false, 100<<10 })
 	for i := range 3 * thriftyLogs { // one at a time, so that each is an entry
-		g.put(fmt.Sprint(i), string(draw.Bytes(objectSize)))
+		g.put(fmt.Sprint(i), string(securerandom.Bytes(objectSize)))
 	}
 	wait.Until(t, "the log is shortened", func() bool { return g.leader().Status().FirstLog > 1 })
 }

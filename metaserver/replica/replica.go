@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
@@ -161,7 +161,7 @@ func (r *Replica) chooseIdentity() error {
 	case id != "":
 		r.id = id
 	default:
-		r.id = draw.ID().String()
+		r.id = securerandom.ID().String()
 	}
 	r.committed.self = r.id
 	if err := r.logs.EnsureIdentity(r.cfg.Cluster, r.id); err != nil {

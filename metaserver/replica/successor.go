@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/metaserver/replica/snapshots"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -69,7 +69,7 @@ func BuildSuccessor(cfg Config, from string, look func(state.Reader) error) (s S
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return s, err
 	}
-	if entries, err := foreign.ReadDirWithout(cfg.Dir); err == nil && len(entries) > 0 {
+	if entries, err := systemfile.ReadDirWithout(cfg.Dir); err == nil && len(entries) > 0 {
 		return s, protocol.Errorf(protocol.InvalidArgument, "%s is not empty", cfg.Dir)
 	}
 	before := cfg

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -33,7 +33,7 @@ type fileIDCollector struct{}
 func newFileIDCollector() pebble.BlockPropertyCollector { return fileIDCollector{} }
 
 func (fileIDCollector) FinishTable(buf []byte) ([]byte, error) {
-	id := draw.ID()
+	id := securerandom.ID()
 	return append(buf, id[:]...), nil
 }
 

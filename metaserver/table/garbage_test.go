@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -21,7 +21,7 @@ func writeUnlisted(t *testing.T, p *Pebble, size int, isChosen func(row int) boo
 	var batch []state.Mutation
 	for i := range garbageRows {
 		if isChosen(i) {
-			batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "\x01%08d", i), Value: draw.Bytes(size), Delete: size == 0})
+			batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "\x01%08d", i), Value: securerandom.Bytes(size), Delete: size == 0})
 		}
 	}
 	if err := p.Write(batch); err != nil {

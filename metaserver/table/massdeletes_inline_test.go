@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -20,7 +20,7 @@ func TestDeletedInlineContentIsCompacted(t *testing.T) {
 	var puts, deletes []state.Mutation
 	for i := range uint64(rows) {
 		key := protocol.Version{Generation: 1, Counter: i}.AppendBinary([]byte{'~'})
-		puts = append(puts, state.Mutation{Key: key, Value: draw.Bytes(size)})
+		puts = append(puts, state.Mutation{Key: key, Value: securerandom.Bytes(size)})
 		if i%4 != 0 {
 			deletes = append(deletes, state.Mutation{Key: key, Delete: true})
 		}

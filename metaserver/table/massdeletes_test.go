@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -29,7 +29,7 @@ func openForDeletes(tb testing.TB, cfg PebbleConfig) *Pebble {
 func writeRows(tb testing.TB, p *Pebble, folder string, rows, step, size int) {
 	var batch []state.Mutation
 	for i := range rows {
-		batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "odocs\x00%s/%08d", folder, i*step), Value: draw.Bytes(size), Delete: size == 0})
+		batch = append(batch, state.Mutation{Key: fmt.Appendf(nil, "odocs\x00%s/%08d", folder, i*step), Value: securerandom.Bytes(size), Delete: size == 0})
 		if len(batch) == 5000 || i == rows-1 {
 			if err := p.Write(batch); err != nil {
 				tb.Fatal(err)

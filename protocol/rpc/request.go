@@ -10,7 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -23,7 +23,7 @@ type requestIDs struct {
 }
 
 func newRequestIDs() requestIDs {
-	return requestIDs{prefix: hex.EncodeToString(draw.Bytes(8)) + "-", n: new(atomic.Uint64)}
+	return requestIDs{prefix: hex.EncodeToString(securerandom.Bytes(8)) + "-", n: new(atomic.Uint64)}
 }
 
 // next returns a new id.

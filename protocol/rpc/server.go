@@ -15,7 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/loglimit"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
@@ -95,8 +95,8 @@ type Server struct {
 	cut  context.CancelFunc
 
 	// repeats rate-limits log lines about requests. reports does the same for clients' failure reports.
-	repeats repeats.Limiter[incident]
-	reports repeats.Limiter[string]
+	repeats loglimit.Limiter[incident]
+	reports loglimit.Limiter[string]
 	// unavailable measures for how long the server has told clients to try again.
 	unavailable outage
 	// slow is the duration from which a request is logged as slow: trace.Slow, except in tests.

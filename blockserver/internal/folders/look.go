@@ -13,9 +13,9 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/internal/bounded"
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -109,7 +109,7 @@ func look(path string, former mount.Place) (seen sight, err error) {
 	if !durable.IsAbsent(err) {
 		return seen, err
 	}
-	entries, _ := foreign.ReadDirWithout(path) // the store looks again before it formats
+	entries, _ := systemfile.ReadDirWithout(path) // the store looks again before it formats
 	seen.isEmpty = !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(storeFolders, e.Name()) })
 	seen.absentMount, err = mount.FindAbsent(path, former)
 	return seen, err

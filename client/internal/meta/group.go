@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/internal/confignames"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -158,7 +158,7 @@ func NewGroup(cfg Config) (*Group, error) {
 		cfg.Quiet = waitQuietMoment
 	}
 	if cfg.DrawID == nil {
-		cfg.DrawID = draw.ID
+		cfg.DrawID = securerandom.ID
 	}
 	g := &Group{cfg: cfg, longestAttempt: longestAttempt}
 	if cfg.Batch {

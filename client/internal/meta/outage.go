@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
@@ -22,11 +22,11 @@ func (u unanswered) Unwrap() error { return u.error }
 // call sends req until a server responds. In the run of a long command it outlasts an outage, in rounds of
 // callWithRetries. All rounds repeat the same session and sequence number, so a change still runs at most once.
 func (g *Group) call(ctx context.Context, path string, req, ans rpc.Message) (err error, unknown bool) {
-	if retry.Limit(ctx) == 0 {
+	if outage.Limit(ctx) == 0 {
 		return g.callWithRetries(ctx, path, req, ans, g.cfg.RetryTimeout, false)
 	}
-	round := max(minRound, retry.Scale(ctx, g.cfg.RetryTimeout))
-	budget := retry.Budget{Side: retry.ClusterSide}
+	round := max(minRound, outage.Scale(ctx, g.cfg.RetryTimeout))
+	budget := outage.Budget{Side: outage.ClusterSide}
 	if g.cfg.Cluster != nil {
 		budget.Cluster = g.cfg.Cluster()
 	}
@@ -36,10 +36,10 @@ func (g *Group) call(ctx context.Context, path string, req, ans rpc.Message) (er
 			return nil
 		}
 		proto.Reset(ans)
-		return retry.Mark(errors.Unwrap(err), retry.Outage)
+		return outage.Mark(errors.Unwrap(err), outage.Outage)
 	})
 	switch {
-	case errors.Is(stopped, retry.ErrGaveUp) && !unknown:
+	case errors.Is(stopped, outage.ErrGaveUp) && !unknown:
 		return stopped, false
 	case stopped != nil && ctx.Err() != nil:
 		return contextError(ctx, path, err, unknown), unknown

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
-	"github.com/ashlar/ashlar/internal/fork"
+	"github.com/ashlar/ashlar/internal/splitbrain"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,7 +49,7 @@ func (m *machine) register(h *history) {
 	if m.start != nil && w.without != lastStart {
 		q.LastStarts = [][]byte{m.start}
 	}
-	if fork.CheckRegister(q, h.lookFor(m.identity)) != nil {
+	if splitbrain.CheckRegister(q, h.lookFor(m.identity)) != nil {
 		w.Counts["start refused"]++
 		return
 	}
@@ -58,8 +58,8 @@ func (m *machine) register(h *history) {
 	}
 }
 
-func (h *history) lookFor(identity []byte) fork.Known {
-	known := fork.Known{Version: h.Version()}
+func (h *history) lookFor(identity []byte) splitbrain.Known {
+	known := splitbrain.Known{Version: h.Version()}
 	for i, row := range h.nodes() {
 		there := h.w.machineAt(row.Address)
 		if !bytes.Equal(row.Identity, identity) {
@@ -86,15 +86,15 @@ func (m *machine) obeys(sender *history) bool {
 	if w.without == confirmVersion {
 		seen = protocol.Version{}
 	}
-	switch fork.Judge(m.start, seen, &pb.ConfirmAnswer{
+	switch splitbrain.Judge(m.start, seen, &pb.ConfirmAnswer{
 		Sent: asked == sender || w.without == confirm, Start: asked.nodes()[m.node-1].Start, Version: state.VersionToPB(asked.Version()),
 	}) {
-	case fork.Obey:
+	case splitbrain.Obey:
 		m.seen = m.seen.Max(protocol.Version{Generation: sender.Version().Generation})
 		return true
-	case fork.RegisterAgain:
+	case splitbrain.RegisterAgain:
 		m.register(asked)
-	case fork.Refuse:
+	case splitbrain.Refuse:
 		w.Counts["orders refused"]++
 	}
 	return false

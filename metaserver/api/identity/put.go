@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -127,7 +127,7 @@ func (m manager) draftPut(r state.Reader, q *pb.IdentityPutRequest) (put *record
 func (m manager) chooseID(x *pb.Identity) string {
 	switch {
 	case x.Id == "":
-		return identities.MakeID(x.Kind, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize)))
+		return identities.MakeID(x.Kind, [identities.RandomSize]byte(securerandom.Bytes(identities.RandomSize)))
 	case m.isOperator:
 		return x.Id
 	}

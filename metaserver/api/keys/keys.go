@@ -6,7 +6,7 @@ import (
 	"crypto/subtle"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -72,7 +72,7 @@ func (v *Verbs) seal(id, drawn string) (secret access.Secret, sealed []byte, err
 		return secret, nil, err
 	}
 	if drawn == "" {
-		secret = access.Secret(draw.Bytes(len(secret)))
+		secret = access.Secret(securerandom.Bytes(len(secret)))
 	} else if secret, err = access.ParseSecret(drawn); err != nil {
 		return secret, nil, err
 	}
@@ -92,7 +92,7 @@ func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCrea
 func (v *Verbs) create(ctx context.Context, q *pb.KeyCreateRequest, put *record.PutKey) (*pb.KeyCreateAnswer, error) {
 	id := q.GetId()
 	if id == "" {
-		id = access.MakeID([10]byte(draw.Bytes(10)))
+		id = access.MakeID([10]byte(securerandom.Bytes(10)))
 	}
 	secret, sealed, err := v.seal(id, q.GetSecret())
 	if err != nil {

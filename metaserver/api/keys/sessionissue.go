@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,7 +49,7 @@ func (v *Verbs) Issue(ctx context.Context, s Session, lasts time.Duration) (key 
 		return s.addParents(r)
 	}
 	if err = v.read(ctx, pb.Level_LEVEL_STALE, prepare); err == nil && len(epoch) == 0 {
-		begin := &record.BeginEpoch{Epoch: draw.Bytes(epochSize)}
+		begin := &record.BeginEpoch{Epoch: securerandom.Bytes(epochSize)}
 		if _, err = v.cfg.Propose(ctx, &record.Command{Body: &record.Command_BeginEpoch{BeginEpoch: begin}}); err == nil {
 			err = v.read(ctx, pb.Level_LEVEL_STALE, prepare)
 		}
@@ -60,7 +60,7 @@ func (v *Verbs) Issue(ctx context.Context, s Session, lasts time.Duration) (key 
 	case err != nil:
 		return key, ends, err
 	}
-	key, err = sealer.sealSession(epoch, draw.Bytes(saltSize), &s)
+	key, err = sealer.sealSession(epoch, securerandom.Bytes(saltSize), &s)
 	return key, time.UnixMilli(s.ends.UnixMs).UTC(), err
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/minioseal"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -56,7 +56,7 @@ func (k *bodyKey) decrypt(body []byte) ([]byte, error) {
 }
 
 func (k *bodyKey) encrypt(plain []byte) ([]byte, error) {
-	nonce := draw.Bytes(minioseal.NonceSize)
+	nonce := securerandom.Bytes(minioseal.NonceSize)
 	chunks, err := minioseal.Seal(minioseal.AESGCM, k.key, nonce, plain)
 	return slices.Concat(k.salt, []byte{minioseal.AESGCM}, nonce, chunks), err
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/internal/minioseal"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -69,7 +69,7 @@ func FuzzBody(f *testing.F) {
 	for _, size := range []int{0, headerSize + tagSize, minioseal.ChunkSize, minioseal.ChunkSize + 1} {
 		f.Add(make([]byte, size))
 	}
-	k := &bodyKey{make([]byte, saltSize), draw.Bytes(minioseal.KeySize)}
+	k := &bodyKey{make([]byte, saltSize), securerandom.Bytes(minioseal.KeySize)}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		body, err := k.encrypt(text)
 		if err != nil {

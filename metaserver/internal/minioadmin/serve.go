@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/internal/iam"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -128,7 +128,7 @@ func (r *request) encode(result any) ([]byte, error) {
 		return text, err
 	}
 	if r.key == nil {
-		if r.key, err = r.deriveKey(r.ctx, r.Secret, draw.Bytes(saltSize)); err != nil {
+		if r.key, err = r.deriveKey(r.ctx, r.Secret, securerandom.Bytes(saltSize)); err != nil {
 			return nil, err
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/awsquery"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -34,8 +34,8 @@ func (b *serviceAccountBody) toImport(now time.Time) (*pb.KeyImportRequest, erro
 		return nil, err
 	}
 	q := &pb.KeyImportRequest{
-		Id:     cmp.Or(b.AccessKey, fmt.Sprintf("%X", draw.Bytes(10))),
-		Secret: cmp.Or(b.SecretKey, fmt.Sprintf("%x", draw.Bytes(20))),
+		Id:     cmp.Or(b.AccessKey, fmt.Sprintf("%X", securerandom.Bytes(10))),
+		Secret: cmp.Or(b.SecretKey, fmt.Sprintf("%x", securerandom.Bytes(20))),
 		Name:   b.Name, Inactive: &inactive, Policy: new(""),
 	}
 	if text := cmp.Or(b.Description, b.Comment); len(text) <= protocol.MaxKeyNameLength && protocol.CheckPlainText("", text) == nil {

@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -135,7 +135,7 @@ type file struct {
 
 // listFiles returns the files that the stream will have, in the order of the stream.
 func (d Folder) listFiles() ([]file, error) {
-	entries, err := foreign.ReadDirWithout(d.Dir)
+	entries, err := systemfile.ReadDirWithout(d.Dir)
 	if err != nil {
 		return nil, err
 	}

@@ -5,13 +5,13 @@ import (
 	"io"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 )
 
 // Process identifies one run of a member's process by 128 random bits.
 type Process [16]byte
 
-func newProcess() Process { return Process(draw.ID()) }
+func newProcess() Process { return Process(securerandom.ID()) }
 
 // serveProcess sends this process's id once.
 func (l *Layer) serveProcess(c *conn) {

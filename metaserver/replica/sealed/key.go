@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -29,7 +29,7 @@ type Key struct {
 
 // NewKey generates a random recovery key.
 func NewKey() (Key, error) {
-	secret := draw.Bytes(secretSize)
+	secret := securerandom.Bytes(secretSize)
 	for i, b := range secret {
 		secret[i] = alphabet[int(b)%len(alphabet)]
 	}

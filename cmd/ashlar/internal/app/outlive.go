@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/loglimit"
 )
 
 const (
@@ -136,7 +136,7 @@ func (h counting) WithGroup(name string) slog.Handler {
 func (a *App) newCountingLogger(handler func(io.Writer) slog.Handler) *slog.Logger {
 	w, ok := a.Err.(*lossy)
 	if !ok {
-		return slog.New(repeats.NewHandler(handler(a.Err)))
+		return slog.New(loglimit.NewHandler(handler(a.Err)))
 	}
 	notice := func(lost uint64) []byte {
 		var line bytes.Buffer
@@ -144,5 +144,5 @@ func (a *App) newCountingLogger(handler func(io.Writer) slog.Handler) *slog.Logg
 		return line.Bytes()
 	}
 	w.notice.Store(&notice)
-	return slog.New(counting{repeats.NewHandler(handler(w)), w})
+	return slog.New(counting{loglimit.NewHandler(handler(w)), w})
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -201,7 +201,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	}
 	made := current == nil && k.secret == ""
 	if made {
-		q.Secret = access.Secret(draw.Bytes(access.SecretSize)).Text()
+		q.Secret = access.Secret(securerandom.Bytes(access.SecretSize)).Text()
 	}
 	if current != nil && k.onlyNew {
 		q.Name, q.Grants = current.GetName(), current.GetGrants()

@@ -8,7 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,7 +80,7 @@ type load struct {
 }
 
 func newLoad(o *Options, s store, pids []int) *load {
-	return &load{options: o, store: s, cpu: &Processors{Servers: pids}, prefix: hex.EncodeToString(draw.IDBytes()) + "/"}
+	return &load{options: o, store: s, cpu: &Processors{Servers: pids}, prefix: hex.EncodeToString(securerandom.IDBytes()) + "/"}
 }
 
 // measure measures one operation with objects of c's size.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -64,7 +64,7 @@ func newS3Store(e Endpoint) (*s3Store, error) {
 		}
 	}
 	return &s3Store{
-		bucket: cmp.Or(e.Bucket, sdkBucket+"-"+hex.EncodeToString(draw.Bytes(8))),
+		bucket: cmp.Or(e.Bucket, sdkBucket+"-"+hex.EncodeToString(securerandom.Bytes(8))),
 		client: s3test.Client{Endpoint: u.Scheme + "://" + u.Host, Key: e.Key, Token: e.Token, Region: e.Region, Unsigned: true, HTTP: &http.Client{
 			Transport: &http.Transport{
 				Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.TLS, MaxIdleConnsPerHost: MaxConcurrency, DisableCompression: true,

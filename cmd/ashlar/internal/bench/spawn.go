@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -99,7 +99,7 @@ func (s *Spawned) secure() (ofMeta, ofBlock []string, err error) {
 	}
 	s.Client = files[trust.Client]
 	// With this file, blockservers require access tokens (passes) from clients.
-	secret := draw.Bytes(32)
+	secret := securerandom.Bytes(32)
 	for i := range servers {
 		meta := filepath.Join(s.dir, fmt.Sprintf("meta%d", i))
 		if err := errors.Join(os.Mkdir(meta, 0o700), os.WriteFile(filepath.Join(meta, "ashlar-secrets.key"), secret, 0o600)); err != nil {

@@ -50,7 +50,7 @@ func newIdentitiesTest(t *testing.T) *importTest {
 }
 
 func TestImportIdentitiesCommand(plain *testing.T) {
-	t, archive := newIdentitiesTest(plain), filepath.Join("..", "minio", "testdata", "old-iam-info.zip")
+	t, archive := newIdentitiesTest(plain), filepath.Join("..", "minioimport", "testdata", "old-iam-info.zip")
 	said := t.expect(app.ExitPartial, "users: 6 to be created", "import", "--identities", archive, "--dry-run") +
 		t.expect(app.ExitPartial, `"kind":"key","name":"svcroot"`, "import", "--identities", archive, "-o", "json") +
 		t.expect(app.ExitPartial, "users: 1 created, 6 here already", "import", "--identities", archive, "--root-user", "rootadmin")
@@ -168,7 +168,7 @@ func fillMinIO(t *testing.T, address string) string {
 // TestIdentitiesOfMinIO moves a real MinIO, and sends the same requests of each principal to both stores.
 func TestIdentitiesOfMinIO(plain *testing.T) {
 	if tier.Raced {
-		plain.Skip("the tests of package minio run the same code")
+		plain.Skip("the tests of package minioimport run the same code")
 	}
 	tier.Need(plain, tier.Full)
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
 )
@@ -88,7 +88,7 @@ func TestWhatFitsDoesFit(t *testing.T) {
 	const size = 256 << 10
 	var stored uint64
 	for ; !small.Status().GetDisks()[0].GetFull() && stored < 2*promised.Bytes; stored += size {
-		if _, err := c.Put(t.Context(), "docs", fmt.Sprint(stored), bytes.NewReader(draw.Bytes(size))); err != nil {
+		if _, err := c.Put(t.Context(), "docs", fmt.Sprint(stored), bytes.NewReader(securerandom.Bytes(size))); err != nil {
 			t.Log(err)
 			break
 		}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/resolve"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -158,7 +158,7 @@ func (r *run) checkAuthority(ctx context.Context, ca *authority.Authority) error
 		conn, err := r.Trust.Dial(ctx, address, trust.Block, func(ctx context.Context) (net.Conn, error) {
 			return resolve.Dial(ctx, address)
 		})
-		return conn, retry.Mark(err, retry.Transient)
+		return conn, outage.Mark(err, outage.Transient)
 	})
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "blockserver %s has stopped responding; run the drill again: %w", address, err)

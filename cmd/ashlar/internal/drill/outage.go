@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -14,14 +14,14 @@ type retryingSource struct{ inventory.Source }
 
 // asRead drops the doubt about the outcome of a request that changes nothing.
 func asRead(err error) error {
-	if retry.Classify(err) == retry.OutcomeUnknown {
-		return retry.Mark(err, retry.Transient)
+	if outage.Classify(err) == outage.OutcomeUnknown {
+		return outage.Mark(err, outage.Transient)
 	}
 	return err
 }
 
 func readFrom[T any](ctx context.Context, s inventory.Source, read func() (T, error)) (result T, err error) {
-	budget := retry.Budget{Side: "blockserver " + s.Name(), Probe: func(ctx context.Context) error {
+	budget := outage.Budget{Side: "blockserver " + s.Name(), Probe: func(ctx context.Context) error {
 		_, err := s.ReadFrames(ctx, protocol.HashOf(nil)) // NotFound is a response.
 		return asRead(err)
 	}}

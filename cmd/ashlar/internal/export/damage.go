@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -22,7 +22,7 @@ func isDamage(err error) bool {
 // isUnavailable reports whether the target keeps failing for one file while it serves others. MinIO does so for bit rot,
 // but also while a disk is away. So the file may be intact.
 func isUnavailable(err error) bool {
-	return protocol.KindOf(err) == protocol.Unavailable && !errors.Is(err, retry.ErrGaveUp)
+	return protocol.KindOf(err) == protocol.Unavailable && !errors.Is(err, outage.ErrGaveUp)
 }
 
 // isDamagedRead reports whether a read may have failed because of the file's content.

@@ -5,7 +5,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 )
 
 // transfer is content that the target lacks at Entry.Location.
@@ -88,7 +88,7 @@ func (b *bucketRun) placePlainFile(ctx context.Context, f ownedFile) (to string,
 	}
 	switch {
 	case !intact:
-		return displacedFolder + "/" + mapSegment(path.Base(r.Path), string(draw.IDBytes())), nil
+		return displacedFolder + "/" + mapSegment(path.Base(r.Path), string(securerandom.IDBytes())), nil
 	case inSource && b.wantsPlainFile(e):
 		b.namer.reserve(r.Path)
 		b.outcomes.put(r.contentKey(), outcome{Stored: Stored{Path: r.Path, SHA256: r.SHA256}})

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -64,7 +64,7 @@ func (b *bucketRun) displaceUnlisted(ctx context.Context) error {
 	if len(b.newGaps) == 0 || b.encrypted {
 		return nil
 	}
-	folder, warned := fmt.Sprintf("%s/%x", displacedFolder, draw.Bytes(idBytes/2)), false
+	folder, warned := fmt.Sprintf("%s/%x", displacedFolder, securerandom.Bytes(idBytes/2)), false
 	for f, err := range b.files.List(ctx, b.namer.root) {
 		_, isOwned := b.findOwned(f.Name)
 		if err = errors.Join(err, b.scratch.err()); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/internal/exportaccess"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -81,7 +81,7 @@ func (w *writer) removeStaleSnapshots(ctx context.Context) error {
 
 // takeSnapshot replaces a snapshot whose creation had an unknown outcome. That one is as old as the outage.
 func (w *writer) takeSnapshot(ctx context.Context, bucket string) (snapshot client.Snapshot, err error) {
-	err = retry.ForCluster(w.Client).DoWrite(ctx, func() (err error) {
+	err = outage.ForCluster(w.Client).DoWrite(ctx, func() (err error) {
 		snapshot, err = w.Client.CreateSnapshot(ctx, bucket, w.snapshotName())
 		return err
 	}, func() (bool, error) {
@@ -106,9 +106,9 @@ func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 }
 
 func (w *writer) releaseSnapshot(ctx context.Context, bucket, name string) {
-	ctx, cancel := retry.ForCleanup(ctx, releaseTimeout)
+	ctx, cancel := outage.ForCleanup(ctx, releaseTimeout)
 	defer cancel()
-	_, err := retry.Idempotent(ctx, w.Client, func() (client.Snapshot, error) {
+	_, err := outage.Idempotent(ctx, w.Client, func() (client.Snapshot, error) {
 		return w.Client.DeleteSnapshot(ctx, bucket, name)
 	})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/pbversion"
-	"github.com/ashlar/ashlar/internal/retry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -185,7 +185,7 @@ func (s *source) readPartTable(ctx context.Context, e Entry) (table []byte, err 
 	if name == "" {
 		return nil, nil
 	}
-	err = retry.ForCluster(s.client).Do(ctx, func() (err error) {
+	err = outage.ForCluster(s.client).Do(ctx, func() (err error) {
 		table, err = s.fetchPartTable(ctx, name)
 		return err
 	})

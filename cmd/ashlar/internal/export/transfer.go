@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -124,7 +124,7 @@ func (b *bucketRun) hashSource(ctx context.Context, e Entry) (string, error) {
 // readContent calls consume again, with the content from its start, if the cluster fails in between.
 func (b *bucketRun) readContent(ctx context.Context, e Entry, consume func(*contentReader) error) (sum string, err error) {
 	var consumeErr error
-	err = retry.ForCluster(b.Client).Do(ctx, func() error {
+	err = outage.ForCluster(b.Client).Do(ctx, func() error {
 		content, err := b.source.open(ctx, e)
 		if err != nil {
 			return err
@@ -140,7 +140,7 @@ func (b *bucketRun) readContent(ctx context.Context, e Entry, consume func(*cont
 		return nil
 	})
 	switch {
-	case errors.Is(err, retry.ErrGaveUp):
+	case errors.Is(err, outage.ErrGaveUp):
 		return "", err // The journal resumes the run.
 	case err != nil:
 		return "", readError{err}

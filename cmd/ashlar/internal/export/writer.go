@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -276,7 +276,7 @@ func (w *writer) openChecked(ctx context.Context) (err error) {
 // create writes a manifest without runs, which binds the target to the cluster and the keys.
 func (w *writer) create(ctx context.Context, status *pb.ClusterStatus) (err error) {
 	w.Reader = newReader(w.Target, w.Keys)
-	m := manifest{ID: hex.EncodeToString(draw.Bytes(idBytes)), Cluster: hex.EncodeToString(status.GetCluster())}
+	m := manifest{ID: hex.EncodeToString(securerandom.Bytes(idBytes)), Cluster: hex.EncodeToString(status.GetCluster())}
 	if !w.KeepUnstated && w.KeepDoubt == nil { // The run that resumes this one may lack the flag.
 		m.KeepMs = new(w.Config.Keep.Milliseconds())
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/blockzstd"
 	"github.com/ashlar/ashlar/internal/bwlimit"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -160,7 +160,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	h := &healer{Config: cfg, result: Result{DryRun: cfg.DryRun, MendedFrom: map[string]uint64{}, Notes: []string{}}}
 	h.limit = bwlimit.New(cfg.BytesPerSecond)
 	if cfg.Site != nil {
-		retry.NameCluster(ctx, cfg.Site.Cluster(), "the other site")
+		outage.NameCluster(ctx, cfg.Site.Cluster(), "the other site")
 	}
 	err := h.openSources()
 	if err != nil {

@@ -6,22 +6,22 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // outlast repeats a request for a block, which is idempotent, so that an outage of c is not taken for a loss. Outside a
-// retry.Run it makes one attempt, because replication, which heals too, has a loop of its own.
+// outage.Run it makes one attempt, because replication, which heals too, has a loop of its own.
 func outlast(ctx context.Context, c *client.Client, request func() error) error {
-	if retry.Limit(ctx) == 0 {
+	if outage.Limit(ctx) == 0 {
 		return request()
 	}
-	budget := retry.ForCluster(c)
+	budget := outage.ForCluster(c)
 	budget.FirstPause = retryPause
 	return budget.Do(ctx, func() error {
 		err := request()
-		if retry.Classify(err) == retry.OutcomeUnknown {
-			return retry.Mark(err, retry.Transient) // It may be only one node that has not responded.
+		if outage.Classify(err) == outage.OutcomeUnknown {
+			return outage.Mark(err, outage.Transient) // It may be only one node that has not responded.
 		}
 		return err
 	})

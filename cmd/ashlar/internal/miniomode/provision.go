@@ -15,10 +15,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -121,7 +121,7 @@ func (b defaultBucket) create(ctx context.Context, c *client.Client, log *slog.L
 func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *slog.Logger) error {
 	for _, w := range s.watched {
 		// The server reports a failed disk, and runs without it.
-		entries, _ := hung.Call(w.disk, folderTimeout, func() ([]fs.DirEntry, error) { return foreign.ReadDirWithout(w.dir) })
+		entries, _ := hung.Call(w.disk, folderTimeout, func() ([]fs.DirEntry, error) { return systemfile.ReadDirWithout(w.dir) })
 		for _, e := range entries {
 			path := filepath.Join(w.dir, e.Name())
 			if !e.IsDir() || e.Name() == storeFolder || s.seen[path] {
@@ -153,7 +153,7 @@ func (s *Start) createFolderBuckets(ctx context.Context, c *client.Client, log *
 // assumed to have files.
 func hasFiles(dir string) bool {
 	return filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() && !foreign.Is(e.Name()) {
+		if err == nil && !e.IsDir() && !systemfile.Is(e.Name()) {
 			return fs.ErrExist
 		}
 		return err

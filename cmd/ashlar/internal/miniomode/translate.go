@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -58,7 +58,7 @@ type Start struct {
 	root    rootUser
 	buckets []defaultBucket
 	// webhooks are those of the variables. A move adds those of MinIO's stored settings.
-	webhooks []minio.Webhook
+	webhooks []minioimport.Webhook
 	// caFolder has the CAs that MinIO trusts. mcFolder has the configuration of mc, or is empty if that gets no alias.
 	caFolder, mcFolder string
 	// unencrypted are those of Disks that have a store without encryption.

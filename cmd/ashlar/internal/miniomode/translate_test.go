@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 )
 
 func keepNames(names ...string) ([]string, error) { return names, nil }
@@ -129,8 +129,8 @@ func TestWebhookVariablesFromFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := minio.FindWebhooks(nil, plain)
-	ofMove := minio.FindWebhooks(nil, s.move.Variables)
+	want := minioimport.FindWebhooks(nil, plain)
+	ofMove := minioimport.FindWebhooks(nil, s.move.Variables)
 	if !slices.Equal(s.webhooks, want) || !slices.Equal(ofMove, want) || strings.Contains(fmt.Sprint(s.Warnings), "NOTIFY") {
 		t.Errorf("got %v and %v, want %v; %q", s.webhooks, ofMove, want, s.Warnings)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/protocol"
@@ -178,7 +178,7 @@ func (v *variables) takeAddress(flag, name, portName string) string {
 
 func (v *variables) takeSwitch(name string, byDefault bool) bool {
 	switch value := v.take(name); {
-	case minio.IsOff(value):
+	case minioimport.IsOff(value):
 		return false
 	case isOn(value):
 		return true
@@ -227,7 +227,7 @@ func (s *Start) reportUnused(v *variables) error {
 		var names []string
 		pattern := regexp.MustCompile("^" + variablePrefix + "(" + u.pattern + ")")
 		for _, name := range slices.Sorted(maps.Keys(v.unused)) {
-			if pattern.MatchString(name) && !minio.IsOff(v.unused[name]) {
+			if pattern.MatchString(name) && !minioimport.IsOff(v.unused[name]) {
 				names = append(names, name)
 				delete(v.unused, name)
 			}

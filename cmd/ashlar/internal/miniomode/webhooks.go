@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 )
 
 // With this variable, Go and OpenSSL take the system's CAs from other folders than systemCAs.
@@ -27,7 +27,7 @@ func (v *variables) readWebhookFiles() {
 			continue
 		}
 		enable := v.unused["MINIO_NOTIFY_WEBHOOK_ENABLE"+match[1]]
-		if minio.IsOff(enable) || isOn(enable) { // The webhook's own name ends in FILE.
+		if minioimport.IsOff(enable) || isOn(enable) { // The webhook's own name ends in FILE.
 			continue
 		}
 		name = strings.TrimSuffix(name, "_FILE")
@@ -36,7 +36,7 @@ func (v *variables) readWebhookFiles() {
 }
 
 func (s *Start) readWebhooks(_ CommandLine, v *variables) error {
-	s.webhooks = minio.FindWebhooks(nil, v.unused)
+	s.webhooks = minioimport.FindWebhooks(nil, v.unused)
 	for _, w := range s.webhooks {
 		for _, name := range w.Variables() {
 			delete(v.unused, name)

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 )
 
@@ -68,7 +68,7 @@ func (r *run) listRemaining(ctx context.Context, store *miniofolder.Store) (plac
 }
 
 // importAll runs m in batches.
-func (b *batcher) importAll(ctx context.Context, m minio.Move) error {
+func (b *batcher) importAll(ctx context.Context, m minioimport.Move) error {
 	if err := b.restoreCodeDelay(ctx); err != nil {
 		return err
 	}

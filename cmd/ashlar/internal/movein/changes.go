@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 )
@@ -43,8 +43,8 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	store, now, err := r.openIfStarted(ctx)
 	hasChanged := false
 	if store != nil {
-		found := minio.FindSafeguards(ctx, store, r.cfg.Variables)
-		found.List = slices.DeleteFunc(found.List, func(s minio.Safeguard) bool { return s.Setting == minio.UnknownSettings })
+		found := minioimport.FindSafeguards(ctx, store, r.cfg.Variables)
+		found.List = slices.DeleteFunc(found.List, func(s minioimport.Safeguard) bool { return s.Setting == minioimport.UnknownSettings })
 		if err := r.checkSafeguards(ctx, found); err != nil {
 			return err
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -300,7 +300,7 @@ func (f Free) describe(counts Counts) Freed {
 	out := Freed{Counts: counts}
 	for _, folder := range f.Source.Folders {
 		out.Settings = append(out.Settings, listWithPrefix(folder, SettingsPrefix)...)
-		entries, _ := foreign.ReadDirWithout(folder) // It was read a moment ago.
+		entries, _ := systemfile.ReadDirWithout(folder) // It was read a moment ago.
 		for _, e := range entries {
 			if e.IsDir() && s3.CheckBucketName(e.Name()) == nil {
 				out.Remaining = append(out.Remaining, filepath.Join(folder, e.Name()))

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -153,7 +153,7 @@ func (r *run) checkLosses(ctx context.Context, out outcome, skip string) error {
 }
 
 type outcome struct {
-	minio.Outcome
+	minioimport.Outcome
 	// lacksObjects means that a version, or one of its attributes, is missing.
 	lacksObjects bool
 	examples     []string
@@ -182,7 +182,7 @@ func (o *outcome) addLoss(item, what string) {
 }
 
 func (r *run) importSettings(ctx context.Context) (out outcome, err error) {
-	err = r.runImport(ctx, minio.Move{Import: s3.Import{OnlySettings: true}}, &out)
+	err = r.runImport(ctx, minioimport.Move{Import: s3.Import{OnlySettings: true}}, &out)
 	return out, r.explainUnfinished(ctx, err)
 }
 
@@ -196,7 +196,7 @@ func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, 
 	b := &batcher{run: r, out: &out, progress: &progress{total: total, present: before.Size}}
 	stop := r.showProgress(b.progress)
 	defer stop()
-	if err := b.importAll(ctx, minio.Move{Import: s3.Import{HoldLifecycle: true, HoldNotifications: true, SkipFailed: skipFailed}, Places: places}); err != nil {
+	if err := b.importAll(ctx, minioimport.Move{Import: s3.Import{HoldLifecycle: true, HoldNotifications: true, SkipFailed: skipFailed}, Places: places}); err != nil {
 		return out, r.explainUnfinished(ctx, err)
 	}
 	out.Versions += before.Size.Versions
@@ -210,7 +210,7 @@ func (r *run) importObjects(ctx context.Context, skipFailed bool) (out outcome, 
 }
 
 // runImport logs each problem, and adds it to out.
-func (r *run) runImport(ctx context.Context, m minio.Move, out *outcome) (err error) {
+func (r *run) runImport(ctx context.Context, m minioimport.Move, out *outcome) (err error) {
 	report := func(item, what string, isWarning, isLost bool) {
 		what = importrecord.RewordForMove(what)
 		level, message := slog.LevelError, "not moved in from MinIO"
@@ -236,7 +236,7 @@ func (r *run) runImport(ctx context.Context, m minio.Move, out *outcome) (err er
 			report(nameItem(p.Bucket, p.Name, p.VersionID), p.What, p.Warning, p.LacksData)
 		}
 	}
-	m.Identities = func(result minio.Result) {
+	m.Identities = func(result minioimport.Result) {
 		for _, p := range result.Problems {
 			report(strings.TrimSpace(p.Kind+" "+p.Name), p.What, p.Warning, result.Owner == "")
 		}

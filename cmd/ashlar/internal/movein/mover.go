@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/miniofolder"
@@ -150,7 +150,7 @@ func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) (er
 	if err != nil {
 		return err
 	}
-	return r.checkSafeguards(ctx, minio.FindDisabledRoot(m.cfg.Variables)) // The variable may be newer than MinIO's last start.
+	return r.checkSafeguards(ctx, minioimport.FindDisabledRoot(m.cfg.Variables)) // The variable may be newer than MinIO's last start.
 }
 
 func (r *run) moveOrCompare(ctx context.Context) (err error) {

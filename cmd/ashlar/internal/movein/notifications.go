@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -29,7 +29,7 @@ func (r *run) takeOverSettings(ctx context.Context, store *miniofolder.Store) er
 	if err != nil {
 		return r.refuseUnreadable(ctx, err)
 	}
-	found := minio.FindSafeguards(ctx, store, r.cfg.Variables)
+	found := minioimport.FindSafeguards(ctx, store, r.cfg.Variables)
 	for _, bucket := range buckets {
 		settings, _ := store.Settings(ctx, bucket) // The copy reports such a bucket as lost.
 		for _, arn := range targetARN.FindAllStringSubmatch(string(settings.Notification), -1) {
@@ -48,7 +48,7 @@ func (r *run) checkStoredRules(ctx context.Context) error {
 	if err != nil {
 		return r.refuseUnreadable(ctx, err)
 	}
-	var found minio.Safeguards
+	var found minioimport.Safeguards
 	for _, bucket := range buckets {
 		settings, _ := r.store.Settings(ctx, bucket) // The copy reports such a bucket as lost.
 		targets := targetARN.FindAllStringSubmatch(string(settings.Notification), -1)
@@ -74,11 +74,11 @@ func (r *run) checkStoredRules(ctx context.Context) error {
 }
 
 // addLostRule names each target once, which bounds the record of what was accepted.
-func addLostRule(found *minio.Safeguards, kind, name, bucket, why string) {
+func addLostRule(found *minioimport.Safeguards, kind, name, bucket, why string) {
 	setting := "notify_" + kind + ":" + text.SafeName(name)
-	if !slices.ContainsFunc(found.List, func(s minio.Safeguard) bool { return s.Setting == setting }) {
+	if !slices.ContainsFunc(found.List, func(s minioimport.Safeguard) bool { return s.Setting == setting }) {
 		loss := "a notification rule of the bucket " + bucket + " sent events there; here it sends none, because " + why
-		found.List = append(found.List, minio.Safeguard{Setting: setting, Loss: loss})
+		found.List = append(found.List, minioimport.Safeguard{Setting: setting, Loss: loss})
 	}
 }
 
@@ -86,7 +86,7 @@ func addLostRule(found *minio.Safeguards, kind, name, bucket, why string) {
 func (r *run) registerWebhooks(ctx context.Context, store *miniofolder.Store) (obstacles map[string]string, err error) {
 	stored, _ := store.ServerConfig(ctx) // FindSafeguards reports unreadable settings.
 	obstacles = map[string]string{}
-	for _, w := range minio.FindWebhooks(stored, r.cfg.Variables) {
+	for _, w := range minioimport.FindWebhooks(stored, r.cfg.Variables) {
 		switch err := w.Register(ctx, admin.New(r.client), r.log); {
 		case err == nil:
 			obstacles[w.Name] = ""

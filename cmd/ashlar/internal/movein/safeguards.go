@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
 // checkSafeguards refuses to serve with wider access than MinIO gave, until the operator has accepted each difference.
 // That is recorded, so that the variable is free for the next choice.
-func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error {
+func (r *run) checkSafeguards(ctx context.Context, found minioimport.Safeguards) error {
 	var settings, losses, choices []string
 	for _, s := range found.List {
 		if !slices.Contains(r.record.Accepted, s.Setting) {
@@ -30,7 +30,7 @@ func (r *run) checkSafeguards(ctx context.Context, found minio.Safeguards) error
 	} else if settings != nil {
 		choices = append(choices, offer("serve without "+strings.Join(settings, ", "), accept))
 	}
-	if losses != nil && r.record.Phase == serving && slices.Contains(settings, minio.RootAccess) {
+	if losses != nil && r.record.Phase == serving && slices.Contains(settings, minioimport.RootAccess) {
 		choices = append(choices, "Root's service accounts that have moved in stay active then; `ashlar key list` shows them, and `ashlar key set ID --inactive` stops one.")
 	}
 	if found.CORSOrigins != "" {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -58,7 +58,7 @@ func (r *replicator) givesUp(err error, failures int, since time.Time) bool {
 }
 
 func mayBeOutage(err error) bool {
-	return retry.Classify(err) != retry.Permanent || errors.Is(err, ErrStalled)
+	return outage.Classify(err) != outage.Permanent || errors.Is(err, ErrStalled)
 }
 
 // probeTimeout bounds the check whether a cluster responds.
@@ -69,7 +69,7 @@ func (r *replicator) nameAbsentSide(ctx context.Context, err error) error {
 	isAway := func(c *client.Client) bool {
 		probing, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		return retry.ForCluster(c).Probe(probing) != nil && ctx.Err() == nil
+		return outage.ForCluster(c).Probe(probing) != nil && ctx.Err() == nil
 	}
 	switch {
 	case !mayBeOutage(err):

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -44,7 +44,7 @@ func CopyObject(
 
 // PreviewRestore returns what the restored version of an object would lack. It retries temporary errors.
 func PreviewRestore(ctx context.Context, c *client.Client, from client.Source) (leftOut []*carry.VersionProperty, err error) {
-	err = retry.ForCluster(c).Do(ctx, func() (err error) {
+	err = outage.ForCluster(c).Do(ctx, func() (err error) {
 		leftOut, err = previewCopy(ctx, c, carry.Restore, from, from.Bucket)
 		return err
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -92,7 +92,7 @@ func (m *mover) deleteObjects(ctx context.Context, below location.Object, produc
 }
 
 func (m *mover) deleteBatch(ctx context.Context, bucket string, batch []client.Deletion) error {
-	outcomes, err := retry.Idempotent(ctx, m.Client, func() ([]client.Deleted, error) {
+	outcomes, err := outage.Idempotent(ctx, m.Client, func() ([]client.Deleted, error) {
 		return m.Client.DeleteVersions(ctx, bucket, batch, client.WithTrashDue(&m.trashDue))
 	})
 	for i, d := range outcomes {

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 )
 
 // maxTarget is the maximum size of an object that stores a symbolic link, in bytes.
@@ -119,7 +119,7 @@ func (d *download) copyAll(ctx context.Context) error {
 			d.countLeftOut(LeftOutOfFile(o, o.Name))
 			return "", nil
 		}
-		return o.Bucket + "/" + o.Name, retry.ForCluster(d.Client).Do(ctx, func() error { return d.getItem(ctx, o) })
+		return o.Bucket + "/" + o.Name, outage.ForCluster(d.Client).Do(ctx, func() error { return d.getItem(ctx, o) })
 	})
 }
 

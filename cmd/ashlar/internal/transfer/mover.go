@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/bwlimit"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -241,12 +241,12 @@ func (m *mover) noteLoss(name, what string) {
 func isSharedFailure(err error) bool {
 	switch protocol.KindOf(err) {
 	case protocol.Unavailable: // Otherwise it is one object on a dead node.
-		return errors.Is(err, retry.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle))
+		return errors.Is(err, outage.ErrGaveUp) || errors.As(err, new(*protocol.Obstacle))
 	case protocol.NotLeader, protocol.LayoutUnready, protocol.WrongCluster, protocol.Unauthorized,
 		protocol.Removed, protocol.Canceled, protocol.Full:
 		return true
 	}
-	return errors.Is(err, context.Canceled) || errors.Is(err, retry.ErrGaveUp) || errors.Is(err, localfs.ErrTargetRefuses)
+	return errors.Is(err, context.Canceled) || errors.Is(err, outage.ErrGaveUp) || errors.Is(err, localfs.ErrTargetRefuses)
 }
 
 func asCanceled(err error) error {

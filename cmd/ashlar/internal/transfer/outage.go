@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -18,7 +18,7 @@ func storeOnce(
 	ctx context.Context, c *client.Client, bucket, name string, store func() (client.Object, error), isOurs func(client.Object) bool,
 ) (o client.Object, err error) {
 	before := c.Seen()
-	err = retry.ForCluster(c).DoWrite(ctx, func() (err error) {
+	err = outage.ForCluster(c).DoWrite(ctx, func() (err error) {
 		o, err = store()
 		return err
 	}, func() (bool, error) {
@@ -53,7 +53,7 @@ func CopyContent(ctx context.Context, c *client.Client, w io.Writer, r *client.R
 	o, isFirst := r.Object(), true
 	for {
 		var interrupted bool
-		err = retry.ForCluster(c).Do(ctx, func() (err error) {
+		err = outage.ForCluster(c).Do(ctx, func() (err error) {
 			if !isFirst {
 				if r, err = c.Get(ctx, o.Bucket, o.Name, append(slices.Clip(opts), client.WithRange(done, 0))...); err != nil {
 					return err
@@ -66,7 +66,7 @@ func CopyContent(ctx context.Context, c *client.Client, w io.Writer, r *client.R
 			isFirst = false
 			n, err := io.Copy(w, r)
 			done += n
-			interrupted = n > 0 && retry.IsTemporary(err)
+			interrupted = n > 0 && outage.IsTemporary(err)
 			if interrupted {
 				return nil // Progress renews the budget.
 			}

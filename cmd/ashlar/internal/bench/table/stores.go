@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -85,7 +85,7 @@ type launch struct {
 
 // open starts the store, and waits until it accepts uploads.
 func (s store) open(ctx context.Context, l *launch) (bench.Endpoint, error) {
-	l.key = s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}
+	l.key = s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", securerandom.Bytes(16))}
 	if err := errors.Join(os.Mkdir(l.path("home"), 0o700), os.WriteFile(l.path("key"), []byte(keyfile.Key(l.key).Format()), 0o600)); err != nil {
 		return bench.Endpoint{}, err
 	}
@@ -96,7 +96,7 @@ func (s store) open(ctx context.Context, l *launch) (bench.Endpoint, error) {
 	err := l.Await(ctx, func(ctx context.Context) error {
 		// An earlier try may have created the bucket. Only the put shows whether the store is ready.
 		_, _ = c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket})
-		resp, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: draw.Bytes(bench.MixSize)})
+		resp, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: securerandom.Bytes(bench.MixSize)})
 		if err == nil && resp.Status != http.StatusOK {
 			err = fmt.Errorf("a put gets %d %s", resp.Status, resp.Code())
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/estimate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movein"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -78,7 +78,7 @@ func (f *estimateFlags) assumeMove(cmd *cobra.Command, a *app.App, args []string
 		return nil
 	}
 	for _, drive := range drives {
-		entries, _ := foreign.ReadDirWithout(drive) // A drive may be lost.
+		entries, _ := systemfile.ReadDirWithout(drive) // A drive may be lost.
 		if len(entries) > 0 && !miniofolder.IsDrive(drive) {
 			return protocol.Errorf(protocol.InvalidArgument, "%s is not a drive of MinIO, unlike other folders; estimate it separately", protocol.Quote(drive))
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/carry"
@@ -78,7 +78,7 @@ func ImportCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			if cmd.Flags().Changed("identities") {
-				return importIdentities(cmd.Context(), a, f.identities, minio.Import{
+				return importIdentities(cmd.Context(), a, f.identities, minioimport.Import{
 					RootUser: f.rootUser, AcceptWiderAccess: f.acceptWiderAccess, DryRun: m.DryRun, Overwrite: m.Overwrite,
 				})
 			}

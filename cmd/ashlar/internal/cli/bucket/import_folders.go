@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/miniomode"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/protocol"
@@ -91,7 +91,7 @@ func checkFolderFlags(cmd *cobra.Command, namesBuckets bool) error {
 
 func (f *importFlags) runMove(ctx context.Context, a *app.App, m s3.Import, variables map[string]string) error {
 	return showImport(a, m, func(m s3.Import, outcome *app.Partial) error {
-		move := minio.Move{Import: m, Variables: variables, AcceptWiderAccess: f.acceptWiderAccess, Identities: func(r minio.Result) {
+		move := minioimport.Move{Import: m, Variables: variables, AcceptWiderAccess: f.acceptWiderAccess, Identities: func(r minioimport.Result) {
 			*outcome = printIdentityProblems(a, r)
 			outcome.All += outcome.Failed
 			if r.Owner != "" {

@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minio"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// importedIdentities is the last line of `ashlar import --identities -o json`. Each minio.Problem has a line before it.
+// importedIdentities is the last line of `ashlar import --identities -o json`. Each minioimport.Problem has a line before it.
 type importedIdentities struct {
-	minio.Result
+	minioimport.Result
 	Differences []string `json:"differences"`
 	DryRun      bool     `json:"dry_run,omitempty"`
 }
@@ -63,12 +63,12 @@ func checkKindOfImport(cmd *cobra.Command, args []string) (err error) {
 var flagsOfBucketImport = strings.Fields("bwlimit at keys all-keys accept-old-keys age-identity " +
 	"source-key from-env source-ca source-region into parallel verify quick delete ignore-failed allow-unencrypted forget")
 
-func importIdentities(ctx context.Context, a *app.App, file string, m minio.Import) (err error) {
-	var archive *minio.Archive
+func importIdentities(ctx context.Context, a *app.App, file string, m minioimport.Import) (err error) {
+	var archive *minioimport.Archive
 	if file == "-" {
-		archive, err = minio.Read(a.In)
+		archive, err = minioimport.Read(a.In)
 	} else {
-		archive, err = minio.Open(file)
+		archive, err = minioimport.Open(file)
 	}
 	if err != nil {
 		return err
@@ -96,19 +96,19 @@ func importIdentities(ctx context.Context, a *app.App, file string, m minio.Impo
 }
 
 // printIdentityProblems returns the number of problems, and as All the number of items that are here.
-func printIdentityProblems(a *app.App, result minio.Result) (outcome app.Partial) {
+func printIdentityProblems(a *app.App, result minioimport.Result) (outcome app.Partial) {
 	for _, p := range result.Problems {
 		if printIdentityProblem(a, p); !p.Warning {
 			outcome.Failed++
 		}
 	}
-	for _, c := range []minio.Counts{result.Policies, result.Groups, result.Users, result.Keys} {
+	for _, c := range []minioimport.Counts{result.Policies, result.Groups, result.Users, result.Keys} {
 		outcome.All += c.Created + c.Replaced + c.Present
 	}
 	return outcome
 }
 
-func printIdentityProblem(a *app.App, p minio.Problem) {
+func printIdentityProblem(a *app.App, p minioimport.Problem) {
 	if a.Screen.JSON {
 		_ = a.Screen.PrintJSONLine(p) // Screen.WriteError reports a failed write.
 		return
@@ -123,16 +123,16 @@ func printIdentityProblem(a *app.App, p minio.Problem) {
 	a.Screen.Printf("%s: %s: %s\n", mark, where, text.SafeName(p.What))
 }
 
-func printImportedIdentities(a *app.App, r minio.Result, dryRun bool) {
+func printImportedIdentities(a *app.App, r minioimport.Result, dryRun bool) {
 	if a.Screen.JSON {
-		_ = a.Screen.PrintJSONLine(importedIdentities{r, minio.Differences, dryRun}) // Screen.WriteError reports a failed write.
+		_ = a.Screen.PrintJSONLine(importedIdentities{r, minioimport.Differences, dryRun}) // Screen.WriteError reports a failed write.
 		return
 	}
 	will := ""
 	if dryRun {
 		will = "to be "
 	}
-	show := func(kind string, c minio.Counts) {
+	show := func(kind string, c minioimport.Counts) {
 		line := fmt.Sprintf("%s: %d %screated", kind, c.Created, will)
 		add := func(n int, what string) {
 			if n > 0 {
@@ -148,9 +148,9 @@ func printImportedIdentities(a *app.App, r minio.Result, dryRun bool) {
 	show("groups", r.Groups)
 	show("users", r.Users)
 	show("keys", r.Keys)
-	if r.Users == (minio.Counts{}) {
+	if r.Users == (minioimport.Counts{}) {
 		return
 	}
 	a.Screen.Notef("their rights apply to all buckets of the owner %s, also in those that it gets later", text.QuoteIfNeeded(r.Owner))
-	a.Screen.Notef("unlike in MinIO:\n  %s", strings.Join(minio.Differences, "\n  "))
+	a.Screen.Notef("unlike in MinIO:\n  %s", strings.Join(minioimport.Differences, "\n  "))
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/convert"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/encryptcluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -29,7 +29,7 @@ func clusterEncryptCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar server /srv/old1 /srv/old2 /srv/new1 /srv/new2 --root-key-file /etc/ashlar/root.key\n  ashlar cluster encrypt",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				leftovers, err := convert.Run(ctx, convert.Config{
+				leftovers, err := encryptcluster.Run(ctx, encryptcluster.Config{
 					Client: d.client, ListFolders: d.listFolders, Progress: func(line string) { a.Screen.Notef("%s", line) },
 				})
 				if ctx.Err() != nil {
@@ -63,9 +63,9 @@ func (d diskClient) listFolders(ctx context.Context, n *pb.BlockNode) (paths []s
 	return paths, err
 }
 
-func printConversion(a *app.App, leftovers []convert.Leftover, isRequired bool) error {
+func printConversion(a *app.App, leftovers []encryptcluster.Leftover, isRequired bool) error {
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"encryption_required": isRequired, "erase": append([]convert.Leftover{}, leftovers...)})
+		return a.Screen.PrintJSON(map[string]any{"encryption_required": isRequired, "erase": append([]encryptcluster.Leftover{}, leftovers...)})
 	}
 	if isRequired {
 		a.Screen.Printf("The cluster is encrypted, and admits no unencrypted folder any more.\n")

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
-	"github.com/ashlar/ashlar/internal/leaving"
+	"github.com/ashlar/ashlar/internal/decommission"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -72,7 +72,7 @@ func waitVotesMoved(ctx context.Context, a *app.App, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		left := leaving.Find(status).Leaving
+		left := decommission.Find(status).Leaving
 		if len(left) == 0 {
 			return nil
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/inventory"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	adminport "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -146,15 +146,15 @@ func openNodes(
 	nodes := map[protocol.NodeID]inventory.Source{}
 	for _, n := range status.GetNodes() {
 		id := protocol.NodeID(n.GetNode())
-		err := retry.ForCluster(c).Do(ctx, func() error {
+		err := outage.ForCluster(c).Do(ctx, func() error {
 			s, err := inventory.OpenNode(ctx, n.GetAddress(), id, certificate)
 			switch {
 			case err == nil:
 				nodes[id] = s
-			case retry.Limit(ctx) > 0 && n.GetReachable() && retry.IsTemporary(err):
-				return retry.Mark(err, retry.Transient)
+			case outage.Limit(ctx) > 0 && n.GetReachable() && outage.IsTemporary(err):
+				return outage.Mark(err, outage.Transient)
 			}
-			return retry.Mark(err, retry.Permanent)
+			return outage.Mark(err, outage.Permanent)
 		})
 		if ctx.Err() != nil {
 			closeNodes(nodes)

@@ -8,21 +8,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// BindRetry adds --retry-for, and makes the context of cmd that of a retry.Run. cmd.RunE must be set.
+// BindRetry adds --retry-for, and makes the context of cmd that of a outage.Run. cmd.RunE must be set.
 func BindRetry(cmd *cobra.Command, a *app.App) {
-	cfg := retry.Config{Notef: func(format string, args ...any) { a.Screen.Notef("ashlar: "+format, args...) }}
+	cfg := outage.Config{Notef: func(format string, args ...any) { a.Screen.Notef("ashlar: "+format, args...) }}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		defer cmd.SetContext(cmd.Context())
-		err := retry.Run(cmd.Context(), cfg, func(ctx context.Context) error {
+		err := outage.Run(cmd.Context(), cfg, func(ctx context.Context) error {
 			cmd.SetContext(ctx)
 			return run(cmd, args)
 		})
-		if errors.Is(err, retry.ErrGaveUp) {
+		if errors.Is(err, outage.ErrGaveUp) {
 			return app.WithHint(err, "check that it runs and can be reached at its address, then repeat the command to resume")
 		}
 		return err
@@ -32,7 +32,7 @@ func BindRetry(cmd *cobra.Command, a *app.App) {
 
 // BindRetryFlag adds --retry-for to a command that has its own loop. cmd.RunE must be set.
 func BindRetryFlag(cmd *cobra.Command, limit *time.Duration) {
-	cmd.Flags().DurationVar(limit, "retry-for", retry.DefaultLimit, "wait this `time` for a store that has stopped responding; 0 makes only a few attempts")
+	cmd.Flags().DurationVar(limit, "retry-for", outage.DefaultLimit, "wait this `time` for a store that has stopped responding; 0 makes only a few attempts")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *limit < 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/advice"
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -129,7 +129,7 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 // one succeeds. Revoking the key could not identify the winner: after a lost response, the winner would find the key
 // gone too.
 func claimKey(ctx context.Context, c *client.Client, link *pb.KeyInfo) error {
-	secret := access.Secret(draw.Bytes(len(access.Secret{})))
+	secret := access.Secret(securerandom.Bytes(len(access.Secret{})))
 	err := c.Ask(ctx, protocol.PathKeyRotate,
 		&pb.KeyRotateRequest{Id: link.GetId(), Secret: secret.Text(), IfVersion: link.GetVersion()}, &pb.KeyRotateAnswer{})
 	if kind := protocol.KindOf(err); kind == protocol.NotFound || kind == protocol.Changed {

@@ -19,7 +19,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/target"
 	"github.com/ashlar/ashlar/internal/exportrecord"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -111,7 +111,7 @@ func remove(ctx context.Context, c *client.Client, records []*pb.LastExport) err
 func store(ctx context.Context, c *client.Client, e *pb.LastExport) error {
 	value, err := exportrecord.Encode(e)
 	if err == nil {
-		_, err = retry.Idempotent(ctx, c, func() (client.Object, error) {
+		_, err = outage.Idempotent(ctx, c, func() (client.Object, error) {
 			return c.Put(ctx, protocol.GatewayBucket, exportrecord.Name(e.GetTarget()), strings.NewReader(""),
 				client.WithUserMetadata(map[string]string{exportrecord.Key: value}))
 		})

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -246,7 +246,7 @@ func (b *bucket) open(ctx context.Context) error {
 	}
 	change := carry.Change(b.source, slices.DeleteFunc(slices.Clone(accessSettings), func(p *carry.BucketProperty) bool { return p == carry.Policy })...)
 	*change.Settings = append(*change.Settings, b.policyOfSource(), standby)
-	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+	_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 		return b.Client.SetBucket(ctx, b.name, change)
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,7 +35,7 @@ func (b *bucket) applyStorageSettings(ctx context.Context) error {
 		if !p.Has(b.source) || p.Has(b.here) {
 			continue
 		}
-		_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+		_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 			return b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
 		})
 		if isRefusal(err) {
@@ -80,7 +80,7 @@ func (b *bucket) applySetting(ctx context.Context, p *carry.BucketProperty) erro
 		return protocol.Errorf(protocol.PreconditionFailed, "the source served its snapshot %s, and the exported objects may be an unpublished draft; "+
 			"check them, and run `ashlar website publish %s`", b.source.WebsiteSnapshot, b.name)
 	}
-	_, err := retry.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
+	_, err := outage.Idempotent(ctx, b.Client, func() (client.Bucket, error) {
 		return b.Client.SetBucket(ctx, b.name, carry.Change(b.source, p))
 	})
 	return err

@@ -13,14 +13,14 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/internal/carry"
-	"github.com/ashlar/ashlar/internal/retry"
+	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // write stores e as the newest version of its name.
 func (h *history) write(ctx context.Context, e export.Entry) error {
 	var stored client.Version
-	err := retry.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
+	err := outage.ForCluster(h.Client).DoWrite(ctx, func() (err error) {
 		switch m := (client.Import{VersionID: e.VersionID, Modified: e.Modified, After: &h.after}); {
 		case h.DryRun && (e.DeleteMarker || e.Unreadable == ""):
 		case e.DeleteMarker:
@@ -86,7 +86,7 @@ func (b *bucket) storePartTable(ctx context.Context, e export.Entry) error {
 		return nil
 	}
 	key, value := protocol.NameAsMetadata(protocol.GatewayNameKey, e.Name)
-	err := retry.ForCluster(b.Client).DoWrite(ctx, func() error {
+	err := outage.ForCluster(b.Client).DoWrite(ctx, func() error {
 		_, err := b.Client.Put(ctx, protocol.GatewayBucket, name, bytes.NewReader(e.PartTable),
 			client.WithUserMetadata(map[string]string{key: value}), client.WithBlockSize(protocol.DefaultBlockSize), client.IfAbsent())
 		return err
@@ -120,7 +120,7 @@ func (h *history) restoreAttributes(ctx context.Context, e export.Entry, here cl
 	default:
 		m := client.Import{VersionID: e.VersionID, Modified: e.Modified, Overwrite: true, Owner: &e.Owner}
 		change := client.AttributeChange{ReplaceTags: true, Tags: e.Tags, ReplaceACL: true, ACL: e.ACL}
-		_, err := retry.Idempotent(ctx, h.Client, func() (client.Version, error) {
+		_, err := outage.Idempotent(ctx, h.Client, func() (client.Version, error) {
 			return h.Client.ImportAttributes(ctx, h.name, e.Name, m, change, lock.ToChange())
 		})
 		if err != nil {

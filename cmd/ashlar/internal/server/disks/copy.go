@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
+	"github.com/ashlar/ashlar/internal/systemfile"
 )
 
 // copyStep is how many bytes are copied between checks for cancellation.
@@ -35,7 +35,7 @@ type copiedFile struct {
 }
 
 func (c *copier) copyFolder(ctx context.Context, from, to string) error {
-	entries, err := foreign.ReadDirWithout(from)
+	entries, err := systemfile.ReadDirWithout(from)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/foreign"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -57,7 +57,7 @@ func Inspect(path string) Folder {
 	case !errors.Is(f.Err, fs.ErrNotExist):
 		return f
 	}
-	names, err := foreign.ReadDirWithout(path) // the home folder of a service may be on its disk, too
+	names, err := systemfile.ReadDirWithout(path) // the home folder of a service may be on its disk, too
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.Err = protocol.Errorf(protocol.Disk, "%w", err)
 		return f

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -80,7 +80,7 @@ func (s *Set) formatReplacement(guard *hung.Guard, d *Disk, f Folder) error {
 }
 
 func newDisk(f Folder) *Disk {
-	return &Disk{ID: hex.EncodeToString(draw.Bytes(IDSize)), Path: f.Path, Capacity: f.Capacity, MetadataOnly: f.MetadataOnly}
+	return &Disk{ID: hex.EncodeToString(securerandom.Bytes(IDSize)), Path: f.Path, Capacity: f.Capacity, MetadataOnly: f.MetadataOnly}
 }
 
 // format locks the disk, and gives it its key and its marker. It returns r with the disk.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -55,7 +55,7 @@ func (s *Set) Open(folders []Folder) (Plan, error) {
 		s.log.Warn("a folder is not used", "reason", why)
 	}
 	if p.record == nil {
-		p.record = &Record{Machine: draw.ID(), Name: s.cfg.Name}
+		p.record = &Record{Machine: securerandom.ID(), Name: s.cfg.Name}
 	}
 	err = s.checkLateFolders(p)
 	if err != nil {

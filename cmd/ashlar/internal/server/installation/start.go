@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/metadamage"
+	"github.com/ashlar/ashlar/internal/splitbrain"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -45,7 +45,7 @@ func MakeAbsolute(names []string) (paths []string) {
 
 func (s *Start) setError(err error) {
 	s.Error = protocol.AsError(err).Detail
-	s.IsClone = errors.Is(err, metaserver.ErrCopy) || fork.IsClone(err)
+	s.IsClone = errors.Is(err, metaserver.ErrCopy) || splitbrain.IsClone(err)
 	s.IsDamaged = metadamage.Of(err) != nil
 }
 

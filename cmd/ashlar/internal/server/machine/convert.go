@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client/admin"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/convert"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/encryptcluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -26,7 +26,7 @@ import (
 // started.
 func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatus) error {
 	plain := slices.DeleteFunc(slices.Clone(m.disks.All()), func(d *disks.Disk) bool { return !m.disks.IsOutdated(d) || d.IsReplaced() })
-	if len(plain) == 0 || !m.hasWorkingEncryptedDisk() || convert.FindUnfinishedMove(status) != "" {
+	if len(plain) == 0 || !m.hasWorkingEncryptedDisk() || encryptcluster.FindUnfinishedMove(status) != "" {
 		return nil
 	}
 	c := admin.New(m.client)
@@ -46,7 +46,7 @@ func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatu
 		e := m.disks.Entry(d)
 		switch members := status.GetMembers(); {
 		case slices.ContainsFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }):
-			if status.GetFeatureLevel() < convert.MoveLevel || !mayMoveMetaserver(status, m.Name()) {
+			if status.GetFeatureLevel() < encryptcluster.MoveLevel || !mayMoveMetaserver(status, m.Name()) {
 				if d.MetadataOnly {
 					return nil
 				}

@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/metadamage"
-	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -293,10 +293,10 @@ func (m *Machine) askRemainingNodes(ctx context.Context, q verdict.Request, sour
 
 // explainRefusedRecovery removes the advice about the flags of `ashlar metaserver`.
 func explainRefusedRecovery(err error) error {
-	var refusal *running.Refusal
+	var refusal *livecluster.Refusal
 	switch {
 	case errors.As(err, &refusal):
-		return running.NewRefusal(refusal.Cause, "; `ashlar doctor` shows the next step")
+		return livecluster.NewRefusal(refusal.Cause, "; `ashlar doctor` shows the next step")
 	case protocol.KindOf(err) == protocol.InvalidArgument:
 		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
-	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -72,7 +72,7 @@ func (m *Machine) recoverMetadata(ctx context.Context) error {
 		return nil
 	}
 	err := m.beginGroup(ctx, m.recovery)
-	if protocol.KindOf(err) != protocol.PreconditionFailed || errors.Is(err, metaserver.ErrCopy) || errors.Is(err, running.ErrHasLeader) {
+	if protocol.KindOf(err) != protocol.PreconditionFailed || errors.Is(err, metaserver.ErrCopy) || errors.Is(err, livecluster.ErrHasLeader) {
 		return err
 	}
 	m.log.Info("the metadata needs no recovery", "reason", err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/leaving"
+	"github.com/ashlar/ashlar/internal/decommission"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver"
@@ -168,7 +168,7 @@ func (m *Machine) addMetaserver(ctx context.Context, status *pb.ClusterStatus) (
 
 // countWanted returns how many metaservers this machine should run.
 func (m *Machine) countWanted(status *pb.ClusterStatus) int {
-	r, drained := m.disks.Record(), leaving.Find(status)
+	r, drained := m.disks.Record(), decommission.Find(status)
 	keepsBlocks := func(e disks.Entry) bool {
 		isKept := func(n *pb.BlockNode) bool {
 			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_DRAINED

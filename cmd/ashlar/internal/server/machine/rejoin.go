@@ -6,8 +6,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -38,7 +38,7 @@ func (m *Machine) renewNode(d *disks.Disk) error {
 		if err != nil {
 			return err
 		}
-		aside := d.File(disks.BlocksFolder + ".removed-" + hex.EncodeToString(draw.Bytes(disks.IDSize)))
+		aside := d.File(disks.BlocksFolder + ".removed-" + hex.EncodeToString(securerandom.Bytes(disks.IDSize)))
 		if err := durablefile.Rename(d.File(disks.BlocksFolder), aside); err != nil {
 			return protocol.Errorf(protocol.Disk, "set the blocks of a removed node aside: %w", err)
 		}

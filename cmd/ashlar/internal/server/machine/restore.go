@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
@@ -72,7 +72,7 @@ func (m *Machine) restoreCluster(ctx context.Context) error {
 		cfg.WithoutSecrets = wanted.WithoutSecrets
 		cfg.ReplaceRunningCluster = m.cfg.ReplaceRunningCluster
 	})
-	if errors.Is(err, running.ErrHasLeader) {
+	if errors.Is(err, livecluster.ErrHasLeader) {
 		return cmp.Or(m.disks.Update(func(r *disks.Record) { r.Restored, r.Disks = before.Restored, before.Disks }), err)
 	}
 	if err != nil {

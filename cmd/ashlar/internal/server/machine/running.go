@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
-	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/union"
 )
 
@@ -19,7 +19,7 @@ func (m *Machine) refuseRestoreOfRunning() error {
 		return nil
 	}
 	_, saved := m.disks.FindLogin()
-	return running.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), m.cfg.joinAddresses()))
+	return livecluster.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), m.cfg.joinAddresses()))
 }
 
 // formerAdminAddresses returns the admin addresses that this machine's metaservers had on its previous host. It is

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
-	"github.com/ashlar/ashlar/internal/running"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -136,7 +136,7 @@ func (p *planner) refuseCopy(ctx context.Context) error {
 	if len(p.listNewlyLost())+len(p.request.Machines) == 0 || p.ReplaceRunning {
 		return nil
 	}
-	return running.Check(ctx, p.Disks.Record().Cluster, p.FormerAddresses)
+	return livecluster.Check(ctx, p.Disks.Record().Cluster, p.FormerAddresses)
 }
 
 // mayCostObjects reports whether the request must be counted. Before a restore there is no metadata to count in, and

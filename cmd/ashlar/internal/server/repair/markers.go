@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -154,9 +154,9 @@ func (u unmarkedDisk) findIn(r disks.Record) *disks.Entry {
 // deriveRecord describes a machine whose record has no copy left, from its metadata. The result has no disks unless these
 // are all that the metadata knows, because one that appears later would belong to another machine.
 func deriveRecord(unmarked []unmarkedDisk) disks.Record {
-	r := disks.Record{Revision: 1, Machine: draw.ID()}
+	r := disks.Record{Revision: 1, Machine: securerandom.ID()}
 	for _, u := range unmarked {
-		e := disks.Entry{ID: hex.EncodeToString(draw.Bytes(disks.IDSize)), Path: u.Path, Mount: u.Mount, Node: u.node}
+		e := disks.Entry{ID: hex.EncodeToString(securerandom.Bytes(disks.IDSize)), Path: u.Path, Mount: u.Mount, Node: u.node}
 		e.MetadataOnly = !disks.Exists(filepath.Join(u.Path, disks.BlocksFolder))
 		if !e.MetadataOnly {
 			e.Slot = r.FreeSlot()

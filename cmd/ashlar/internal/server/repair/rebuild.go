@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/metadamage"
-	"github.com/ashlar/ashlar/internal/running"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -137,11 +137,11 @@ func (rp *repairer) giveUpReplaced(replaced []disks.Entry) error {
 func (rp *repairer) refuseRebuildOfRunning(ctx context.Context) error {
 	_, saved := rp.disks.FindLogin()
 	cluster := rp.disks.Record().Cluster
-	err := running.Check(ctx, cluster, saved.Servers.Admin)
-	if errors.Is(err, running.ErrHasLeader) {
+	err := livecluster.Check(ctx, cluster, saved.Servers.Admin)
+	if errors.Is(err, livecluster.ErrHasLeader) {
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"cluster %s %w at one of %s, so metadata that is rebuilt here would split it. If these folders are a copy, stop the original, or use a network that cannot reach it",
-			cluster, running.ErrHasLeader, strings.Join(saved.Servers.Admin, ", "))
+			cluster, livecluster.ErrHasLeader, strings.Join(saved.Servers.Admin, ", "))
 	}
 	return err
 }

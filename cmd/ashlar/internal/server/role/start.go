@@ -18,11 +18,11 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/fork"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/internal/splitbrain"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -95,7 +95,7 @@ func describeEnding(err error) ending {
 		return ending{}
 	}
 	e := ending{Error: protocol.AsError(err).Detail, IsDamaged: metadamage.Of(err) != nil, IsDenied: errors.Is(err, fs.ErrPermission)}
-	e.IsClone = errors.Is(err, metaserver.ErrCopy) || fork.IsClone(err)
+	e.IsClone = errors.Is(err, metaserver.ErrCopy) || splitbrain.IsClone(err)
 	e.IsRemoved = protocol.KindOf(err) == protocol.Removed
 	e.IsCorrupt = protocol.KindOf(err) == protocol.Corrupt
 	// Each refusal of a certificate or a token names the flag that helps.
