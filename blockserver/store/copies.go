@@ -185,12 +185,12 @@ func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error 
 	if size != head.FileSize() {
 		return protocol.Errorf(protocol.Corrupt, "the file has %d bytes; its header says %d", size, head.FileSize())
 	}
-	buf := getBuffer(int(size))
-	defer putBuffer(buf)
-	if buf.data, err = d.appendAt(buf.data, file, 0, int(size)); err != nil {
+	buf := buffers.Get(int(size))
+	defer buffers.Put(buf)
+	if buf.Data, err = d.appendAt(buf.Data, file, 0, int(size)); err != nil {
 		return err
 	}
-	return s.verifyContent(ctx, d, h, head, buf.data)
+	return s.verifyContent(ctx, d, h, head, buf.Data)
 }
 
 // verifyContent verifies the bytes of a whole file, which it may overwrite.

@@ -114,10 +114,10 @@ func (d *disk) encryptBlock(p encodedBlock) (sealed encodedBlock, release func()
 	if d.key() == nil {
 		return p, func() {}
 	}
-	buf := getBuffer(len(p.stored))
-	buf.data = blockfile.SealBody(d.key(), p.hash, p.index, p.stored, buf.data)
-	sealed, release = p, sync.OnceFunc(func() { putBuffer(buf) })
-	sealed.index, sealed.stored, sealed.written = nil, buf.data, func() {
+	buf := buffers.Get(len(p.stored))
+	buf.Data = blockfile.SealBody(d.key(), p.hash, p.index, p.stored, buf.Data)
+	sealed, release = p, sync.OnceFunc(func() { buffers.Put(buf) })
+	sealed.index, sealed.stored, sealed.written = nil, buf.Data, func() {
 		if release(); p.written != nil {
 			p.written()
 		}

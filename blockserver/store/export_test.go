@@ -8,7 +8,7 @@ import (
 )
 
 // TakeBuffer takes a buffer for size bytes out of its pool, and returns its capacity. If that is 0, the pool had none.
-func TakeBuffer(size int) int { return cap(getBuffer(size).data) }
+func TakeBuffer(size int) int { return cap(buffers.Get(size).Data) }
 
 // WithoutEvent returns the bytes of a batch without its entries of one kind. Other bytes come
 // back as they are.

@@ -22,12 +22,12 @@ func (s *Store) FormLike(ctx context.Context, h protocol.Hash, want protocol.For
 		return protocol.Form{}, err
 	}
 	defer func() { _ = b.Close() }()
-	buf := getBuffer(int(b.head.StoredSize))
-	defer putBuffer(buf)
-	if buf.data, err = b.AppendStored(buf.data); err != nil {
+	buf := buffers.Get(int(b.head.StoredSize))
+	defer buffers.Put(buf)
+	if buf.Data, err = b.AppendStored(buf.Data); err != nil {
 		return protocol.Form{}, err
 	}
-	return parity.FormLike(want, h, buf.data), nil
+	return parity.FormLike(want, h, buf.Data), nil
 }
 
 // readForm returns the checksum of the frames in this disk's file of h. The caller holds h's lock.
@@ -37,12 +37,12 @@ func (d *disk) readForm(h protocol.Hash, want protocol.Form) (protocol.Form, err
 		return protocol.Form{}, d.wrapVanishedError(err)
 	}
 	defer file.Close()
-	buf := getBuffer(int(head.StoredSize))
-	defer putBuffer(buf)
-	if buf.data, err = d.readStored(h, file, head, buf.data); err != nil {
+	buf := buffers.Get(int(head.StoredSize))
+	defer buffers.Put(buf)
+	if buf.Data, err = d.readStored(h, file, head, buf.Data); err != nil {
 		return protocol.Form{}, err
 	}
-	return parity.FormLike(want, h, buf.data), nil
+	return parity.FormLike(want, h, buf.Data), nil
 }
 
 // VerifyFrames verifies zstd frames against a hash, and stores nothing. It returns the uncompressed size, and frames
@@ -59,13 +59,13 @@ func (s *Store) VerifyFrames(ctx context.Context, h protocol.Hash, frames []byte
 
 // StoredSizeOf returns the length of the frames that Put would make of these uncompressed bytes.
 func (s *Store) StoredSizeOf(ctx context.Context, plain []byte) (size int, err error) {
-	buf := getBuffer(len(plain))
-	defer putBuffer(buf)
+	buf := buffers.Get(len(plain))
+	defer buffers.Put(buf)
 	err = s.useCodec(ctx, func(codec *blockfile.Codec) error {
-		buf.data = codec.Compress(plain, buf.data)
+		buf.Data = codec.Compress(plain, buf.Data)
 		return nil
 	})
-	return len(buf.data), err
+	return len(buf.Data), err
 }
 
 // useCodec waits for a free codec and calls use. The store cannot be closed meanwhile.

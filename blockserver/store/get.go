@@ -110,10 +110,10 @@ func (b *Block) AppendPlain(dst []byte) ([]byte, error) {
 }
 
 func (b *Block) decodePlain(dst []byte) ([]byte, error) {
-	buf := getBuffer(int(b.head.StoredSize))
-	defer putBuffer(buf)
+	buf := buffers.Get(int(b.head.StoredSize))
+	defer buffers.Put(buf)
 	var err error
-	if buf.data, err = b.AppendStored(buf.data); err != nil {
+	if buf.Data, err = b.AppendStored(buf.Data); err != nil {
 		return dst, err
 	}
 	if err := b.store.beginOperation(b.ctx); err != nil {
@@ -125,7 +125,7 @@ func (b *Block) decodePlain(dst []byte) ([]byte, error) {
 		return dst, err
 	}
 	defer b.store.codecs.put(codec)
-	return codec.Decode(b.Info.Hash, buf.data, b.head.PlainSize, dst)
+	return codec.Decode(b.Info.Hash, buf.Data, b.head.PlainSize, dst)
 }
 
 // Close releases the file.

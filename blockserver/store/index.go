@@ -48,12 +48,12 @@ func (b *Block) ReadRange(r blockindex.Range, allocate func(size int) ([]byte, e
 	if err != nil {
 		return nil, d.wrapReadError(err)
 	}
-	buf := getBuffer(indexSize)
-	defer putBuffer(buf)
-	if buf.data, err = d.appendAt(buf.data, body, 0, indexSize); err != nil {
+	buf := buffers.Get(indexSize)
+	defer buffers.Put(buf)
+	if buf.Data, err = d.appendAt(buf.Data, body, 0, indexSize); err != nil {
 		return nil, err
 	}
-	index, err := blockindex.Parse(buf.data, plainSize)
+	index, err := blockindex.Parse(buf.Data, plainSize)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (b *Block) ReadRange(r blockindex.Range, allocate func(size int) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return d.appendAt(append(dst[:0], buf.data...), body, indexSize+from, to-from)
+	return d.appendAt(append(dst[:0], buf.Data...), body, indexSize+from, to-from)
 }
 
 // AppendStoredPart appends the bytes [from, to) of the zstd frames to dst, unverified. An encrypted file without an
@@ -82,13 +82,13 @@ func (b *Block) AppendStoredPart(dst []byte, from, to int, charge func(n int) (f
 			return dst, err
 		}
 		defer discharge()
-		buf := getBuffer(int(b.head.StoredSize))
-		defer putBuffer(buf)
-		frames, err := b.AppendStored(buf.data)
+		buf := buffers.Get(int(b.head.StoredSize))
+		defer buffers.Put(buf)
+		frames, err := b.AppendStored(buf.Data)
 		if err != nil {
 			return dst, err
 		}
-		buf.data = frames
+		buf.Data = frames
 		return append(dst, frames[from:to]...), nil
 	}
 	d.fresh.noteRead(b.Info.Hash)

@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/internal/blockindex"
+	"github.com/ashlar/ashlar/internal/bufferpool"
 	"github.com/ashlar/ashlar/internal/parity"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -76,8 +77,8 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 		return protocol.Claim{}, err
 	}
 	defer s.endAcknowledging(adm)
-	buf := getBuffer(len(r.Body))
-	giveBack := sync.OnceFunc(func() { putBuffer(buf) })
+	buf := buffers.Get(len(r.Body))
+	giveBack := sync.OnceFunc(func() { buffers.Put(buf) })
 	defer giveBack()
 	p, err := s.encodeBlock(ctx, r, buf)
 	if err != nil {
@@ -121,7 +122,7 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 }
 
 // encodeBlock verifies the body and converts it to the stored encoding. If it has to compress the bytes, it uses buf.
-func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *buffer) (encodedBlock, error) {
+func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *bufferpool.Buffer) (encodedBlock, error) {
 	if r.Verified && r.Zstd && blockfile.IsStorable(r.Body, r.PlainSize) {
 		if r.PageHashes != nil && !r.PageHashes.Match(r.Hash, r.PlainSize) {
 			return encodedBlock{}, protocol.Errorf(protocol.HashMismatch, "the page hashes do not match block %s", r.Hash)
@@ -140,15 +141,15 @@ func (s *Store) encodeBlock(ctx context.Context, r PutRequest, buf *buffer) (enc
 		}
 		stored := r.Body
 		if v.WideWindow && !r.KeepForm {
-			stored = codec.Recompress(buf.data)
+			stored = codec.Recompress(buf.Data)
 		}
 		return encodedBlock{hash: r.Hash, plainSize: uint32(v.PlainSize), stored: stored, pageHashes: v.Hashes}, nil
 	}
 	if err := blockfile.CheckPlain(r.Hash, r.Body, r.PlainSize); err != nil {
 		return encodedBlock{}, err
 	}
-	buf.data = codec.Compress(r.Body, buf.data)
-	return encodedBlock{hash: r.Hash, plainSize: uint32(len(r.Body)), stored: buf.data}, nil
+	buf.Data = codec.Compress(r.Body, buf.Data)
+	return encodedBlock{hash: r.Hash, plainSize: uint32(len(r.Body)), stored: buf.Data}, nil
 }
 
 // putLocked makes sure that h is stored at r.Version or above. The caller holds h's lock.

@@ -48,9 +48,9 @@ func (b *Block) ExplainSend(cause error) error {
 	if errors.Is(cause, syscall.EIO) { // No socket returns this, and a second read may succeed.
 		return b.disk.wrapError("read", cause)
 	}
-	buf := getBuffer(int(b.head.StoredSize))
-	defer putBuffer(buf)
+	buf := buffers.Get(int(b.head.StoredSize))
+	defer buffers.Put(buf)
 	var err error
-	buf.data, err = b.AppendStored(buf.data)
+	buf.Data, err = b.AppendStored(buf.Data)
 	return err
 }

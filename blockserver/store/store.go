@@ -68,8 +68,11 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/bufferpool"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+var buffers bufferpool.Pool
 
 // Config has the settings of a Store.
 type Config struct {

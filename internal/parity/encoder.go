@@ -2,20 +2,15 @@ package parity
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/klauspost/reedsolomon"
 
+	"github.com/ashlar/ashlar/internal/bufferpool"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // buffers has the memory of released Encoders. Fresh memory costs more CPU time than the parity itself.
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
-
-func release(buffer *[]byte) {
-	*buffer = (*buffer)[:0]
-	buffers.Put(buffer)
-}
+var buffers bufferpool.Pool
 
 // Options are the choices of an Encoder.
 type Options struct {
@@ -32,7 +27,7 @@ type Encoder struct {
 	stripe   Stripe
 	// blocks are the uncompressed parity blocks. The parity accumulators in all.rows alias their bytes after the
 	// header.
-	blocks []*[]byte
+	blocks []*bufferpool.Buffer
 	all    *sums
 	// trials test the new parity by reconstructing the first data blocks from it and the other data
 	// (Options.TrialDecode).
@@ -42,7 +37,7 @@ type Encoder struct {
 // trial accumulates one test reconstruction of a data shard, as a weighted sum of other shards.
 type trial struct {
 	factors map[int]byte
-	sum     *[]byte
+	sum     *bufferpool.Buffer
 }
 
 // NewEncoder begins a stripe. The error is InvalidArgument.
@@ -65,12 +60,20 @@ func NewEncoder(id uint64, code protocol.Code, o Options) (*Encoder, error) {
 		if err != nil {
 			return nil, err
 		}
-		e.trials = append(e.trials, trial{factors, buffers.Get().(*[]byte)})
-	}
-	for range code.Parity() {
-		e.blocks = append(e.blocks, buffers.Get().(*[]byte))
+		e.trials = append(e.trials, trial{factors: factors})
 	}
 	return e, nil
+}
+
+// takeBuffers is called with the first block, because that shows about how large the shards are.
+func (e *Encoder) takeBuffers() {
+	size := e.stripe.ParitySize()
+	for i := range e.trials {
+		e.trials[i].sum = buffers.Get(size)
+	}
+	for range e.stripe.Code.Parity() {
+		e.blocks = append(e.blocks, buffers.Get(size))
+	}
 }
 
 // Add adds the frames of block h, which the caller has verified. The error is InvalidArgument.
@@ -82,8 +85,11 @@ func (e *Encoder) Add(position int, h protocol.Hash, frames []byte) error {
 		return err
 	}
 	e.stripe.Data[position] = Block{Hash: h, Form: NewForm(h, frames, e.rawForms), Size: len(frames)}
+	if e.blocks == nil {
+		e.takeBuffers()
+	}
 	for i, block := range e.blocks {
-		e.all.rows[i] = pad(block, e.stripe.ParitySize())[e.stripe.headerSize():]
+		e.all.rows[i] = pad(&block.Data, e.stripe.ParitySize())[e.stripe.headerSize():]
 	}
 	e.addToTrials(position, frames)
 	return e.all.add(position, frames)
@@ -92,7 +98,7 @@ func (e *Encoder) Add(position int, h protocol.Hash, frames []byte) error {
 func (e *Encoder) addToTrials(position int, content []byte) {
 	for _, t := range e.trials {
 		if factor, isTerm := t.factors[position]; isTerm {
-			reedsolomon.LowLevel{}.GalMulSliceXor(factor, content, pad(t.sum, len(content))[:len(content)])
+			reedsolomon.LowLevel{}.GalMulSliceXor(factor, content, pad(&t.sum.Data, len(content))[:len(content)])
 		}
 	}
 }
@@ -114,8 +120,8 @@ func (e *Encoder) Finish() (s Stripe, parity [][]byte, err error) {
 		return Stripe{}, nil, err
 	}
 	for i, block := range e.blocks {
-		s.appendHeader((*block)[:0], s.Code.Data()+i)
-		parity = append(parity, slices.Clip(*block))
+		s.appendHeader(block.Data[:0], s.Code.Data()+i)
+		parity = append(parity, slices.Clip(block.Data))
 	}
 	if err := e.test(parity); err != nil {
 		return Stripe{}, nil, protocol.Errorf(protocol.Internal, "new parity does not decode; check this machine's memory: %v", err)
@@ -133,7 +139,7 @@ func (e *Encoder) test(parity [][]byte) error {
 		e.addToTrials(position, content)
 	}
 	for position, t := range e.trials {
-		if _, err := e.stripe.wrap(position, *t.sum); err != nil {
+		if _, err := e.stripe.wrap(position, t.sum.Data); err != nil {
 			return err
 		}
 	}
@@ -143,10 +149,12 @@ func (e *Encoder) test(parity [][]byte) error {
 // Release lets other Encoders use the memory, which includes the parity from Finish. It is optional, and must be the last call.
 func (e *Encoder) Release() {
 	for _, t := range e.trials {
-		e.blocks = append(e.blocks, t.sum)
+		if t.sum != nil {
+			buffers.Put(t.sum)
+		}
 	}
 	for _, buffer := range e.blocks {
-		release(buffer)
+		buffers.Put(buffer)
 	}
 	*e = Encoder{}
 }

@@ -48,13 +48,13 @@ func FormLike(want protocol.Form, h protocol.Hash, frames []byte) protocol.Form 
 		return protocol.FormOf(frames)
 	}
 	// BLAKE3 is fastest on contiguous input, which is worth the copy.
-	plain := buffers.Get().(*[]byte)
-	defer release(plain)
-	*plain = slices.Grow(*plain, len(frames))
+	plain := buffers.Get(len(frames))
+	defer buffers.Put(plain)
+	plain.Data = slices.Grow(plain.Data, len(frames))
 	for _, part := range blockzstd.SplitRaw(frames) {
-		*plain = append(*plain, part...)
+		plain.Data = append(plain.Data, part...)
 	}
-	if len(*plain) > 0 && protocol.HashOf(*plain) == h {
+	if len(plain.Data) > 0 && protocol.HashOf(plain.Data) == h {
 		return want
 	}
 	return protocol.FormOf(frames)

@@ -38,26 +38,30 @@ func newLinearHash(matrices []byte) (h linearHash, err error) {
 // sum hashes the concatenation of parts, which must have 1 to protocol.MaxStoredSize bytes. It consumes the list.
 func (h linearHash) sum(parts [][]byte) (sum [sumSize]byte, err error) {
 	rows, zeros := make([][]byte, rowsIn+rowsOut), make([]byte, rowSizes[0])
-	out := buffers.Get().(*[]byte)
-	defer release(out)
+	length := 0
+	for _, part := range parts {
+		length += len(part)
+	}
+	out := buffers.Get(length * rowsOut / rowsIn)
+	defer buffers.Put(out)
 	for round, size := range rowSizes {
-		start := len(*out)
+		start := len(out.Data)
 		for len(parts) > 0 {
 			for i := range rowsIn {
 				if rows[i] = zeros[:size]; len(parts) > 0 {
 					rows[i], parts = cutRow(parts, size)
 				}
 			}
-			end := len(*out)
-			pad(out, end+rowsOut*size)
+			end := len(out.Data)
+			pad(&out.Data, end+rowsOut*size)
 			for i := range rowsOut {
-				rows[rowsIn+i] = (*out)[end+i*size:][:size]
+				rows[rowsIn+i] = out.Data[end+i*size:][:size]
 			}
 			if err := h[round].Encode(rows); err != nil {
 				return sum, wrapLibraryError(err)
 			}
 		}
-		parts = [][]byte{(*out)[start:]}
+		parts = [][]byte{out.Data[start:]}
 	}
 	return [sumSize]byte(parts[0]), nil
 }

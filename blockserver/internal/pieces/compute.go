@@ -74,7 +74,10 @@ func (c computation) listOthers() (others []*wanted) {
 		if i == c.position {
 			continue
 		}
-		w := &wanted{hash: protocol.Hash(p.GetHash()), sources: p.GetSources(), plain: i >= c.stripe.Code.Data(), position: i}
+		w := &wanted{
+			hash: protocol.Hash(p.GetHash()), sources: p.GetSources(), size: c.stripe.ParitySize(),
+			plain: i >= c.stripe.Code.Data(), position: i,
+		}
 		at := len(others)
 		if len(w.sources) > 0 && w.sources[0] == c.cfg.Self {
 			at = 0

@@ -2,22 +2,20 @@ package pieces
 
 import (
 	"context"
-	"sync"
 
+	"github.com/ashlar/ashlar/internal/bufferpool"
 	"github.com/ashlar/ashlar/internal/direct"
 )
 
-// buffers are for shards read from nodes in this process, and rangeBuffers for parts of them.
-var buffers, rangeBuffers = sync.Pool{New: newBuffer}, sync.Pool{New: newBuffer}
+// buffers are for shards read from nodes in this process.
+var buffers bufferpool.Pool
 
-func newBuffer() any { return new([]byte) }
-
-// pool keeps the read of a range from holding the buffer of a whole shard, for which it has reserved no memory.
-func (w *wanted) pool() *sync.Pool {
-	if w.pages.Len() > 0 || w.stored.Len() > 0 {
-		return &rangeBuffers
+// expectedSize estimates how many bytes a source sends.
+func (w *wanted) expectedSize() int {
+	if w.stored.Len() > 0 {
+		return w.stored.Len()
 	}
-	return &buffers
+	return w.pages.ExpectedSize(w.size)
 }
 
 // readDirectly fetches the frames of block w from a node in this process. If it returns neither true nor an error, the
@@ -28,15 +26,15 @@ func (f *Fetcher) readDirectly(ctx context.Context, source string, w *wanted) (d
 	if node == nil || w.plain || w.stored.Len() > 0 {
 		return false, nil
 	}
-	from, buffer := f.cfg.Caller(), w.pool().Get().(*[]byte)
+	from, buffer := f.cfg.Caller(), buffers.Get(w.expectedSize())
 	call, cancel := context.WithTimeout(ctx, f.cfg.Patience)
 	defer cancel()
 	pages, isRange := w.pages, false
 	frames, done, err := direct.Await(call, func() (body []byte, err error) {
 		if pages.Len() == 0 {
-			return node.Get(from, w.hash, (*buffer)[:0])
+			return node.Get(from, w.hash, buffer.Data)
 		}
-		body, isRange, err = node.GetRange(from, w.hash, pages, (*buffer)[:0])
+		body, isRange, err = node.GetRange(from, w.hash, pages, buffer.Data)
 		return body, err
 	})
 	if ctx.Err() == nil && (done || err != nil) {
@@ -45,11 +43,11 @@ func (f *Fetcher) readDirectly(ctx context.Context, source string, w *wanted) (d
 	if err != nil {
 		return false, err
 	}
-	defer w.pool().Put(buffer)
+	defer buffers.Put(buffer)
 	if !done {
 		return false, nil
 	}
-	*buffer = frames
+	buffer.Data = frames
 	w.gotPages = isRange
 	// Corrupt frames are fetched again over HTTP, because reporting the bad copy needs the node id from the HTTP
 	// response.

@@ -124,6 +124,8 @@ const (
 type wanted struct {
 	hash    protocol.Hash
 	sources []string
+	// size is an estimate for the whole shard. It only chooses a buffer.
+	size int
 	// plain asks for the uncompressed bytes instead of the zstd frames.
 	plain bool
 	// stored, unless it is empty, asks for only these bytes of the frames.
@@ -237,13 +239,13 @@ func (f *Fetcher) fetch(ctx context.Context, w *wanted, r round) {
 func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, take func([]byte, protocol.NodeID) error) error {
 	w.gotPages = false
 	if source == f.cfg.Self {
-		buffer := w.pool().Get().(*[]byte)
-		defer w.pool().Put(buffer)
-		content, err := f.readOwn(ctx, w, (*buffer)[:0])
+		buffer := buffers.Get(w.expectedSize())
+		defer buffers.Put(buffer)
+		content, err := f.readOwn(ctx, w, buffer.Data)
 		if err != nil {
 			return err
 		}
-		*buffer = content
+		buffer.Data = content
 		return take(content, 0)
 	}
 	if r == firstRound {

@@ -88,7 +88,7 @@ func (f *Fetcher) getCopy(ctx context.Context, q Request, r round) (*Piece, erro
 		return nil, err
 	}
 	var piece *Piece
-	w := &wanted{hash: q.Hash, sources: q.Sources, plain: q.Plain, pages: q.Range}
+	w := &wanted{hash: q.Hash, sources: q.Sources, size: q.estimateSize(), plain: q.Plain, pages: q.Range}
 	w.take = func(content []byte) (err error) {
 		if w.gotPages {
 			piece = &Piece{Content: slices.Clone(content), IsRange: true, PlainSize: -1}

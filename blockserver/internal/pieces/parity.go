@@ -40,7 +40,7 @@ func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Re
 			return nil, nil, err
 		}
 		size = max(size, int(min(p.GetSize(), protocol.MaxCodedSize)))
-		blocks = append(blocks, &wanted{hash: h, sources: p.GetSources(), reportsFirst: true, take: func(frames []byte) error {
+		blocks = append(blocks, &wanted{hash: h, sources: p.GetSources(), size: int(p.GetSize()), reportsFirst: true, take: func(frames []byte) error {
 			if _, _, err := f.cfg.Store.VerifyFrames(ctx, h, frames); err != nil {
 				return err
 			}
