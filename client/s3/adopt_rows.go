@@ -74,9 +74,9 @@ func (g *Gateway) findBucket(ctx context.Context, name string, kinds ...pb.Setti
 
 // findRow loads the bucket's metadata into q.row. A simple put, get or delete by the bucket's owner uses the cache.
 // That is safe because the metaservers revalidate the bucket on commit (inBucket), and a request that finds no object
-// reloads the metadata.
+// reloads the metadata. What happens to a long name depends on the current versioning (checkRepeatable).
 func (q *request) findRow() error {
-	if q.operation.plain && q.versionID == "" {
+	if q.operation.plain && q.versionID == "" && !q.isLongName(q.name) {
 		q.row, q.recalled = q.gateway.rows.Find(q.bucket)
 		if q.recalled = q.recalled && q.isLikelyAllowed(q.row); q.recalled {
 			return nil

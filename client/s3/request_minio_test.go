@@ -25,7 +25,7 @@ func TestLikeMinIO(t *testing.T) {
 		"PoliciesOnShortNames": testPoliciesOnShortNames, "OriginalBytes": testOriginalBytes, "OnlyInMinIOMode": testOnlyInMinIOMode,
 		"ForbiddenOldNames": testForbiddenOldNames, "VersionOfSource": testVersionOfSource, "RemovedHash": testRemovedHash,
 		"OldNullVersions": testOldNullVersions, "RenamedVersions": testRenamedVersions, "DeniedListing": testDeniedListing,
-		"ConditionOnOldName": testConditionOnOldName, "PrefixWithSlash": testPrefixWithSlash,
+		"ConditionOnOldName": testConditionOnOldName, "PrefixWithSlash": testPrefixWithSlash, "VersioningFromAnotherGateway": testVersioningFromAnotherGateway,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)
@@ -162,6 +162,20 @@ func testOldVersions(_ *testing.T, plain, minio *granted) {
 	minio.hasContent("/old-versions//b?versionId="+id, "long")
 	minio.must(204, "DELETE", "/old-versions//b?versionId="+marker, "")
 	minio.hasContent("/old-versions//b", "long")
+}
+
+func testVersioningFromAnotherGateway(_ *testing.T, plain, minio *granted) {
+	plain.must(200, "PUT", "/cached-versioning", "")
+	minio.must(200, "PUT", "/cached-versioning/a", "short")
+	plain.must(200, "PUT", "/cached-versioning?versioning", enableVersioning)
+	plain.must(200, "PUT", "/cached-versioning//a", "long")
+	plain.must(204, "DELETE", "/cached-versioning/a", "")
+	minio.must(204, "DELETE", "/cached-versioning//a", "")
+
+	// With suspended versioning, a retry would destroy the null version behind the marker.
+	plain.must(200, "PUT", "/cached-versioning//a", "long")
+	plain.must(200, "PUT", "/cached-versioning?versioning", strings.Replace(enableVersioning, "Enabled", "Suspended", 1))
+	minio.must(409, "DELETE", "/cached-versioning//a", "")
 }
 
 func testRenamedVersions(t *testing.T, plain, minio *granted) {

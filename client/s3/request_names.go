@@ -41,7 +41,7 @@ func shortenName(name string) string {
 
 // resolveNames decides which objects the request means. h holds its headers, or the fields of a form.
 func (q *request) resolveNames(h http.Header) error {
-	if q.isLikeMinIO && shortenName(q.name) != q.name {
+	if q.isLongName(q.name) {
 		name, err := q.chooseEarly(h, q.asAction(), q.name, shortenName(q.name))
 		if err != nil {
 			return err
@@ -56,6 +56,9 @@ func (q *request) resolveNames(h http.Header) error {
 	}
 	return nil
 }
+
+// isLongName reports whether the request could also mean a shorter form of the name.
+func (q *request) isLongName(name string) bool { return q.isLikeMinIO && shortenName(name) != name }
 
 // chooseEarly is chooseName for a request that is not authorized yet.
 func (q *request) chooseEarly(h http.Header, r access.Request, names ...string) (string, error) {
@@ -186,11 +189,11 @@ func isFound(err error) (bool, error) {
 // checkRepeatable refuses to delete an object with a long name if the same request, sent again, would delete the one
 // with the short name. That may be the only other copy, as after `aws s3 mv`.
 func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error {
-	short := r
-	short.Name = shortenName(r.Name)
-	if !q.isLikeMinIO || short.Name == r.Name {
+	if !q.isLongName(r.Name) {
 		return nil
 	}
+	short := r
+	short.Name = shortenName(r.Name)
 	ctx, err := q.serving(short, facts...)
 	if err != nil {
 		return err
@@ -216,7 +219,7 @@ func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err 
 	var lookups errgroup.Group
 	lookups.SetLimit(maxLookups)
 	for i, o := range objects {
-		if !q.isLikeMinIO || shortenName(o.Key) == o.Key {
+		if !q.isLongName(o.Key) {
 			continue
 		}
 		r := access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: o.Key}
