@@ -72,7 +72,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-var buffers bufferpool.Pool
+// buffers has a limit, so that rare large blocks do not stay in memory.
+var buffers = bufferpool.Pool{MaxSize: protocol.NewClusterBlockSize * 3 / 2}
 
 // Config has the settings of a Store.
 type Config struct {

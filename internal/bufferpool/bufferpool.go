@@ -5,19 +5,17 @@ package bufferpool
 import (
 	"math/bits"
 	"sync"
-
-	"github.com/ashlar/ashlar/protocol"
 )
 
-const (
-	// maxPooled is the largest buffer that is kept for reuse, so that rare large blocks do not stay in memory.
-	maxPooled = protocol.NewClusterBlockSize * 3 / 2
-	// smallSize is the size below which all buffers share a class.
-	smallSize = 64 << 10
-)
+// smallSize is the size below which all buffers share a class.
+const smallSize = 64 << 10
 
 // Pool has one size class for each power of two. The zero value is ready for use.
-type Pool struct{ classes [bits.UintSize]sync.Pool }
+type Pool struct {
+	// MaxSize, unless it is 0, is the capacity of the largest buffer that is kept for reuse.
+	MaxSize int
+	classes [bits.UintSize]sync.Pool
+}
 
 // Buffer is memory from a Pool.
 type Buffer struct {
@@ -37,7 +35,7 @@ func (p *Pool) Get(size int) *Buffer {
 
 // Put takes a buffer back. The caller must keep no part of its Data.
 func (p *Pool) Put(b *Buffer) {
-	if cap(b.Data) > maxPooled {
+	if p.MaxSize > 0 && cap(b.Data) > p.MaxSize {
 		return
 	}
 	// Append rounds up, so only a buffer that is beyond the next class has outgrown its own.

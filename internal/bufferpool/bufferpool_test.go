@@ -3,7 +3,7 @@ package bufferpool
 import "testing"
 
 func TestBuffersAreReusedOnlyForSimilarSizes(t *testing.T) {
-	const small, large = 1 << 10, 1 << 20
+	const small, large, maxSize = 1 << 10, 1 << 20, 2 << 20
 	for name, c := range map[string]struct {
 		asked, appended, next int
 		isReused              bool
@@ -13,9 +13,9 @@ func TestBuffersAreReusedOnlyForSimilarSizes(t *testing.T) {
 		"small after large":                {large, large, small, false},
 		"small after one that grew":        {small, large, small, false},
 		"large after one that grew":        {small, large, large, true},
-		"too large to keep":                {maxPooled, maxPooled + 1, maxPooled, false},
+		"too large to keep":                {maxSize, maxSize + 1, maxSize, false},
 	} {
-		var p Pool
+		p := Pool{MaxSize: maxSize}
 		isReused := false
 		// A sync.Pool may lose what it was given, so one try is not enough.
 		for range 30 {
