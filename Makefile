@@ -94,7 +94,7 @@ demo: ## the main job end to end: a cluster, real files in, the same files out
 	$(GO) run ./cmd/ashlar demo
 
 test: ## the quick tier of the tests
-	$(GO) test ./...
+	CGO_ENABLED=0 $(GO) test ./...
 
 ci: ## what every change must pass
 	.ci/run

@@ -94,7 +94,11 @@ func Build(dir string, race bool) (string, error) {
 	case tier.Includes(tier.Full):
 		args = []string{"build", "-o", out, command}
 	}
-	text, err := exec.Command("go", args...).CombinedOutput()
+	build := exec.Command("go", args...)
+	if race {
+		build.Env = append(build.Environ(), "CGO_ENABLED=1")
+	}
+	text, err := build.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w: %s", args[0], err, text)
 	}

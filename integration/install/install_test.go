@@ -95,7 +95,7 @@ func runStep(t *testing.T, x *terminal, s step) {
 	if status != 0 {
 		t.Fatalf("%s: exit %d\n%s", s.command, status, strings.Join(printed, "\n"))
 	}
-	if strings.HasPrefix(s.command, "go ") {
+	if strings.HasPrefix(strings.TrimPrefix(s.command, "CGO_ENABLED=0 "), "go ") {
 		return // its output lists what it downloads
 	}
 	checkOutput(t, s, printed)
