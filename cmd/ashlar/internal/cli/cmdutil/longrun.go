@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// BindRetry adds --retry-for, and makes the context of cmd that of a outage.Run. cmd.RunE must be set.
+// BindRetry adds --retry-for, and makes the context of cmd that of an outage.Run. cmd.RunE must be set.
 func BindRetry(cmd *cobra.Command, a *app.App) {
 	cfg := outage.Config{Notef: func(format string, args ...any) { a.Screen.Notef("ashlar: "+format, args...) }}
 	run := cmd.RunE
