@@ -30,7 +30,7 @@ jobs:
       image: golang:1.26-bookworm
       options: --privileged
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check the tag and the settings
@@ -52,7 +52,7 @@ jobs:
           apt-get install -y -qq --no-install-recommends binutils buildah crun zip
           git config --global --add safe.directory "$PWD"
           make dist VERSION="$GITHUB_REF_NAME" DEBIAN_SOURCES=yes
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: dist
@@ -68,7 +68,7 @@ jobs:
     env:
       IMAGE_PREFIX: ${{ vars.IMAGE_PREFIX }}
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: dist
       - name: Check the files and assemble the images
