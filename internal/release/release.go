@@ -2,18 +2,18 @@
 // compares the names, and `ashlar doctor` reports an upgrade that is not finished.
 package release
 
-import "sync/atomic"
+import (
+	"fmt"
+	"sync/atomic"
+)
 
 // Number is the version that this source has, or will have when it is tagged. deploy/package/build reads this line.
-const Number = "0.7.0"
+const Number = "0.8.0"
 
 // Previous returns the oldest release that servers can go back to until the upgrade is finalized, if their folders have
-// this feature level. A cluster that has skipped release 0.6, or never finalized it, can still go back to 0.5.
+// this feature level. Release 0.N introduced level N, and no server can go back to a release before 0.5.
 func Previous(level uint32) string {
-	if level < 6 {
-		return "0.5"
-	}
-	return "0.6"
+	return fmt.Sprintf("0.%d", max(level, 5))
 }
 
 // FeatureLevel is state.FeatureLevel for blockservers, which must not import that package.
