@@ -10,16 +10,8 @@ const continues = "100-continue"
 // noBody is fasthttp's content length for a request that declares no body.
 const noBody = -2
 
-// readConnection tells fasthttp about a "Connection: close" that it overlooks because of
-// its spelling.
-func readConnection(h *fasthttp.RequestHeader) {
-	if !h.ConnectionClose() && len(h.Peek(fasthttp.HeaderConnection)) > 0 && listContains(h, fasthttp.HeaderConnection, "close") {
-		h.SetConnectionClose()
-	}
-}
-
-// readExpectation normalizes the header Expect for fasthttp, which knows only one
-// spelling. It removes the header if no body follows, and for clients older than
+// readExpectation normalizes the header Expect for fasthttp, which does not read it as a
+// list. It removes the header if no body follows, and for clients older than
 // HTTP/1.1, which do not wait.
 func readExpectation(h *fasthttp.RequestHeader) {
 	if len(h.Peek(fasthttp.HeaderExpect)) == 0 {
@@ -50,6 +42,7 @@ func (s *Server) respondToExpectation(ctx *fasthttp.RequestCtx) (status int) {
 	x := &exchange{server: s, http: ctx}
 	x.checkWaiting()
 	if !x.refused {
+		s.renewWriteDeadline(ctx)
 		return fasthttp.StatusContinue
 	}
 	s.requests.Add(1)

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -74,6 +76,33 @@ func TestExpectNothing(t *testing.T) {
 		if statuses, bodies := sendRaw(t, h.addr, text); len(statuses) != 1 || statuses[0] != 200 {
 			t.Errorf("%s: answered %v, %q", name, statuses, bodies)
 		}
+	}
+}
+
+func TestAConnectionThatWasIdleGetsEveryResponse(t *testing.T) {
+	for status, request := range map[int]string{
+		100: "PUT /v1/judged HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n",
+		400: "PUT /v1/judged HTTP/1.1\r\nHost: a\r\nContent-Length: two\r\n\r\n",
+	} {
+		wait.WithGrowingLimit(t, func(limit time.Duration) error {
+			conn := dial(t, startHostile(t, ServerConfig{WriteTimeout: limit}).addr)
+			defer conn.Close()
+			responses := bufio.NewReader(conn)
+			fmt.Fprint(conn, "GET /v1/raw/x HTTP/1.1\r\nHost: a\r\n\r\n")
+			first, err := http.ReadResponse(responses, nil)
+			if err != nil {
+				return err
+			}
+			_ = first.Body.Close()
+			answered := time.Now()
+			wait.Until(t, "the deadline of the first response passes", func() bool { return time.Since(answered) > 2*limit })
+			fmt.Fprint(conn, request)
+			second, err := http.ReadResponse(responses, nil)
+			if err == nil && second.StatusCode != status {
+				t.Errorf("the response is %s, want %d", second.Status, status)
+			}
+			return err
+		})
 	}
 }
 

@@ -247,7 +247,6 @@ func (s *Server) Stats() Stats {
 
 // configureRequest is called when the headers of a request have arrived.
 func (s *Server) configureRequest(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
-	readConnection(h)
 	readExpectation(h)
 	return s.bodyLimits(h)
 }
@@ -268,6 +267,11 @@ func (s *Server) bodyLimits(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 		return fasthttp.RequestConfig{MaxRequestBodySize: most}
 	}
 	return fasthttp.RequestConfig{MaxRequestBodySize: most, ReadTimeout: s.cfg.ReadTimeout + timeAtMinRate(size)}
+}
+
+// renewWriteDeadline is for what fasthttp would write under the deadline of the connection's previous response.
+func (s *Server) renewWriteDeadline(ctx *fasthttp.RequestCtx) {
+	_ = ctx.Conn().SetWriteDeadline(time.Now().Add(s.cfg.WriteTimeout))
 }
 
 // refuseMalformed responds to a request that could not be read. The connection closes after
@@ -292,6 +296,7 @@ func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		e.Kind, e.Detail = protocol.ShortBody, tooSlow
 	}
+	s.renewWriteDeadline(ctx)
 	ctx.Response.Reset()
 	id := ctx.Request.Header.Peek(protocol.HeaderRequest)
 	if len(id) == 0 || checkRequestID(id) != nil {

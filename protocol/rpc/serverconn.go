@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"errors"
-	"io"
 	"net"
 	"time"
 
@@ -20,14 +19,10 @@ func (l serverListener) Accept() (net.Conn, error) {
 	return newServerConn(conn), nil
 }
 
-// serverConn is the server's side of a connection. It adds two things that fasthttp
-// lacks: it records that the client has stopped sending, and it gives large responses more
-// time.
+// serverConn is the server's side of a connection. It gives large responses more time, which fasthttp cannot.
 type serverConn struct {
 	net.Conn
 	limited *connlimit.Conn
-	// finished: the client sends no more. Only the reading goroutine uses it.
-	finished bool
 	// writeBy is the write deadline, extended by Write.
 	writeBy time.Time
 }
@@ -36,14 +31,11 @@ func newServerConn(conn net.Conn) *serverConn {
 	return &serverConn{Conn: conn, limited: connlimit.NewConn(conn)}
 }
 
-// Read records the beginning of a request and the end of the stream.
+// Read records the beginning of a request.
 func (c *serverConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.limited.Begin()
-	}
-	if errors.Is(err, io.EOF) {
-		c.finished = true
 	}
 	return n, err
 }

@@ -19,15 +19,13 @@ type bodyStream struct {
 	left int
 	// ended: the body was read to its end, so the next byte belongs to the next request.
 	ended bool
-	// conn is the connection of the body, if it is a server's.
-	conn *serverConn
 }
 
 var tooSlow = fmt.Sprintf("the request came too slowly: send its body at %d KiB per second or faster", MinBodyRate>>10)
 
 // Body returns the body of a HandleRaw request, which is read from the connection as needed. A declared
 // length above the path's limit was refused before; the reader must limit a chunked body
-// itself. Read returns io.EOF at the end of a complete body, io.ErrUnexpectedEOF if the
+// itself. Read returns io.EOF at the end of a complete body, another error if the
 // body ended early, and a protocol.Error of kind ShortBody if it came more slowly than
 // MinBodyRate.
 func Body(ctx *fasthttp.RequestCtx) io.Reader {
@@ -48,8 +46,7 @@ func (b *bodyStream) Read(p []byte) (int, error) {
 		b.left -= n
 		b.ended = b.left == 0
 	} else {
-		// fasthttp treats a connection that closes between two chunks as the last chunk.
-		b.ended = err == io.EOF && (b.conn == nil || !b.conn.finished)
+		b.ended = err == io.EOF
 	}
 	switch {
 	case errors.Is(err, io.EOF) && !b.ended:
@@ -65,8 +62,7 @@ func (b *bodyStream) Read(p []byte) (int, error) {
 func (x *exchange) openBody() error {
 	h := &x.http.Request.Header
 	if from := x.http.RequestBodyStream(); from != nil && h.ContentLength() != 0 {
-		conn, _ := x.http.Conn().(*serverConn)
-		x.body = &bodyStream{from: from, left: max(h.ContentLength(), -1), conn: conn}
+		x.body = &bodyStream{from: from, left: max(h.ContentLength(), -1)}
 	}
 	if x.body != nil && (h.IsGet() || h.IsHead()) {
 		return protocol.Errorf(protocol.InvalidArgument, "a %s request must not have a body", h.Method())
