@@ -12,12 +12,15 @@ import (
 const (
 	// Limit is how long a test waits for a state. It is much longer than any state takes, also on a busy machine.
 	Limit = 2 * time.Minute
-	// longestPause bounds the pause between two checks. The first pause is shortestPause, and each is a little
-	// longer than the one before.
+	// The pause between two cheap checks grows from shortestPause to usualPause.
 	shortestPause = time.Millisecond
-	longestPause  = 20 * time.Millisecond
-	// scenarioPause is the time from one check of Within to the next.
+	usualPause    = 20 * time.Millisecond
+	// scenarioPause is the shortest pause of Within.
 	scenarioPause = 100 * time.Millisecond
+	// A costly check, such as one that starts a command, is followed by a pause of pauseFactor times its duration, up to
+	// longestPause. Otherwise the wait would take the CPU from the servers that it waits for.
+	pauseFactor  = 10
+	longestPause = time.Second
 )
 
 // Until waits until reached returns true. After Limit it fails the test, and names what did not happen.
@@ -28,31 +31,40 @@ func Until(t testing.TB, what string, reached func() bool) {
 	}
 }
 
-// Within is Until for scenarios with real processes. ctx limits the wait instead of Limit. It checks less often,
-// because a check may start a command or read a whole folder.
+// Within is Until for scenarios with real processes. ctx limits the wait instead of Limit.
 func Within(t testing.TB, ctx context.Context, what string, reached func() bool) {
 	t.Helper()
-	tick := time.NewTicker(scenarioPause)
-	defer tick.Stop()
-	for !reached() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("gave up waiting for %s: %v", what, ctx.Err())
-		case <-tick.C:
-		}
+	if !poll(ctx, scenarioPause, reached) {
+		t.Fatalf("gave up waiting for %s: %v", what, ctx.Err())
 	}
 }
 
 // For waits until reached returns true. It returns false if that did not happen within Limit.
 func For(reached func() bool) bool {
-	end := time.Now().Add(Limit)
-	for pause := shortestPause; !reached(); pause = min(pause*5/4, longestPause) {
-		if time.Now().After(end) {
+	ctx, cancel := context.WithTimeout(context.Background(), Limit)
+	defer cancel()
+	return poll(ctx, shortestPause, reached)
+}
+
+func poll(ctx context.Context, pause time.Duration, reached func() bool) bool {
+	var previous time.Duration
+	for {
+		begun := time.Now()
+		if reached() {
+			return true
+		}
+		if ctx.Err() != nil {
 			return false
 		}
-		time.Sleep(pause)
+		// A single slow check may only mean that the machine stood still.
+		took := time.Since(begun)
+		cost := min(took, previous)
+		time.Sleep(max(pause, min(pauseFactor*cost, longestPause)))
+		previous = took
+		if pause < usualPause {
+			pause = min(pause*5/4, usualPause)
+		}
 	}
-	return true
 }
 
 // WithGrowingLimit is for a test in which a timeout must really expire, on sockets, where testing/synctest cannot help.
