@@ -66,6 +66,33 @@ func TestALeaderStaysWhenAllDisksBecomeSlow(t *testing.T) {
 	putUntilAllReport(slowSync)
 }
 
+// Followers write each entry after the leader. So for the time of one write, their reports are from before the load.
+func TestALeaderWaitsUntilFollowersCanReportASlowWrite(t *testing.T) {
+	t.Parallel()
+	const write = time.Hour // No pause of the test's machine is that long.
+	g := newGroup(t, 2, nil)
+	l := g.leader()
+	l.watcher.room.measuring.Lock()
+	defer l.watcher.room.measuring.Unlock()
+	triesAfter := func(slowerFor time.Duration) bool {
+		h := &l.watcher.handovers
+		h.mu.Lock()
+		h.slowerSince = time.Now().Add(-slowerFor)
+		h.mu.Unlock()
+		fast := neighbour{Room: link.Room{Sync: time.Millisecond}, at: time.Now()}
+		l.handOverIfUnfit(link.Room{Sync: write}, &rooms{others: map[string]neighbour{g.others(l)[0].name: fast}})
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return !h.retry.IsZero()
+	}
+	if triesAfter(write) {
+		t.Fatal("the leader hands over after one slow write")
+	}
+	if !triesAfter(3 * write) {
+		t.Error("the leader stays after three slow writes")
+	}
+}
+
 // said is what another member has told this one, as a leader, of how well it could lead.
 func (m *member) said(other *member) link.Readiness {
 	if now := m.watcher.room.now.Load(); now != nil {
