@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package integration_test
 
 //lint:file-ignore SA1019 Only WrapConn lets a test see which sockets a client opens.

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package dist_test
 
 // minioSetup is one way to start MinIO and prepare it for an application. All fields are pieces of shell scripts.

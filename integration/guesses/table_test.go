@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package guesses_test
 
 // guess is one command line, without `ashlar`, in the habit of a tool.

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package outages_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package server
 
 //lint:file-ignore SA1019 Only WrapConn lets a test make a request of the SDK slow.
