@@ -55,13 +55,16 @@ PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-v
 	--go_out=. --go_opt=module=$(MODULE) \
 	--go-vtproto_out=. --go-vtproto_opt=module=$(MODULE),features=marshal+unmarshal+size
 
+# The scenarios with real processes are behind a build tag, so that `go test ./...` does not link them.
+TAGS     := -tags scenarios,pebblegozstd
+MUTANTS  := -tags mutants,pebblegozstd
 # Tests beyond the quick tier (internal/tier) print what they do, and never come from the cache.
-FULL     := ASHLAR_TIER=full $(GO) test -count=1 -v
-RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
+FULL     := ASHLAR_TIER=full $(GO) test $(TAGS) -count=1 -v
+RELEASE  := ASHLAR_TIER=release $(GO) test $(TAGS) -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
-.PHONY: help build install static dist site demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale many powercut codes spec fuzz fuzz-build bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
+.PHONY: help build install static dist site demo test ci full search release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
+	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -94,13 +97,16 @@ demo: ## the main job end to end: a cluster, real files in, the same files out
 	$(GO) run ./cmd/ashlar demo
 
 test: ## the quick tier of the tests
-	CGO_ENABLED=0 $(GO) test ./...
+	CGO_ENABLED=0 $(GO) test -vet=off ./...
 
 ci: ## what every change must pass
 	.ci/run
 
-full: ## what must pass before an issue is resolved: the full tier, mutants, faults, fuzzing
+full: ## what must pass before an issue is resolved: the full tier with fixed seeds, mutants, the race detector
 	.ci/full
+
+search: ## look for new failures for MINUTES (10): fresh seeds, fuzzing, the race detector
+	.ci/search $(MINUTES)
 
 release-check: ## what must pass before figures in the docs are renewed; takes hours (root, TLA2TOOLS)
 	$(MAKE) spec
@@ -121,8 +127,8 @@ race: ## the quick tier under the race detector
 lint: ## formatting, vet, staticcheck and actionlint
 	@unformatted=$$($(GO) run $(GOFUMPT) -l $$(git ls-files '*.go' | grep -v -e '\.pb\.go$$' -e '/testdata/')); \
 	if [ -n "$$unformatted" ]; then echo "run make fmt for:"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
+	$(GO) vet $(TAGS) ./...
+	$(GO) run $(STATICCHECK) $(TAGS) ./...
 	cd $(PEERS) && $(GO) vet ./...
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
 
@@ -131,7 +137,7 @@ fmt: ## format every Go file
 
 api: ## the exported names of all importable packages against those of released versions
 	GOBIN=$(BIN) $(GO) install $(APIDIFF)
-	$(GO) test -count=1 -v -run TestExportedNames ./integration/released -apidiff $(BIN)/apidiff
+	$(GO) test -count=1 -v -timeout 0 -run TestExportedNames ./integration/released -apidiff $(BIN)/apidiff
 
 rules: ## the house rules as tests
 	$(GO) test -count=1 ./integration/rules
@@ -145,8 +151,8 @@ s3-tests: ## Ceph's S3 tests against the gateway; SUITE is a clone of github.com
 	$(FULL) -timeout 60m -run TestSuite ./integration/s3suite -suite=$(abspath $(SUITE)) -python=$(BIN)/s3-tests
 
 mutants: ## leave out one rule at a time; the simulation and the scenarios have to notice each
-	$(GO) test -tags mutants,pebblegozstd -vet=all -count=1 -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver
-	$(GO) test -tags mutants,pebblegozstd -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
+	$(GO) test $(MUTANTS) -vet=all -count=1 -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver
+	$(GO) test $(MUTANTS) -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
 
 torture: ## real processes under faults for MINUTES (10): first each fault, then two at once; what fails is kept in KEEP
 	$(FULL) -timeout 0 -run TestTorture ./integration/torture -torture.minutes $(MINUTES) -torture.out $(KEEP)
@@ -189,17 +195,15 @@ powercut: ## cut the power of a cluster and of `ashlar server` CUTS (4) times un
 spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of tla2tools.jar)
 	docs/internals/spec/check
 
-fuzz: fuzz-build ## every fuzz target for FUZZTIME (10s) each
+# `go test -fuzz` would link a package again for each of its targets.
+fuzz: ## every fuzz target of the folders FUZZED (all) for FUZZTIME (10s) each
 	@set -e; cache=$$($(GO) env GOCACHE)/fuzz/$(MODULE); for dir in $(FUZZED); do \
+		$(GO) test -c -vet=off -ldflags=-w -fuzz . -o $(BIN)/fuzz.test ./$$dir; \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | cut -d' ' -f2); do \
 			echo "$$dir $$target"; \
-			(cd $$dir && $(BIN)/fuzz/$$dir.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzcachedir $$cache/$$dir); \
+			(cd $$dir && $(BIN)/fuzz.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzcachedir $$cache/$$dir); \
 		done; \
 	done
-
-# `go test -fuzz` would link a package again for each of its targets.
-fuzz-build:
-	@set -e; for dir in $(FUZZED); do $(GO) test -c -vet=off -ldflags=-w -fuzz . -o $(BIN)/fuzz/$$dir.test ./$$dir; done
 
 bench: build ## measure six processes on loopback, and the machine in the same run
 	$(BIN)/ashlar bench --spawn --limits
@@ -235,13 +239,13 @@ kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, 
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes
 
 browser: ## the console and a website in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
-	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run "TestStory|TestWebsite" ./integration/browser -tools "$$tools"
+	tools=$$(.ci/tools browser) && $(GO) test $(TAGS) -count=1 -v -timeout 20m -run "TestStory|TestWebsite" ./integration/browser -tools "$$tools"
 
 sign-in: ## Chromium signs in at a real Keycloak (Maven, Java)
 	tools=$$(.ci/tools browser) && keycloak=$$(.ci/tools keycloak) && $(RELEASE) -run TestKeycloak ./integration/browser -tools "$$tools" -keycloak "$$keycloak"
 
 screenshots: ## the pictures of the console in the README and the manual
-	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestScreenshots ./integration/browser -tools "$$tools" -screenshots $(CURDIR)/docs/images
+	tools=$$(.ci/tools browser) && $(GO) test $(TAGS) -count=1 -v -timeout 20m -run TestScreenshots ./integration/browser -tools "$$tools" -screenshots $(CURDIR)/docs/images
 
 vuln: ## known vulnerabilities in what we build
 	$(GO) run $(GOVULNCHECK) ./...

@@ -1,5 +1,6 @@
 // Package chance gives a test its random numbers. The quick tier has fixed seeds, so that it gives everybody the same
 // result, and the higher tiers draw new ones. The variable ASHLAR_SEED overrides both, so that a failure can be repeated.
+// ASHLAR_SEED=fixed gives every tier the fixed seeds, as .ci/full does.
 package chance
 
 import (
@@ -46,7 +47,7 @@ func choose(name string) uint64 {
 	if seed, err := strconv.ParseUint(os.Getenv("ASHLAR_SEED"), 10, 64); err == nil {
 		return seed
 	}
-	if tier.Includes(tier.Full) {
+	if tier.Includes(tier.Full) && os.Getenv("ASHLAR_SEED") != "fixed" {
 		return rand.Uint64()
 	}
 	given.Lock()

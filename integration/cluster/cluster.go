@@ -80,12 +80,16 @@ const (
 	pollInterval = 20 * time.Millisecond
 )
 
-// Build compiles the command into dir and returns its path. race adds the race detector.
+// Build compiles the command into dir and returns its path. race adds the race detector. Without it, a prebuilt binary
+// is taken if the environment names one.
 //
 // In the quick tier, test packages share one binary through Go's build cache, which keeps what `go run` has linked but
 // not what `go build` has. That binary has no symbols, which the higher tiers need for machines.FindClock.
 func Build(dir string, race bool) (string, error) {
 	const command = "github.com/ashlar/ashlar/cmd/ashlar"
+	if binary := os.Getenv(built); binary != "" && !race {
+		return binary, nil
+	}
 	out := filepath.Join(dir, "ashlar")
 	args := []string{"run", "-exec", "cp", command, out}
 	switch {

@@ -25,9 +25,6 @@ const ScenarioTimeout = 15 * time.Minute
 //	func TestMain(m *testing.M) { os.Exit(cluster.PlainMain(func(b string) int { binary = b; return m.Run() })) }
 func PlainMain(run func(binary string) int) int {
 	letChildrenGetSignals()
-	if binary := os.Getenv(built); binary != "" {
-		return run(binary)
-	}
 	dir, err := os.MkdirTemp("", "ashlar-integration")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -54,16 +51,12 @@ func letChildrenGetSignals() {
 
 // Main is PlainMain in an environment where networks can be created.
 func Main(run func(binary string) int) int {
-	enter := func(binary string) int { return machines.Main(func() int { return run(binary) }) }
-	if binary := os.Getenv(built); binary != "" {
-		return enter(binary)
-	}
 	return PlainMain(func(binary string) int {
 		if err := os.Setenv(built, binary); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		return enter(binary)
+		return machines.Main(func() int { return run(binary) })
 	})
 }
 
@@ -91,8 +84,8 @@ func StartTest(t *testing.T, cfg Config) (*Cluster, context.Context) {
 }
 
 // SkipRaced skips a scenario with real processes under the race detector. The servers are built without the detector,
-// so the scenario would take twice the time and find nothing new. Embedded clusters and -torture.race check the servers
-// for races.
+// so the scenario would take twice the time and find nothing new. Package integration/checks runs some scenarios on
+// servers that are built with it.
 func SkipRaced(t *testing.T) {
 	t.Helper()
 	if tier.Raced {

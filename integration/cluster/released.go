@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,13 +47,26 @@ func BuildReleased(t *testing.T, ctx context.Context, released string) string {
 	if out, err := exec.CommandContext(ctx, "git", "rev-parse", "--verify", released+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("the released commit %s is not in the history of this folder: %v: %s", released, err, out)
 	}
-	const script = `git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$1"
-go -C "$1" build -o released ./cmd/ashlar`
-	dir := t.TempDir()
-	if out, err := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script, released, dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	path, err := CompileReleased(ctx, released, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
-	return filepath.Join(dir, "released")
+	return path
+}
+
+// CompileReleased builds the command of a released commit into dir, and returns its path. The file gets its name last,
+// so that an interrupted build leaves none.
+func CompileReleased(ctx context.Context, released, dir string) (string, error) {
+	const script = `mkdir -p "$1"
+source=$(mktemp -d "$1/source.XXXXXX")
+trap 'rm -rf "$source"' EXIT
+git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$source"
+go -C "$source" build -buildvcs=false -gcflags=./...=-dwarf=false -ldflags=-w -o released ./cmd/ashlar
+mv "$source/released" "$1/$0"`
+	if out, err := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script, released, dir).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("cannot build the release %s from the git history: %w: %s", released, err, out)
+	}
+	return filepath.Join(dir, released), nil
 }
 
 // Install kills one server after the other, and starts it with binary. Later commands and new servers use that too.

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package install_test
 
 import (
@@ -50,6 +52,7 @@ func newHome(t *testing.T, base int) *home {
 		"GOCACHE=" + goEnv[2],
 		"GOFLAGS=-modcacherw -trimpath",
 		"GOTOOLCHAIN=local",
+		"CGO_ENABLED=" + os.Getenv("CGO_ENABLED"),
 		"ASHLAR_SERVER_BASE_PORT=" + strconv.Itoa(base),
 		"ASHLAR_DEV_BASE_PORT=" + strconv.Itoa(base),
 		"ASHLAR_ENDPOINTS=127.0.0.1:" + strconv.Itoa(base),

@@ -10,5 +10,5 @@
 // The expected rights of a key are derived from how it was generated, independently of package access. A route without
 // a probe fails the test.
 //
-//	ASHLAR_TIER=full go test ./integration/noninterference -noninterference.seed 7 -noninterference.binary FILE
+//	ASHLAR_TIER=full go test -tags scenarios ./integration/noninterference -noninterference.seed 7 -noninterference.binary FILE
 package noninterference

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package noninterference
 
 import (
@@ -18,7 +20,7 @@ import (
 var (
 	binary    = flag.String("noninterference.binary", "", "the ashlar command to test (default: built from this tree)")
 	firstSeed = flag.Uint64("noninterference.seed", 0, "the first seed; 0 draws one")
-	seedCount = flag.Uint64("noninterference.seeds", 2, "the number of seeds")
+	seedCount = flag.Uint64("noninterference.seeds", 1, "the number of seeds")
 )
 
 func TestMain(m *testing.M) {

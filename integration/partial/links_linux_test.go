@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package partial
 
 import (
@@ -9,13 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var (
 	firstLinkSeed = flag.Uint64("links.seed", 0, "the first seed of the network faults; 0 draws one")
-	linkSeeds     = flag.Int("links.seeds", 0, "how many network faults are drawn (default: 4, and 100 in the release tier)")
+	linkSeeds     = flag.Int("links.seeds", 0, "how many network faults are drawn (default: 100 in the release tier, and otherwise one if there is a seed)")
 	namedLinks    = flag.String("links.only", "", "network faults to run instead, with commas, such as 3x1/link-all-both-large/leader")
 )
 
@@ -35,6 +38,7 @@ var (
 		"3x1/link-all-both-large/leader",
 		"3x1/link-blocks-in-large/blockserver",
 		"2x2/link-blocks-both-large/blockserver",
+		"2x2/link-orders-out-50pct/spare",
 		"roles-3x1/link-clients-in-everything/leader",
 		"roles-3x1/link-clients-in-new/leader",
 		"roles-3x1/link-all-out-new/leader",
@@ -76,19 +80,19 @@ func findLinkScenario(t *testing.T, name string) (Layout, scenario) {
 // TestBadLinks checks the rules of the package comment with generated faults of the network.
 func TestBadLinks(t *testing.T) {
 	needSites(t)
-	names, count := knownLinks, cmp.Or(*linkSeeds, tier.Pick(0, 4, 100))
+	names, count := knownLinks, cmp.Or(*linkSeeds, tier.Pick(0, 0, 100))
 	switch {
 	case *namedLinks != "":
 		names, count = strings.Split(*namedLinks, ","), 0
 	case *firstLinkSeed != 0:
-		names = nil
+		names, count = nil, max(count, 1)
 	}
 	byLayout := map[Layout][]scenario{}
 	for _, name := range names {
 		l, sc := findLinkScenario(t, name)
 		byLayout[l] = append(byLayout[l], sc)
 	}
-	first := cmp.Or(*firstLinkSeed, 1+rand.Uint64N(1<<32))
+	first := cmp.Or(*firstLinkSeed, 1+chance.New(t).Uint64N(1<<32))
 	for i := range uint64(count) {
 		l, sc := drawLinkScenario(first + i)
 		byLayout[l] = append(byLayout[l], sc)

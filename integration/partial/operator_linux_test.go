@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package partial
 
 import (
@@ -11,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/tier"
@@ -177,14 +180,14 @@ func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
 
 func TestOperator(t *testing.T) {
 	needSites(t)
-	seed := cmp.Or(*firstSeed, rand.Uint64N(1<<32))
+	seed := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
 	attendAll(t, len(someIncidents), func(i int) (incident, uint64) { return someIncidents[i], seed })
 }
 
 func TestRandomIncidents(t *testing.T) {
 	needSites(t)
 	tier.Need(t, tier.Release)
-	first := cmp.Or(*firstSeed, rand.Uint64N(1<<32))
+	first := cmp.Or(*firstSeed, chance.New(t).Uint64N(1<<32))
 	names := strings.Split(*deployments, ",")
 	for _, name := range names {
 		if draws[name] == nil {

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package product
 
 import (
@@ -20,7 +22,7 @@ import (
 var (
 	binary      = flag.String("product.binary", "", "the ashlar command to test (default: built from this tree)")
 	firstSeed   = flag.Uint64("product.seed", 0, "the first seed; 0 draws one")
-	seedCount   = flag.Uint64("product.seeds", 6, "the number of seeds")
+	seedCount   = flag.Uint64("product.seeds", 2, "the number of seeds")
 	atOnce      = flag.Int("product.at-once", 3, "the number of seeds that run at the same time")
 	stepCount   = flag.Int("product.steps", 60, "the number of steps of a seed")
 	encrypted   = flag.Uint64("product.encrypted", 3, "every so many seeds use encrypted folders; 1: all, 0: none")

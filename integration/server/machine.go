@@ -67,7 +67,7 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	t.Helper()
 	cluster.SkipRaced(t)
 	m := &Machine{t: t, binary: binary, Dir: t.TempDir(), Address: "127.0.0.1"}
-	m.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Join(m.Dir, "home"), "TMPDIR=" + m.Dir}
+	m.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Join(m.Dir, "home"), "TMPDIR=" + m.Dir, "GORACE=" + os.Getenv("GORACE")}
 	if host != nil {
 		m.Address, m.enter = host.Address, host.EnterCommand()
 	} else {

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package server
 
 import (
@@ -73,7 +75,7 @@ func TestOneOfTwoEncryptedDisksDiesAndIsReplaced(t *testing.T) {
 
 // This test is not parallel, because a loop device that hangs stalls the mounting of others.
 func TestOneOfTwoDisksHangsAndIsReplaced(t *testing.T) {
-	tier.Need(t, tier.Release)
+	tier.Need(t, tier.Full)
 	drive := newDrive(t)
 	m := NewMachine(t, ashlar, nil)
 	t.Cleanup(func() { _ = drive.Resume() })

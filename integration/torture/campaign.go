@@ -141,6 +141,6 @@ func (u *runningCampaign) saveResult(cfg Config, result *Result, err error) {
 
 // repeatCommand returns the command that repeats a run.
 func repeatCommand(cfg Config) string {
-	return fmt.Sprintf("ASHLAR_TIER=full go test -count=1 -v ./integration/torture -run TestTorture -torture.runs 1 -torture.bed %s -torture.seed %d -torture.fault '%s' -torture.load %v -torture.codes=%t -torture.folders=%s -torture.upgrade=%t",
+	return fmt.Sprintf("ASHLAR_TIER=full go test -tags scenarios -count=1 -v ./integration/torture -run TestTorture -torture.runs 1 -torture.bed %s -torture.seed %d -torture.fault '%s' -torture.load %v -torture.codes=%t -torture.folders=%s -torture.upgrade=%t",
 		cfg.Bed.Name, cfg.Seed, cfg.Fault, cfg.Load, cfg.Codes, cfg.Bed.Folders, cfg.Previous != "")
 }

@@ -1,14 +1,16 @@
+//go:build scenarios
+
 package torture_test
 
 import (
 	"flag"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/machines"
@@ -143,7 +145,7 @@ func campaignOfFlags(t *testing.T) torture.Campaign {
 		AtOnce: *atOnce, Through: *through,
 	}
 	if c.Seed == 0 {
-		c.Seed = uint64(rand.Uint32())
+		c.Seed = uint64(chance.New(t).Uint32())
 	}
 	if *upgrade {
 		c.Previous = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -21,10 +20,7 @@ func TestMemoryAndCPU(t *testing.T) {
 	if *objects == 0 {
 		tier.Need(t, tier.Release)
 	}
-	w, count, binary := newWorld(t), cmp.Or(*objects, 1_000_000), os.Getenv("ASHLAR_TEST_BINARY")
-	if binary == "" {
-		binary = must(cluster.Build(t.TempDir(), false))
-	}
+	w, count, binary := newWorld(t), cmp.Or(*objects, 1_000_000), must(cluster.Build(t.TempDir(), false))
 	// The CPU time includes that of the cluster, which runs in this process.
 	run := func(changes int, content string, flags ...string) time.Duration {
 		w.putMany(changes, count/changes, strings.Repeat(content, 100))

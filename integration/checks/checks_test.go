@@ -1,0 +1,150 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const top = "../.."
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A pattern that matches no test passes, so a renamed test would lose its seeds in silence.
+func TestListsNameTestsThatExist(t *testing.T) {
+	seeds, err := readSeeds(filepath.Join(top, seedsFile))
+	must(t, err)
+	names := slices.Concat(measuresTime, takesLong, sharesSetUp)
+	for _, j := range seeds {
+		names = append(names, j.name())
+	}
+	search, err := readLines(filepath.Join(top, ".ci/search"))
+	must(t, err)
+	for _, line := range search {
+		if _, rest, isJob := strings.Cut(line, "seeds integration"); isJob {
+			words := strings.Fields("integration" + rest)
+			names = append(names, strings.TrimSuffix(words[0]+" "+words[1], " ."))
+		}
+	}
+	for _, name := range names {
+		pkg, test, _ := strings.Cut(name, " ")
+		files, err := filepath.Glob(filepath.Join(top, pkg, "*_test.go"))
+		must(t, err)
+		if !slices.ContainsFunc(files, func(file string) bool {
+			source, err := os.ReadFile(file)
+			must(t, err)
+			return test == "" || strings.Contains(string(source), "\nfunc "+test+"(")
+		}) {
+			t.Errorf("%s does not exist", name)
+		}
+	}
+}
+
+func TestJobsRunSideBySideWhileTheCPUHasTime(t *testing.T) {
+	for loadOfOne, want := range map[float64][2]int{0: {2 * jobsPerCore, 2 * jobsPerCore}, 0.25: {4, 5}, 1: {1, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			var mu sync.Mutex
+			running, most, ended := 0, 0, 0
+			count := func(change int) int {
+				mu.Lock()
+				defer mu.Unlock()
+				running += change
+				most = max(most, running)
+				if change < 0 {
+					ended++
+				}
+				return running
+			}
+			jobs := make([]job, 30)
+			jobs[15].pkg, jobs[15].test, _ = strings.Cut(measuresTime[0], " ")
+			s := scheduler{cores: 2, sampleLoad: func() float64 { return min(1, loadOfOne*float64(count(0))) }}
+			s.run(jobs, func(j job) {
+				othersAtStart := count(1) - 1
+				time.Sleep(time.Minute + time.Millisecond)
+				if others := othersAtStart + count(-1); j.runsAlone() && others > 0 {
+					t.Error("a test that measures time has not run alone")
+				}
+			})
+			if ended != len(jobs) || most < want[0] || most > want[1] {
+				t.Errorf("with a load of %v for each, %d jobs have ended, and %d ran at once, want %v", loadOfOne, ended, most, want)
+			}
+		})
+	}
+}
+
+func TestBudgetsJudgeSharesOfARun(t *testing.T) {
+	record := func(seconds ...float64) string {
+		dir := t.TempDir()
+		for i, all := range seconds {
+			for _, test := range []string{"TestOne", "TestTwo"} {
+				must(t, appendCost(dir, cost{step: "tests", pkg: fmt.Sprint("p", i), test: test, user: all / 4, system: all / 4}))
+			}
+		}
+		return dir
+	}
+	var budgets strings.Builder
+	must(t, printBudgets(&budgets, record(1000, 50, 40, 30, 20)))
+	file := filepath.Join(t.TempDir(), "budgets")
+	must(t, os.WriteFile(file, []byte(budgets.String()), 0o600))
+	for name, c := range map[string]struct {
+		seconds           []float64
+		isReported, fails bool
+	}{
+		"a slow machine":                {seconds: []float64{5000, 250, 200, 150, 100, 40}},
+		"too few packages":              {seconds: []float64{5000, 50, 40}},
+		"the largest has grown":         {seconds: []float64{1600, 50, 40, 30, 20}, isReported: true},
+		"far above, on a quick machine": {seconds: []float64{250, 50, 10, 7.5, 5}, isReported: true, fails: true},
+		"a new package":                 {seconds: []float64{1000, 50, 40, 30, 20, 100}, isReported: true, fails: true},
+	} {
+		var report strings.Builder
+		err := printReport(&report, record(c.seconds...), file)
+		if strings.Contains(report.String(), "OVER BUDGET") != c.isReported || (err != nil) != c.fails {
+			t.Errorf("%s: %v\n%s", name, err, &report)
+		}
+	}
+}
+
+func TestEveryTestAndSeedRunsAndAFailureIsNamed(t *testing.T) {
+	const source = `package same
+
+import ("os"; "testing")
+
+func TestPasses(t *testing.T) {}
+
+func TestSeed(t *testing.T) {
+	if os.Getenv("SEED") == "7" && testing.Short() {
+		t.Fail()
+	}
+}`
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"go.mod":                     "module example.com/m\n",
+		"same/a_test.go":             strings.ReplaceAll(source, "TestPasses", "TestOther"),
+		"integration/same/a_test.go": source,
+		seedsFile:                    "integration/same TestSeed SEED=7 -test.short\n",
+	} {
+		must(t, os.MkdirAll(filepath.Dir(name), 0o750))
+		must(t, os.WriteFile(name, []byte(text), 0o600))
+	}
+	var printed strings.Builder
+	err := runTests(&printed, ".", []string{"./same", "./integration/same"})
+	if !strings.Contains(fmt.Sprint(err), "1 of 4 jobs have failed:\nintegration/same TestSeed SEED=7") {
+		t.Errorf("%v\n%s", err, &printed)
+	}
+	for log, test := range map[string]string{"same": "TestOther", "integration-same-TestPasses": "TestPasses"} {
+		if text, err := os.ReadFile("logs/" + log + ".log"); !strings.Contains(string(text), "--- PASS: "+test) {
+			t.Errorf("%s has not run: %v\n%s", test, err, text)
+		}
+	}
+}
