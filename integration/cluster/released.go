@@ -19,12 +19,13 @@ const (
 	ThirdRelease = "206c23f9"
 	// FifthRelease, 0.5, is the oldest that a cluster can go back to. It has no checksums in its log, and only flat exports.
 	FifthRelease = "a44fbc3a"
-	// SixthRelease, 0.6, keeps the flags that decide access in each process.
+	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays. It is the newest
+	// release with a lower feature level, so tests that finalize an upgrade begin on it.
 	SixthRelease = "514f19ef"
 )
 
 // Releases is the one list of released commits, the oldest first. Package integration/released says how to add one.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, "cf7ade5e", FifthRelease, SixthRelease, "e68c39f1"}
 
 // LastRelease is the newest of Releases.
 var LastRelease = Releases[len(Releases)-1]

@@ -11,13 +11,14 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
+// The pods of release 0.6 do not delay their stop, so only readiness protects a new volume during the rollback.
 func TestUpgradeAndRollBack(t *testing.T) {
 	s := prepare(t, tier.Release, "disks: {count: 2}")
-	if _, err := output(exec.Command("git", "rev-parse", "--verify", cluster.LastRelease+"^{commit}")); err != nil {
-		t.Skip("the last release is not in the history of this folder: ", err)
+	if _, err := output(exec.Command("git", "rev-parse", "--verify", cluster.SixthRelease+"^{commit}")); err != nil {
+		t.Skip("release 0.6 is not in the history of this folder: ", err)
 	}
 	source := t.TempDir()
-	_, err := output(exec.Command("bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, repository, cluster.LastRelease, source))
+	_, err := output(exec.Command("bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, repository, cluster.SixthRelease, source))
 	check(t, err)
 	s.node.load(s.ctx, t, buildImage(s.ctx, t, "released", source))
 	expect := func(tag string) {

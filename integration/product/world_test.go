@@ -63,7 +63,7 @@ type world struct {
 	principals []*principal
 	// limits has the object quota of tenants, which is also their limit on requests.
 	limits map[string]int
-	// isUpgraded says that the first site begins on the last release. release is its binary while that site starts.
+	// isUpgraded says that the first site begins on release 0.6. release is its binary while that site starts.
 	isUpgraded bool
 	release    string
 	// isEncrypted says that new machines get a root key.
@@ -103,13 +103,13 @@ func (w *world) ownAddress() string {
 	return w.network.Here().Address
 }
 
-func (w *world) runTwoSites(lastRelease string) {
+func (w *world) runTwoSites(oldRelease string) {
 	shape := []int{3}
 	if w.oneIn(3) && w.network != nil {
 		shape = []int{1, 1, 1}
 	}
 	if w.isUpgraded {
-		w.release = lastRelease
+		w.release = oldRelease
 	}
 	w.active = w.newSite("A", shape, true)
 	w.release = ""

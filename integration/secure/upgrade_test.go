@@ -87,11 +87,11 @@ func TestUpgrade(t *testing.T) {
 	read(t, ctx, client.Config{Endpoints: c.Endpoints(), TLS: turnOnTLS(t, ctx, c)}, before)
 }
 
-// TestFollowTheUpgradePage upgrades a deployed cluster of the first release with TLS, and one of the newest, while a
+// TestFollowTheUpgradePage upgrades a deployed cluster of the first release with TLS, and one of 0.6, while a
 // program writes and reads with its key. No operation fails, and the cluster reaches today's feature level.
 func TestFollowTheUpgradePage(t *testing.T) {
 	t.Parallel()
-	for _, released := range []string{cluster.SecondRelease, cluster.LastRelease} {
+	for _, released := range []string{cluster.SecondRelease, cluster.SixthRelease} {
 		t.Run(released, func(t *testing.T) { followUpgradePage(t, released) })
 	}
 }

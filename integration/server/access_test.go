@@ -150,7 +150,7 @@ func TestOnlyAStartEndsARule(t *testing.T) {
 	b.program.AwaitSuccess(append([]string{"ls"}, flagsToAsk(b.program, b.two)...)...)
 }
 
-func TestKeysStayRequiredBesideTheLastRelease(t *testing.T) {
+func TestKeysStayRequiredBesideTheSixthRelease(t *testing.T) {
 	needMachines(t)
 	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
 	b := newAccessBed(t, released)

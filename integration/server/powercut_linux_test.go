@@ -102,7 +102,7 @@ type powerCut struct {
 	disks       int
 	code        string
 	isEncrypted bool
-	// upgrades makes every third start one of the last release, from the first on. The upgrade is finalized before the last cut.
+	// upgrades makes every third start one of release 0.6, from the first on. The upgrade is finalized before the last cut.
 	upgrades bool
 	// hasOverlay puts an overlay file system on each disk. As on ZFS and btrfs, the journal then has no content.
 	hasOverlay bool
@@ -161,7 +161,7 @@ func (p powerCut) run(t *testing.T) {
 	if p.upgrades {
 		line = append(line, "--log-level", "debug") // Only the log shows a replay.
 		cuts = max(cuts, leastUpgradeCuts)
-		first = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+		first = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
 	}
 	if p.code != "" {
 		line = append(line, "--code", p.code)
@@ -238,7 +238,7 @@ func (p powerCut) run(t *testing.T) {
 			m.SetBinary(first)
 		}
 		if goesBack && !p.isEncrypted && !hasTableWithID(t, p.folderOn(drives[0])) {
-			t.Fatal("this release must leave a table file for the last one")
+			t.Fatal("this release must leave a table file for release 0.6")
 		}
 		gateway = m.S3(m.Start(line...), started.Key())
 		if goesBack && strings.Contains(m.Log(), "journal replayed") {
@@ -249,7 +249,7 @@ func (p powerCut) run(t *testing.T) {
 		}
 	}
 	if p.upgrades && !wasReplayed {
-		t.Error("the last release must replay a journal of this one")
+		t.Error("release 0.6 must replay a journal of this one")
 	}
 	t.Logf("%d changes were acknowledged through %d cuts\n%s%s", acknowledged.Load(), cuts, m.AwaitSuccess("verify", "--read"), m.Run("status"))
 }

@@ -48,18 +48,50 @@ func awaitPrinted(m *Machine, part string, args ...string) {
 	}
 }
 
-// Under S3 load, all machines go to this release, back to the last one, and forward again. Then the upgrade is finalized.
+// Under S3 load, all machines go to this release, back to an earlier one, and forward again. Then the upgrade is finalized.
 func TestUpgradeCanBeUndone(t *testing.T) {
 	needMachines(t)
-	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	released := cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
 	skipping := cluster.BuildReleased(t, t.Context(), cluster.FifthRelease)
 	t.Run("plain", func(t *testing.T) { testUpgradeAndBack(t, released, "0.6", false) })
 	t.Run("encrypted", func(t *testing.T) { testUpgradeAndBack(t, released, "0.6", true) })
 	t.Run("skipping a release", func(t *testing.T) { testUpgradeAndBack(t, skipping, "0.5", false) })
 	t.Run("new folders", func(t *testing.T) { testNewFoldersGoBack(t, released) })
 	t.Run("new folders, skipping a release", func(t *testing.T) { testNewFoldersGoBack(t, skipping) })
-	t.Run("the hold of the last release", func(t *testing.T) { testEarlierHold(t, skipping, released) })
+	t.Run("the hold of release 0.6", func(t *testing.T) { testEarlierHold(t, skipping, released) })
 	t.Run("interrupted finalization", func(t *testing.T) { testInterruptedFinalization(t, released) })
+}
+
+// The last release has today's feature level, so nothing is finalized, and the machines can go back at any time.
+func TestUpgradeWithinAFeatureLevel(t *testing.T) {
+	all := newMachines(t, "one", "two", "three")
+	t.Parallel()
+	one, released := all[0], cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+	for _, m := range all {
+		m.Env = append(m.Env, "ASHLAR_SERVER_LISTEN="+m.Address)
+		m.SetBinary(released)
+	}
+	first := one.Start("disk")
+	for _, m := range all[1:] {
+		m.Start(append([]string{"disk"}, one.JoinWords()...)...)
+	}
+	awaitVoters := func() { awaitStatus(one, "three voters respond", func(s status) bool { return s.voters() == 3 }) }
+	awaitVoters()
+	c := one.S3(first, first.Key())
+	load := NewLoad(t, c)
+	stop := load.Start(c)
+	for _, binary := range []string{ashlar, released} {
+		for _, m := range all {
+			m.Kill() // The other release has to replay the journals.
+			m.SetBinary(binary)
+			m.Start("disk")
+			awaitVoters()
+			load.AwaitMore(3)
+		}
+		awaitUpgrade(one, "finalized")
+	}
+	stop()
+	load.Verify(c)
 }
 
 func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool) {
@@ -118,7 +150,7 @@ func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool
 	one.Stop()
 	one.SetBinary(released)
 	one.Launch("disk")
-	wait.Until(t, "the last release refuses the folder", func() bool { return strings.Contains(one.Log(), "ashlar-meta.json has format") })
+	wait.Until(t, "the earlier release refuses the folder", func() bool { return strings.Contains(one.Log(), "ashlar-meta.json has format") })
 	install(ashlar, one)
 	for _, stop := range stops {
 		stop()
@@ -127,7 +159,7 @@ func testUpgradeAndBack(t *testing.T, released, version string, isEncrypted bool
 	t.Logf("%d objects", len(load.written()))
 }
 
-// testNewFoldersGoBack: the last release opens the folders, backups and exports that this one makes before finalization.
+// testNewFoldersGoBack: an earlier release opens the folders, backups and exports that this one makes before finalization.
 func testNewFoldersGoBack(t *testing.T, released string) {
 	m := newMachines(t, "one")[0]
 	t.Parallel()

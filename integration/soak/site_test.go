@@ -102,7 +102,7 @@ type site struct {
 
 func startSite(t *testing.T) *site {
 	if *released == "" {
-		*released = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
+		*released = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
 	}
 	network, err := machines.New()
 	must(t, err)

@@ -3,11 +3,12 @@
 A SET with a file root.key, a key made for it alone, is encrypted and also has what level 4 keeps.
 A SET with a file has-level5 also has what level 5 keeps.
 A SET with a file has-level6 has that in the formats of level 6, and two exports; making it needs age-keygen.
+A SET with a file has-level7 also has two backups of the metadata that share parts. The newer one must still restore.
 
 server.py make BINARY SET   stores them, and writes SET/server.tar.zst and SET/server.json
 server.py check BINARY SET  opens them, and compares all that clients see with server.json
 """
-import datetime, hashlib, json, os, random, shutil, subprocess, sys, tempfile, time, urllib.request
+import datetime, hashlib, json, os, random, re, shutil, subprocess, sys, tempfile, time, urllib.request
 import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
@@ -18,6 +19,7 @@ ROOT, READER = ("released", "a-secret-for-this-check-only"), ("reader", "another
 LEVEL4 = os.path.exists(f"{folder}/root.key")
 LEVEL5 = os.path.exists(f"{folder}/has-level5")
 LEVEL6 = os.path.exists(f"{folder}/has-level6")
+LEVEL7 = os.path.exists(f"{folder}/has-level7")
 EXPORTS = {"plain": [], "age": ["--age-identity", "data/export.key"]}
 OWN_KEY = dict(SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
 work = tempfile.TemporaryDirectory()
@@ -184,6 +186,18 @@ def survey_level6():
     return seen
 
 
+def make_level7():
+    for body in (b"before the older backup", b"before the newer backup"):
+        s3.put_object(Bucket="dumps", Key="note", Body=body)
+        ashlar("cluster", "backup", "--into-blocks")
+
+
+def drill_stored_backup():
+    with open("recovery.key", "w", opener=lambda p, f: os.open(p, f, 0o600)) as f:
+        f.write(re.search(r"(\w{5}-){5}\w{5}", open("data/recovery.key").read())[0])
+    ashlar("cluster", "drill", "stored-backup", "--recovery-key-file", "recovery.key")
+
+
 def survey():
     seen = (survey_level4() if LEVEL4 else {}) | (survey_level5() if LEVEL5 else {}) | (survey_level6() if LEVEL6 else {})
     for bucket in ("versions", "locked", "plain", "plain-monday", "coded") + ("born", "dumps", "forked", "www") * LEVEL4 + ("large",) * LEVEL6:
@@ -212,6 +226,8 @@ flags = []
 if LEVEL4:
     shutil.copyfile(f"{folder}/root.key", "root.key")
     flags = ["--root-key-command", "cat root.key", "--allow-public", "--website-listen", f"127.0.0.1:{PORT + 90}", "--trusted-proxies", "127.0.0.1"]
+if mode == "check" and LEVEL7:  # before the server can make a new backup
+    ashlar("rebuild", "stored-backup", *(f"--data={disk}" for disk in DISKS), *flags[:2])
 server = subprocess.Popen([binary, "server", *DISKS, *flags, "--base-port", str(PORT), "--backup-every", "5s" if mode == "make" else "1h"],
                           stdout=open("log", "w"), stderr=subprocess.STDOUT, env=os.environ | first)
 try:
@@ -227,6 +243,10 @@ try:
         make_level5()
     if mode == "make" and LEVEL6:
         make_level6()
+    if mode == "make" and LEVEL7:
+        make_level7()
+    if mode == "check" and LEVEL7:
+        drill_stored_backup()
     seen = survey()
     s3.put_object(Bucket="coded", Key="new", Body=os.urandom(40000)) if mode == "check" else None
 finally:
@@ -245,4 +265,5 @@ else:
         if seen.get(name) != wanted.get(name):
             sys.exit(f"{name}: was {wanted.get(name)}, is {seen.get(name)}")
     print(f"{os.path.basename(folder)}: versions, locks, snapshot, policy, quota, keys and stripes are whole"
-          + ", and so are encryption, users, forks and websites" * LEVEL4 + "; also large blocks, limits and exports" * LEVEL6)
+          + ", and so are encryption, users, forks and websites" * LEVEL4 + "; also large blocks, limits and exports" * LEVEL6
+          + ", and a backup in parts" * LEVEL7)
