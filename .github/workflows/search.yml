@@ -58,7 +58,7 @@ jobs:
         with:
           name: failures-${{ github.run_attempt }}
           path: |
-            bin/checks/logs
+            bin/checks/search/logs
             **/testdata/fuzz
       - uses: actions/cache/save@v6
         if: always() && steps.restore.outcome == 'success'

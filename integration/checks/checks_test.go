@@ -25,7 +25,7 @@ func must(t *testing.T, err error) {
 func TestListsNameTestsThatExist(t *testing.T) {
 	seeds, err := readSeeds(filepath.Join(top, seedsFile))
 	must(t, err)
-	names := slices.Concat(measuresTime, takesLong, sharesSetUp)
+	names := slices.Concat(measuresTime, hasManyClusters, takesLong, sharesSetUp)
 	for _, j := range seeds {
 		names = append(names, j.name())
 	}
@@ -80,6 +80,43 @@ func TestJobsRunSideBySideWhileTheCPUHasTime(t *testing.T) {
 				t.Errorf("with a load of %v for each, %d jobs have ended, and %d ran at once, want %v", loadOfOne, ended, most, want)
 			}
 		})
+	}
+}
+
+func TestLargeJobsTakeTurnsAndDelayNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		large, begun := job{pkg: hasManyClusters[0]}, time.Now()
+		s := scheduler{cores: 2, sampleLoad: func() float64 { return 0 }}
+		s.run([]job{large, large, {}}, func(j job) {
+			if !j.isLarge() && time.Since(begun) > time.Minute {
+				t.Error("a small job has waited for a large one")
+			}
+			time.Sleep(time.Hour)
+		})
+		if time.Since(begun) < 2*time.Hour {
+			t.Error("two large jobs have run side by side")
+		}
+	})
+}
+
+func TestOnlyUnexpectedSkipsAreListed(t *testing.T) {
+	const log = `=== RUN   TestLong
+    a_test.go:1: takes long; ASHLAR_TIER=release runs it
+--- SKIP: TestLong (0.00s)
+=== RUN   TestPrograms
+=== RUN   TestPrograms/mc
+=== PAUSE TestPrograms/mc
+=== RUN   TestPrograms/aws
+=== CONT  TestPrograms/mc
+    a_test.go:2: mc is not installed
+=== NAME  TestPrograms/aws
+    a_test.go:3: done
+--- PASS: TestPrograms (0.00s)
+    --- SKIP: TestPrograms/mc (0.00s)
+    --- PASS: TestPrograms/aws (0.00s)
+`
+	if got := findSkips(log); !slices.Equal(got, []string{"TestPrograms/mc: a_test.go:2: mc is not installed"}) {
+		t.Errorf("the skips are %q", got)
 	}
 }
 

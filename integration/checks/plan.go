@@ -20,12 +20,14 @@ var (
 	measuresTime = []string{
 		"integration/partial TestLoadIsNoFault",
 		"integration/partial TestLoadOnSlowHardDisks",
+		"integration/harddisk TestLoneRequests",
+		"integration/harddisk TestScrubLeavesTheDiskToReads",
+		"integration/server TestFloodIsFoundAndLimited",
 	}
-	// takesLong has the tests that begin first, so that none of them is left to run alone at the end.
-	takesLong = []string{
-		"integration/kubernetes", "integration/partial", "integration/costs", "integration/faults", "integration/product",
-		"integration/dist", "integration/exports", "integration/sites", "integration", "integration/miniomove",
-	}
+	// hasManyClusters has the tests that run several clusters themselves. They begin first, and one after the other.
+	hasManyClusters = []string{"integration/kubernetes", "integration/partial", "integration/costs", "integration/dist"}
+	// takesLong has the tests that begin next, so that none of them is left to run alone at the end.
+	takesLong = []string{"integration/faults", "integration/product", "integration/exports", "integration/sites"}
 	// sharesSetUp has the packages in integration that get one process for all tests, as those outside it do.
 	sharesSetUp = []string{"integration/dist", "integration/kubernetes", "integration/rules"}
 )
@@ -45,14 +47,11 @@ func (j job) matches(entry string) bool { return entry == j.pkg || entry == j.na
 
 func (j job) runsAlone() bool { return slices.ContainsFunc(measuresTime, j.matches) }
 
+func (j job) isLarge() bool { return slices.ContainsFunc(hasManyClusters, j.matches) }
+
 func (j job) rank() int {
-	if j.runsAlone() {
-		return -1
-	}
-	if i := slices.IndexFunc(takesLong, j.matches); i >= 0 {
-		return i
-	}
-	return len(takesLong)
+	order := slices.Concat(measuresTime, hasManyClusters, takesLong, []string{j.pkg})
+	return slices.IndexFunc(order, j.matches)
 }
 
 // planJobs links the tests of the packages into dir, and returns their jobs in the order in which they start.

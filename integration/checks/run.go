@@ -12,10 +12,14 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 const (
-	jobTimeout = time.Hour
+	// jobTimeout is long, because a job at the lowest priority may have to wait for all others.
+	jobTimeout = 2 * time.Hour
 	// mostPrinted is how many bytes from the end of a failed job's log are printed.
 	mostPrinted = 4 << 10
 )
@@ -39,6 +43,7 @@ func runTests(w io.Writer, dir string, packages []string) error {
 		mu       sync.Mutex
 		ended    int
 		failures []error
+		skips    []string
 	)
 	s := scheduler{cores: runtime.NumCPU(), sampleLoad: new(cpuMeter).sampleLoad}
 	s.run(jobs, func(j job) {
@@ -50,17 +55,24 @@ func runTests(w io.Writer, dir string, packages []string) error {
 		ended++
 		err = errors.Join(err, appendCost(dir, spent))
 		output, _ := os.ReadFile(log)
+		if _, cause, lacks := strings.Cut(string(output), machines.MissingNotice); lacks {
+			cause, _, _ = strings.Cut(cause, "\n")
+			err = errors.Join(err, fmt.Errorf("scenarios cannot run:%s", cause))
+		}
 		verdict := "ok"
-		switch {
-		case err != nil:
+		if err != nil {
 			verdict = "FAIL"
 			failures = append(failures, fmt.Errorf("%s: %w; see %s", name, err, log))
 			fmt.Fprintf(w, "%s\n", output[max(0, len(output)-mostPrinted):])
-		case strings.Contains(string(output), "\n--- SKIP: "+j.test+" ("):
-			verdict = "skip"
+		}
+		for _, skip := range findSkips(string(output)) {
+			skips = append(skips, j.pkg+" "+skip)
 		}
 		fmt.Fprintf(w, "%-4s %3d/%d %s\n", verdict, ended, len(jobs), spent)
 	})
+	for _, skip := range skips {
+		fmt.Fprintln(w, "skipped:", skip)
+	}
 	if len(failures) > 0 {
 		return fmt.Errorf("%d of %d jobs have failed:\n%w", len(failures), len(jobs), errors.Join(failures...))
 	}
@@ -92,4 +104,23 @@ func runJob(j job, log string) (cost, error) {
 		spent.user, spent.system = state.UserTime().Seconds(), state.SystemTime().Seconds()
 	}
 	return spent, errors.Join(err, out.Close())
+}
+
+// findSkips returns the skipped tests of a log with their reasons, except for those of a higher tier.
+func findSkips(log string) (skips []string) {
+	current, lastWords := "", map[string]string{}
+	for line := range strings.Lines(log) {
+		words := strings.Fields(line)
+		switch {
+		case len(words) == 3 && words[0] == "===":
+			current = words[2]
+		case len(words) == 4 && words[0] == "---":
+			if reason := lastWords[words[2]]; words[1] == "SKIP:" && !strings.Contains(reason, tier.Variable) {
+				skips = append(skips, words[2]+": "+reason)
+			}
+		default:
+			lastWords[current] = strings.TrimSpace(line)
+		}
+	}
+	return skips
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -20,49 +21,66 @@ type scheduler struct {
 	cores int
 	// sampleLoad returns the share of the CPU that was busy since the last call.
 	sampleLoad func() float64
+
+	running, runningLarge int
+	load                  float64
 }
 
-// run calls do for each job in order, and returns when all calls have returned.
-func (s scheduler) run(jobs []job, do func(job)) {
-	ended, running := make(chan time.Duration), 0
-	ticks := time.Tick(samplePeriod)
-	load := 0.0
-	awaitIdleTime := func() {
-		for running > 0 {
-			select {
-			case took := <-ended:
-				running--
-				if took < samplePeriod {
-					return // The next job gets the idle time that this one has not used.
-				}
-			case <-ticks:
-				load = (load + s.sampleLoad()) / 2
-				if load < mostBusy && running < jobsPerCore*s.cores {
-					return
-				}
+type jobEnd struct {
+	job
+	took time.Duration
+}
+
+// run calls do for each job, in order as far as it can, and returns when all calls have returned.
+func (s *scheduler) run(jobs []job, do func(job)) {
+	var waiting []job
+	for _, j := range jobs {
+		if j.runsAlone() {
+			do(j)
+		} else {
+			waiting = append(waiting, j)
+		}
+	}
+	ends, ticks := make(chan jobEnd), time.Tick(samplePeriod)
+	for len(waiting) > 0 || s.running > 0 {
+		if next := slices.IndexFunc(waiting, s.mayStart); next >= 0 {
+			j := waiting[next]
+			waiting = slices.Delete(waiting, next, next+1)
+			s.count(j, +1)
+			go func() {
+				begun := time.Now()
+				do(j)
+				ends <- jobEnd{j, time.Since(begun)}
+			}()
+		}
+		s.awaitIdleTime(ends, ticks)
+	}
+}
+
+func (s *scheduler) mayStart(j job) bool { return !j.isLarge() || s.runningLarge == 0 }
+
+func (s *scheduler) count(j job, change int) {
+	s.running += change
+	if j.isLarge() {
+		s.runningLarge += change
+	}
+}
+
+func (s *scheduler) awaitIdleTime(ends <-chan jobEnd, ticks <-chan time.Time) {
+	for s.running > 0 {
+		select {
+		case end := <-ends:
+			s.count(end.job, -1)
+			if end.took < samplePeriod {
+				return // The next job gets the idle time that this one has not used.
+			}
+		case <-ticks:
+			s.load = (s.load + s.sampleLoad()) / 2
+			if s.load < mostBusy && s.running < jobsPerCore*s.cores {
+				return
 			}
 		}
 	}
-	awaitAll := func() {
-		for ; running > 0; running-- {
-			<-ended
-		}
-	}
-	for _, j := range jobs {
-		if j.runsAlone() {
-			awaitAll()
-			do(j)
-			continue
-		}
-		awaitIdleTime()
-		running++
-		go func() {
-			begun := time.Now()
-			do(j)
-			ended <- time.Since(begun)
-		}()
-	}
-	awaitAll()
 }
 
 // cpuMeter reads the load of the machine from Linux.

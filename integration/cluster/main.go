@@ -51,6 +51,9 @@ func letChildrenGetSignals() {
 
 // Main is PlainMain in an environment where networks can be created.
 func Main(run func(binary string) int) int {
+	if tier.Includes(tier.Full) && os.Getenv(builtReleases) == "" {
+		downloadReleasedModules()
+	}
 	return PlainMain(func(binary string) int {
 		if err := os.Setenv(built, binary); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -84,7 +87,7 @@ func StartTest(t *testing.T, cfg Config) (*Cluster, context.Context) {
 }
 
 // SkipRaced skips a scenario with real processes under the race detector. The servers are built without the detector,
-// so the scenario would take twice the time and find nothing new. Package integration/checks runs some scenarios on
+// so the scenario would take twice the time and find nothing new. .ci/full runs some scenarios on
 // servers that are built with it.
 func SkipRaced(t *testing.T) {
 	t.Helper()

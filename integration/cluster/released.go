@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // Old releases that tests use because they lack a feature.
@@ -53,6 +54,19 @@ func BuildReleased(t *testing.T, ctx context.Context, released string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// downloadReleasedModules gets the libraries of the released commits. It must run before the tests enter their own
+// network, which reaches no other. If it fails, BuildReleased says what is missing.
+func downloadReleasedModules() {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
+for file in go.mod go.sum; do git show "$0:$file" >"$dir/$file"; done
+go -C "$dir" mod download`
+	for _, released := range Releases {
+		_ = exec.CommandContext(ctx, "bash", "-ec", script, released).Run()
+	}
 }
 
 // CompileReleased builds the command of a released commit into dir, and returns its path. The file gets its name last,

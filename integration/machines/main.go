@@ -22,6 +22,9 @@ const (
 // tools are the commands that create machines.
 var tools = []string{"ip", "nft", "tc", "nsenter", "mount", "umount"}
 
+// MissingNotice begins the line in which Main says why machines cannot be created.
+const MissingNotice = "no machines of our own:"
+
 // errMissing says why this system cannot create machines. It is nil if it can.
 var errMissing = errors.New("machines.Main did not run")
 
@@ -47,7 +50,7 @@ func Main(run func() int) int {
 		return 0
 	}
 	if errMissing = tryMachines(); errMissing != nil {
-		fmt.Fprintln(os.Stderr, "no machines of our own:", errMissing)
+		fmt.Fprintln(os.Stderr, MissingNotice, errMissing)
 		return run()
 	}
 	return runInside(inside)

@@ -19,9 +19,6 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
-	if tier.Includes(tier.Full) && !tier.Raced {
-		downloadReleasedModules()
-	}
 	os.Exit(cluster.Main(func(built string) int {
 		binary = built
 		return m.Run()

@@ -29,19 +29,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// downloadReleasedModules gets the libraries of the released commits. It must run before the tests enter their own
-// network, which reaches no other. If it fails, cluster.BuildReleased says what is missing.
-func downloadReleasedModules() {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	defer cancel()
-	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
-git -C ../.. archive "$0" | tar -x -C "$dir"
-go -C "$dir" list -deps ./cmd/ashlar`
-	for _, released := range cluster.Releases {
-		_ = exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script, released).Run()
-	}
-}
-
 // TestUpgrade: an open cluster of the first release is upgraded server by server, and gets TLS after that, while
 // clients write and read. No operation fails, and everything from before can be read. In between, the released command
 // refuses the folders that today's has used, and changes nothing in them.

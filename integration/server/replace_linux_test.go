@@ -75,7 +75,7 @@ func TestOneOfTwoEncryptedDisksDiesAndIsReplaced(t *testing.T) {
 
 // This test is not parallel, because a loop device that hangs stalls the mounting of others.
 func TestOneOfTwoDisksHangsAndIsReplaced(t *testing.T) {
-	tier.Need(t, tier.Full)
+	tier.Need(t, tier.Release)
 	drive := newDrive(t)
 	m := NewMachine(t, ashlar, nil)
 	t.Cleanup(func() { _ = drive.Resume() })
