@@ -42,16 +42,19 @@ func TestReleasedCommandsStay(t *testing.T) {
 	if err != nil || len(lists) == 0 {
 		t.Fatalf("no lists of commands: %v", err)
 	}
+	variables := listVariables(t)
+	root := testRoot()
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
 	for _, list := range lists {
 		text, err := os.ReadFile(list)
 		if err != nil {
 			t.Fatal(err)
 		}
-		variables := listVariables(t)
 		var command *cobra.Command
 		for line := range strings.Lines(string(text)) {
 			if !strings.HasPrefix(line, " ") {
-				command = releasedCommand(t, strings.TrimSpace(line))
+				command = releasedCommand(t, root, strings.TrimSpace(line))
 				continue
 			}
 			if fields := strings.Fields(line); command != nil {
@@ -64,12 +67,9 @@ func TestReleasedCommandsStay(t *testing.T) {
 	}
 }
 
-// releasedCommand finds a command by its whole path, in a new tree of commands.
-func releasedCommand(t *testing.T, path string) *cobra.Command {
+// releasedCommand finds a command by its whole path.
+func releasedCommand(t *testing.T, root *cobra.Command, path string) *cobra.Command {
 	t.Helper()
-	root := testRoot()
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
 	found, _, err := root.Find(strings.Fields(path)[1:])
 	if err != nil || found.CommandPath() != path {
 		t.Errorf("the command %q is gone: %v", path, err)
