@@ -2,6 +2,7 @@
 //
 //	checks releases DIR           builds the released commands that DIR lacks
 //	checks test DIR PACKAGE...    runs the tests of the packages, and writes their logs and times to DIR
+//	checks races DIR              fails if the race detector has written a report to DIR's logs
 //	checks report DIR BUDGETS     prints the costliest packages in DIR's times, and compares all with their budgets
 //	checks budgets DIR            prints DIR's times as new budgets
 //
@@ -45,6 +46,8 @@ func run(args []string) error {
 		return runTests(os.Stdout, dir, rest)
 	case verb == "report" && len(rest) == 1:
 		return printReport(os.Stdout, dir, rest[0])
+	case verb == "races":
+		return checkRaces(dir)
 	case verb == "budgets":
 		return printBudgets(os.Stdout, dir)
 	}
