@@ -17,6 +17,8 @@ const (
 	leastCompared = 5
 	// A package is reported at reportedFactor times its budget, and fails the run at failingFactor.
 	reportedFactor, failingFactor = 1.5, 3
+	// leastFailingExcess, in seconds, spares a small package whose tests compile a program that is not in the cache yet.
+	leastFailingExcess = 60
 )
 
 func printReport(w io.Writer, dir, budgetsFile string) error {
@@ -39,11 +41,15 @@ func printReport(w io.Writer, dir, budgetsFile string) error {
 	fmt.Fprintf(w, "the median package has taken %.2f times its budget, so all budgets are scaled by that\n", slowness)
 	var failed []string
 	for _, c := range costs {
-		factor := c.cpu() / (slowness * cmp.Or(budgets[c.key()], leastBudget))
+		if !hasBudgets(budgets, c.step) {
+			continue
+		}
+		spent, budget := c.cpu()/slowness, cmp.Or(budgets[c.key()], leastBudget)
+		factor := spent / budget
 		if factor >= reportedFactor {
 			fmt.Fprintf(w, "OVER BUDGET, %.1f times: %s\n", factor, c)
 		}
-		if factor >= failingFactor {
+		if factor >= failingFactor && spent-budget >= leastFailingExcess {
 			failed = append(failed, c.key())
 		}
 	}
@@ -51,6 +57,16 @@ func printReport(w io.Writer, dir, budgetsFile string) error {
 		return fmt.Errorf("far over budget: %s; make the tests cheaper, or raise the budget in %s", strings.Join(failed, ", "), budgetsFile)
 	}
 	return nil
+}
+
+// hasBudgets is false for a step such as the race detector's in .ci/run, which has other packages for each change.
+func hasBudgets(budgets map[string]float64, step string) bool {
+	for key := range budgets {
+		if strings.HasPrefix(key, step+" ") {
+			return true
+		}
+	}
+	return false
 }
 
 // estimateSlowness compares this machine with the one of the budgets. It takes the median, so that a package that has

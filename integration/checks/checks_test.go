@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,6 +121,22 @@ func TestOnlyUnexpectedSkipsAreListed(t *testing.T) {
 	}
 }
 
+func TestOnlyTheHarmlessRacePasses(t *testing.T) {
+	report := func(reader, writer string) string {
+		return "WARNING: DATA RACE\nRead at 0x01 by goroutine 1:\n  read()\n      " + reader + " +0xc9\n\n" +
+			"Previous write at 0x01 by goroutine 2:\n  write()\n      " + writer + " +0x4c4\n"
+	}
+	harmless, other := report(harmlessRace[1], harmlessRace[0]), report("machine.go:1", harmlessRace[0])
+	for text, passes := range map[string]bool{harmless: true, harmless + other: false, "WARNING: DATA RACE\nRead at": false} {
+		dir := t.TempDir()
+		must(t, os.Mkdir(filepath.Join(dir, "logs"), 0o750))
+		must(t, os.WriteFile(filepath.Join(dir, "logs", "data-race.1"), []byte(text), 0o600))
+		if err := checkRaces(dir); (err == nil) != passes {
+			t.Errorf("%q gives %v", text, err)
+		}
+	}
+}
+
 func TestBudgetsJudgeSharesOfARun(t *testing.T) {
 	record := func(seconds ...float64) string {
 		dir := t.TempDir()
@@ -134,6 +151,9 @@ func TestBudgetsJudgeSharesOfARun(t *testing.T) {
 	must(t, printBudgets(&budgets, record(1000, 50, 40, 30, 20)))
 	file := filepath.Join(t.TempDir(), "budgets")
 	must(t, os.WriteFile(file, []byte(budgets.String()), 0o600))
+	withRace := record(1000, 50, 40, 30, 20)
+	must(t, appendCost(withRace, cost{step: "race", pkg: "p0", user: 5000}))
+	must(t, printReport(io.Discard, withRace, file))
 	for name, c := range map[string]struct {
 		seconds           []float64
 		isReported, fails bool
