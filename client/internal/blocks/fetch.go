@@ -55,7 +55,8 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 		return nil, protocol.Errorf(protocol.DataLost, "block %s: the metaservers know no copy; `ashlar doctor` says what helps", r.Hash)
 	}
 	size := max(r.Size, 0)
-	if !f.down.acquire(ctx, size) {
+	// The first request has a context of its own, which would learn too late that ctx is done already.
+	if ctx.Err() != nil || !f.down.acquire(ctx, size) {
 		return nil, fetchError(ctx, r.Hash, false, nil)
 	}
 	begun := time.Now()
