@@ -55,6 +55,10 @@ type request struct {
 	signedHash string
 	// form, if it is set, has the fields of a POST form, which become the body.
 	form map[string]string
+	// trailers follow a body in aws-chunked encoding, which a signedHash that begins with STREAMING selects.
+	trailers []string
+	// isEndless is set if the body of a successful response does not end. That body is not read.
+	isEndless bool
 }
 
 func (r request) String() string {
@@ -116,7 +120,12 @@ func send(address string, r request) (response, error) {
 		return response{}, err
 	}
 	defer parsed.Body.Close()
-	body, err := io.ReadAll(parsed.Body)
+	var body []byte
+	if r.isEndless && parsed.StatusCode == http.StatusOK {
+		err = conn.Close()
+	} else {
+		body, err = io.ReadAll(parsed.Body)
+	}
 	head, _, _ := strings.Cut(raw.String(), "\r\n\r\n")
 	return response{parsed.StatusCode, strings.Split(head, "\r\n")[1:], string(body)}, err
 }
@@ -193,6 +202,30 @@ func (r *request) signV4(address string, now time.Time) {
 		return
 	}
 	r.headers = append(r.headers, fmt.Sprintf("Authorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=%s", algorithm, keyID, scopeAt(now), signed, signature))
+	if strings.HasPrefix(payload, "STREAMING-AWS4") {
+		r.signChunks(signature, now)
+	} else if strings.HasPrefix(payload, "STREAMING") {
+		r.body = fmt.Sprintf("%x\r\n%s\r\n0\r\n%s\n\r\n\r\n", len(r.body), r.body, strings.Join(r.trailers, "\n"))
+	}
+}
+
+// signChunks encodes the body as minio-go does, which ends a trailer with an additional line feed.
+func (r *request) signChunks(signature string, now time.Time) {
+	sign := func(kind string, hashes ...string) string {
+		lines := append([]string{algorithm + "-" + kind, now.Format(isoTime), scopeAt(now), signature}, hashes...)
+		signature = macV4(strings.Join(lines, "\n"), now)
+		return signature
+	}
+	var body strings.Builder
+	for chunk := range slices.Chunk([]byte(r.body), 64<<10) {
+		fmt.Fprintf(&body, "%x;chunk-signature=%s\r\n%s\r\n", len(chunk), sign("PAYLOAD", hashHex(""), hashHex(string(chunk))), chunk)
+	}
+	fmt.Fprintf(&body, "0;chunk-signature=%s\r\n", sign("PAYLOAD", hashHex(""), hashHex("")))
+	if r.trailers != nil {
+		trailers := strings.Join(r.trailers, "\n") + "\n"
+		fmt.Fprintf(&body, "%s\r\nx-amz-trailer-signature:%s\r\n", trailers, sign("TRAILER", hashHex(trailers)))
+	}
+	r.body = body.String() + "\r\n"
 }
 
 // subresources are the parameters of these tests that version 2 signs, in their order.
