@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/internal/lastcopies"
 	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/loglimit"
+	"github.com/ashlar/ashlar/internal/slashes"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
@@ -175,7 +176,8 @@ type API struct {
 	oidc    *oidc.Providers
 	clocks  clocks
 	secrets secretsCheck
-	roles   rolesCheck
+	roles   cachedCheck[identityFaults]
+	forms   cachedCheck[[]slashes.Mixed]
 
 	ignoredACLWarning sync.Once
 	unauditedExports  loglimit.Limiter[string]

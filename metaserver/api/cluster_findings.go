@@ -31,7 +31,29 @@ const (
 	// lastCopiesTimeout bounds the wait for copies that clients are writing. Busy hard disks take more than a second.
 	// A scrape waits four seconds for the findings, and a diagnosis five.
 	lastCopiesTimeout = 2500 * time.Millisecond
+	// checksFor is how long the metrics cache the checks that read all keys, trust policies or buckets.
+	checksFor = 15 * time.Minute
 )
+
+// cachedCheck is the last result of such a check.
+type cachedCheck[T any] struct {
+	mu     sync.Mutex
+	at     time.Time
+	result T
+}
+
+func (c *cachedCheck[T]) find(now time.Time, maxAge time.Duration, check func() (T, error)) (T, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.at).Abs() >= maxAge {
+		result, err := check()
+		if err != nil {
+			return result, err
+		}
+		c.at, c.result = now, result
+	}
+	return c.result, nil
+}
 
 // findings returns the cluster's problems, as far as this server knows them. The leader adds the fault tolerance and
 // the usable free space.
@@ -50,9 +72,8 @@ func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.Findings
 	return ans, err
 }
 
-// listFindings returns the cluster's health problems. It reuses the cached check of the identities if
-// that is younger than rolesAge.
-func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge time.Duration) (*pb.FindingsAnswer, error) {
+// listFindings returns the cluster's health problems. It reuses each cachedCheck that is younger than maxAge.
+func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge time.Duration) (*pb.FindingsAnswer, error) {
 	status, err := a.status(ctx, &pb.ClusterStatusRequest{Level: q.GetLevel()})
 	if err != nil {
 		return nil, err
@@ -168,11 +189,14 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, rolesAge 
 	if facts.ReplacedKeys, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.findReplacedKeys); err != nil {
 		return nil, err
 	}
-	faults, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, rolesAge, a.checkIdentities)
+	faults, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, maxAge, a.checkIdentities)
 	if err != nil {
 		return nil, err
 	}
 	faults.addTo(&facts)
+	if facts.MixedNames, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, maxAge, a.checkNames); err != nil {
+		return nil, err
+	}
 	if facts.Exports, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
 		func(r state.Reader, _ struct{}) ([]*pb.LastExport, error) { return LastExports(r) }); err != nil {
 		return nil, err
@@ -247,7 +271,7 @@ func (a *API) OwnFindings(ctx context.Context) []*pb.Finding {
 	if a.cfg.Group().Leader != a.cfg.Self {
 		return nil
 	}
-	ans, _ := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE}, rolesFor)
+	ans, _ := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE}, checksFor)
 	return ans.GetFindings()
 }
 

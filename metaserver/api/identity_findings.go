@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/identities"
@@ -14,9 +13,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// rolesFor is how long the metrics cache the check of the identities, which parses all trust policies and reads all keys.
-const rolesFor = 15 * time.Minute
-
 // identityFaults has the fields of findings.Facts about identities.
 type identityFaults struct{ openRoles, rolesWithoutProvider, adminGroupsWithoutPath, keysOfFormerUsers []string }
 
@@ -25,24 +21,9 @@ func (f identityFaults) addTo(facts *findings.Facts) {
 	facts.AdminGroupsWithoutPath, facts.KeysOfFormerUsers = slices.Clone(f.adminGroupsWithoutPath), slices.Clone(f.keysOfFormerUsers)
 }
 
-// rolesCheck is the last result of findIdentityFaults.
-type rolesCheck struct {
-	mu     sync.Mutex
-	at     time.Time
-	faults identityFaults
-}
-
 func (a *API) checkIdentities(r state.Reader, maxAge time.Duration) (identityFaults, error) {
-	a.roles.mu.Lock()
-	defer a.roles.mu.Unlock()
-	if now := a.cfg.Now(); now.Sub(a.roles.at).Abs() >= maxAge {
-		faults, err := findIdentityFaults(r, now)
-		if err != nil {
-			return faults, err
-		}
-		a.roles.at, a.roles.faults = now, faults
-	}
-	return a.roles.faults, nil
+	now := a.cfg.Now()
+	return a.roles.find(now, maxAge, func() (identityFaults, error) { return findIdentityFaults(r, now) })
 }
 
 func findIdentityFaults(r state.Reader, now time.Time) (f identityFaults, err error) {

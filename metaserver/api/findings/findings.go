@@ -26,6 +26,7 @@ import (
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/slashes"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/metaserver/internal/catchup"
@@ -121,6 +122,8 @@ type Facts struct {
 	Releases map[string][]string
 	// Adopting are the buckets whose settings migration is unfinished.
 	Adopting []string
+	// MixedNames are the buckets that have names with and without a leading slash, although they drop it.
+	MixedNames []slashes.Mixed
 	// Importing are the buckets whose import runs or was interrupted.
 	Importing []string
 	// ImportCursors are the cursors of those imports, which record what a finished run has skipped.
@@ -243,6 +246,7 @@ func List(f Facts) []*pb.Finding {
 	j.noteFullOwners()
 	j.noteFeeds()
 	j.judgeWebhooks()
+	j.judgeMixedNames()
 	j.linkSymptoms()
 	advice.Sort(j.out)
 	return j.out

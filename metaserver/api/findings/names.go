@@ -1,0 +1,38 @@
+package findings
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/slashes"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func (j *judge) judgeMixedNames() {
+	var split, others []string
+	for _, m := range j.MixedNames {
+		if m.Folder == "" {
+			others = append(others, m.Bucket)
+			continue
+		}
+		split = append(split, m.Bucket)
+		if len(split) > maxNamed {
+			continue
+		}
+		short := slashes.Shorten(m.Folder)
+		merge := advice.Run("if one application has written both, stop it and merge them, which replaces objects of the same name",
+			"mv", "-r", m.Bucket+"/"+m.Folder, m.Bucket+"/"+short)
+		j.add(advice.FolderInTwoForms, "bucket "+m.Bucket, steps{merge.Losing(), advice.Read("or give one of the folders another name").Else()},
+			"the bucket %s has the folders %s and %s, so S3 clients cannot list the first; release 0.7 stored new objects without the leading slash",
+			m.Bucket, protocol.Quote(m.Folder), protocol.Quote(short))
+	}
+	if len(others) > 0 {
+		next := steps{
+			advice.Show("see the names with a slash", "ls", others[0]+"//"),
+			advice.Read("if an application lists the prefix /, rename these with `ashlar mv`, and make it list without a prefix"),
+		}
+		j.add(advice.NamesInTwoForms, "", next, "there are names with and without a leading slash in %s: %s; the prefix / lists only the first kind",
+			text.Count(len(others), "bucket"), strings.Join(others[:min(len(others), maxNamed)], ", "))
+	}
+}
