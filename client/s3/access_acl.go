@@ -88,7 +88,7 @@ type xmlGrantee struct {
 	DisplayName  string `xml:",omitempty"`
 	URI          string `xml:",omitempty"`
 	EmailAddress string `xml:",omitempty"`
-	// TypeElement is ignored. MinIO's responses repeat the attribute in it, and programs send them back.
+	// TypeElement repeats the attribute, as in MinIO's responses. It is ignored when programs send it back.
 	TypeElement string `xml:"Type,omitempty"`
 }
 
@@ -130,6 +130,9 @@ func (q *request) getACL() error {
 		to := xmlGrantee{Space: "http://www.w3.org/2001/XMLSchema-instance", Type: "CanonicalUser", ID: g.Grantee, DisplayName: g.Grantee}
 		if g.Grantee == protocol.Everybody || g.Grantee == protocol.AnyKey {
 			to.Type, to.ID, to.DisplayName, to.URI = "Group", "", "", g.Grantee
+		}
+		if q.isLikeMinIO || q.isFromMinIOJava() {
+			to.TypeElement = to.Type
 		}
 		out.Grants = append(out.Grants, xmlGrant{to, g.Permission})
 	}

@@ -36,6 +36,10 @@ var otherActions = map[string]access.Action{
 	"GetBucketEncryption":                access.GetEncryptionConfiguration,
 	"PutBucketEncryption":                access.PutEncryptionConfiguration, "DeleteBucketEncryption": access.PutEncryptionConfiguration,
 	"GetBucketReplication": access.GetReplicationConfiguration, "DeleteBucketReplication": access.PutReplicationConfiguration,
+
+	// These reveal only that the bucket exists. Metaservers of release 0.7 would refuse actions of their own.
+	"GetBucketAbac": access.HeadBucket, "ListBucketAnalyticsConfigurations": access.HeadBucket, "ListBucketInventoryConfigurations": access.HeadBucket,
+	"ListBucketMetricsConfigurations": access.HeadBucket, "ListBucketIntelligentTieringConfigurations": access.HeadBucket,
 }
 
 // decidedLater lists the operations whose objects or condition values are not in the request's headers, but in its body

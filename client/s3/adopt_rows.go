@@ -211,6 +211,9 @@ func (g *Gateway) createBucket(ctx context.Context, b client.Bucket, settings cl
 	} else {
 		b, err = g.old.Create(asGateway(ctx), b.Name, settings)
 	}
+	if err == nil {
+		err = g.deleteSlashRecord(asGateway(ctx), b.Name, b.Created)
+	}
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -22,7 +23,11 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	var wanted struct {
 		XMLName            xml.Name `xml:"CreateBucketConfiguration"`
 		LocationConstraint string
-		Tags               tagset.Set
+		Tags               struct {
+			Tag []tagset.Tag
+			// minio-java sends them in this form.
+			TagSet tagset.Set
+		}
 	}
 	body, err := q.openBody()
 	if err != nil || body.Size == 0 {
@@ -35,7 +40,8 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	if err != nil {
 		return tags, err
 	}
-	return tagging{TagSet: wanted.Tags}.toTags(protocol.MaxBucketTags)
+	all := tagset.Set{Tag: slices.Concat(wanted.Tags.Tag, wanted.Tags.TagSet.Tag)}
+	return tagging{TagSet: all}.toTags(protocol.MaxBucketTags)
 }
 
 // readNewBucket returns what the headers and the body of CreateBucket ask for.

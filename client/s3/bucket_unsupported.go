@@ -3,6 +3,8 @@ package s3
 import (
 	"encoding/xml"
 	"net/http"
+
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // These handlers serve requests for bucket settings that Ashlar does not support. They respond as S3 does when the
@@ -36,6 +38,20 @@ func unset(element string) func(*request) error {
 	return func(q *request) error {
 		return q.writeSetting(struct{ XMLName xml.Name }{xml.Name{Space: namespace, Local: element}})
 	}
+}
+
+// listNone responds with an empty list of configurations, or that the one with the request's id is missing.
+func listNone(element string) func(*request) error {
+	return func(q *request) error {
+		if q.query.Has("id") {
+			return refuse("NoSuchConfiguration", "the bucket has no configuration with the id "+protocol.Quote(q.query.Get("id")))
+		}
+		return q.writeSetting(inNamespace{element, struct{ IsTruncated bool }{}})
+	}
+}
+
+func (q *request) getABAC() error {
+	return q.writeSetting(inNamespace{"AbacStatus", struct{ Status string }{"Disabled"}})
 }
 
 func (q *request) getPayer() error {

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"encoding/xml"
-	"net/http"
 	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -94,8 +93,12 @@ func (q *request) getBucketEncryption() error {
 	case !q.row.EncryptionRequired:
 		c.Rule[0].Default = nil
 	}
-	q.writeXML(http.StatusOK, inNamespace{bucketEncryption.element, c})
-	return nil
+	if q.isFromMinIOJava() && !c.Rule[0].BucketKeyEnabled {
+		return q.writeSetting(inNamespace{bucketEncryption.element, struct {
+			Default *defaultEncryption `xml:"Rule>ApplyServerSideEncryptionByDefault"`
+		}{c.Rule[0].Default}})
+	}
+	return q.writeSetting(inNamespace{bucketEncryption.element, c})
 }
 
 func (q *request) findBucketEncryption() (c encryptionConfiguration, found bool, err error) {

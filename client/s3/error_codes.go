@@ -80,6 +80,7 @@ var statuses = map[string]int{
 
 	// Responses to requests for settings that no bucket has.
 	"NoSuchBucketPolicy":                             http.StatusNotFound,
+	"NoSuchConfiguration":                            http.StatusNotFound,
 	"NoSuchCORSConfiguration":                        http.StatusNotFound,
 	"NoSuchLifecycleConfiguration":                   http.StatusNotFound,
 	"NoSuchPublicAccessBlockConfiguration":           http.StatusNotFound,
@@ -212,17 +213,6 @@ func nameMissing(err error, name string) error {
 		return err
 	}
 	return &detailedError{err, details{Key: name}}
-}
-
-// suggestDomain adds a hint to NoSuchBucket if the gateway's host name may have been mistaken for a virtual-hosted
-// bucket name.
-func (q *request) suggestDomain(err error) error {
-	e, host := asS3(err), hostOf(q.http)
-	if detailed, found := errors.AsType[*detailedError](err); e.Code != "NoSuchBucket" ||
-		host != q.bucket+".localhost" || found && detailed.BucketName != q.bucket {
-		return err
-	}
-	return forOperator{refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)}
 }
 
 // describeError returns the body of the response to err, which the client gets as e.

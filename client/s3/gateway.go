@@ -64,8 +64,8 @@ type Config struct {
 	// MinIOAccess applies MinIO's rules of access. Above all, the ACL of a new object or bucket is accepted and dropped,
 	// and stored ACLs allow nothing.
 	MinIOAccess bool
-	// MinIORequests reads requests as MinIO does. Above all, /a//b names the object a/b. MinIOAccess implies it, and so do
-	// MinIO's rules of access in the cluster.
+	// MinIORequests reads requests as MinIO does. Above all, /a//b names the object a/b, unless the bucket already keeps
+	// slashes. MinIOAccess implies it, and so do MinIO's rules of access in the cluster.
 	MinIORequests bool
 	// CORSOrigins are the origins whose pages may send any request to buckets without CORS rules. Each may contain one *.
 	CORSOrigins []string
@@ -231,6 +231,11 @@ type request struct {
 	hasImportedPolicy bool
 	// isLikeMinIO is set by findDialect.
 	isLikeMinIO bool
+	// slashes is read only if a name or the prefix begins with a slash. isShortened means that the object which the
+	// request finds or stores lacks it.
+	slashes     slashRecord
+	isShortened bool
+	listed      listedForm
 	// originals is the metadata that keeps the bytes of headers which are not plain UTF-8 (replaceUnstorable).
 	originals map[string]string
 }
@@ -354,6 +359,9 @@ func (q *request) run() error {
 		err = q.limitSigned()
 	}
 	if err == nil {
+		err = q.refuseBucketInHost()
+	}
+	if err == nil {
 		err = q.resolveNames(q.http.Header)
 	}
 	if err != nil {
@@ -376,6 +384,9 @@ func (q *request) run() error {
 		return err
 	}
 	if err = cmp.Or(checkVersionID(q.row, q.versionID), q.readEncryption()); err == nil {
+		err = q.recordSlashRule()
+	}
+	if err == nil {
 		err = q.operation.run(q)
 	}
 	return q.preferRefusal(err)

@@ -98,7 +98,7 @@ func testImportHeaderBytes(t *testing.T, w *importWorld) {
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1})
 	w.to.hasHeaders(w.to.must(200, "GET", "/"+w.bucket+"/name", ""),
-		"Content-Type", "text/plain", "Content-Disposition", "Müller", "X-Amz-Meta-Tab", "a b")
+		"Content-Type", "text/plain; name=grün", "Content-Disposition", "M\xfcller", "X-Amz-Meta-Tab", "a\tb")
 	o, err := w.to.c.Stat(t.Context(), w.bucket, "name")
 	for name, sent := range map[string]string{"content-type": "text/plain; name=grün", "content-disposition": "M\xfcller", "x-amz-meta-tab": "a\tb"} {
 		if o.UserMetadata["s3:original:"+name] != base64.StdEncoding.EncodeToString([]byte(sent)) {

@@ -196,8 +196,11 @@ func (b *bucketImport) readAndReport(ctx context.Context, v remote.Version, subr
 }
 
 func decodeImported(text []byte, out any) ([]droppedElement, error) {
-	dropped, err := decodeKnownXML(bytes.NewReader(text), out, maxXML, maxXMLElements)
-	return dropped, asInvalid(err)
+	check, err := decodeKnownXML(bytes.NewReader(text), out, maxXML, maxXMLElements)
+	if err != nil {
+		return nil, asInvalid(err)
+	}
+	return check.dropped, nil
 }
 
 func (b *bucketImport) reportDropped(v remote.Version, dropped []droppedElement) {

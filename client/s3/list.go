@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/xml"
@@ -49,49 +50,55 @@ func parseToken(token string) (string, error) {
 	return string(name), nil
 }
 
-// listQuery is what all listings of objects have in common.
+// listQuery is what all listings of a bucket have in common.
 type listQuery struct {
 	prefix, delimiter string
 	limit             int
-	// show encodes a name as encoding-type asks.
-	show func(string) string
+	form              listedForm
+	// isEscaped is set by encoding-type.
+	isEscaped bool
 }
 
+func (l listQuery) escape(text string) string {
+	if l.isEscaped {
+		return sigv4.Escape(text, true)
+	}
+	return text
+}
+
+// show returns a name as it appears in the response.
+func (l listQuery) show(name string) string { return l.escape(l.form.spell(name)) }
+
 // readListQuery parses the parameters of a listing, and checks that the access key may list the prefix.
-func (q *request) readListQuery() (l listQuery, err error) {
-	l = listQuery{q.query.Get("prefix"), q.query.Get("delimiter"), protocol.MaxListPage, func(text string) string { return text }}
+func (q *request) readListQuery(limitName string) (l listQuery, err error) {
+	l = listQuery{prefix: q.query.Get("prefix"), delimiter: q.query.Get("delimiter"), form: q.listed, isEscaped: q.query.Get("encoding-type") == "url"}
 	if !q.key.allows(List, q.bucket, l.prefix) {
 		return l, refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
 	}
-	q.warnOfPrefix(l.prefix)
-	if text := q.query.Get("max-keys"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 {
-			return l, refuse("InvalidArgument", "max-keys must be a number, 0 or more, not "+protocol.Quote(text))
-		}
-		l.limit = min(n, l.limit)
+	l.limit, err = q.readLimit(limitName)
+	return l, cmp.Or(err, l.form.refusal)
+}
+
+// readObjectQuery is readListQuery for objects and versions.
+func (q *request) readObjectQuery() (listQuery, error) {
+	l, err := q.readListQuery("max-keys")
+	if encoding := q.query.Get("encoding-type"); err == nil && encoding != "" && !l.isEscaped {
+		err = refuse("InvalidArgument", "encoding-type must be url or absent, not "+protocol.Quote(encoding))
 	}
-	switch encoding := q.query.Get("encoding-type"); encoding {
-	case "":
-	case "url":
-		l.show = func(text string) string { return sigv4.Escape(text, true) }
-	default:
-		return l, refuse("InvalidArgument", "encoding-type must be url or absent, not "+protocol.Quote(encoding))
-	}
-	return l, nil
+	return l, err
 }
 
 // listObjects returns one page. The continuation marker is a name, so it does not matter which gateway serves the next
 // page, or whether the name still exists. Each page reads the bucket's row, to authorize the listing and to distinguish
 // an empty bucket from a missing one.
 func (q *request) listObjects() error {
-	l, err := q.readListQuery()
+	l, err := q.readObjectQuery()
 	if err != nil {
 		return err
 	}
 	show := l.show
 	out := &objectList{
-		Name: q.bucket, Prefix: show(l.prefix), Delimiter: show(l.delimiter), MaxKeys: l.limit, EncodingType: q.query.Get("encoding-type"),
+		Name: q.bucket, Prefix: show(l.prefix), Delimiter: l.escape(l.delimiter), MaxKeys: l.limit, EncodingType: q.query.Get("encoding-type"),
 	}
 	version2 := q.query.Get("list-type") == "2"
 	after, err := q.listStart(out, version2, show)

@@ -209,6 +209,8 @@ func TestGateway(t *testing.T) {
 		"DeleteBatches": testDeleteBatches,
 
 		"DroppedElements": testDroppedElements, "DroppedFields": testDroppedFields, "Spelling": testSpelling,
+		"BucketInHost": testBucketInHost, "RepeatedParameter": testRepeatedParameter, "DeleteBySize": testDeleteBySize, "EmptyLists": testEmptyLists,
+		"ForcedDelete": testForcedDelete, "OlderRoots": testOlderRoots,
 
 		"Listen":        testListen,
 		"Notifications": testNotifications, "CopyEvents": testCopyEvents, "MinIORecords": testMinIORecords,

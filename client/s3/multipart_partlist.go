@@ -60,12 +60,11 @@ func (w wantedPart) hashSums(value func(algorithm int) string) [16]byte {
 	return [16]byte(sum[:])
 }
 
+type completeRequest struct{ Part partList }
+
 // decodeParts reads the body of a request that completes an upload.
 func decodeParts(src io.Reader) ([]wantedPart, error) {
-	var request struct {
-		XMLName xml.Name `xml:"CompleteMultipartUpload"`
-		Part    partList
-	}
+	var request completeRequest
 	if err := decodeXMLUpTo(src, &request, maxCompleteXML, maxCompleteElements); err != nil {
 		return nil, err
 	}

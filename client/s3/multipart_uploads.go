@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -90,7 +89,7 @@ func (q *request) readLimit(parameter string) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return 0, refuse("InvalidArgument", parameter+" must be a number, 0 or more")
+		return 0, refuse("InvalidArgument", parameter+" must be a number, 0 or more, not "+protocol.Quote(text))
 	}
 	return min(n, protocol.MaxListPage), nil
 }
@@ -108,17 +107,11 @@ type listedUpload struct {
 
 // listUploads lists the uploads of a bucket that were neither completed nor aborted.
 func (q *request) listUploads() error {
-	if !q.key.allows(List, q.bucket, q.query.Get("prefix")) {
-		return refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
-	}
-	limit, err := q.readLimit("max-uploads")
+	l, err := q.readListQuery("max-uploads")
 	if err != nil {
 		return err
 	}
-	prefix, delimiter, show := q.query.Get("prefix"), q.query.Get("delimiter"), func(text string) string { return text }
-	if q.query.Get("encoding-type") == "url" {
-		show = func(text string) string { return sigv4.Escape(text, true) }
-	}
+	limit, show := l.limit, l.show
 	marker, idMarker := q.query.Get("key-marker"), q.query.Get("upload-id-marker")
 	out := struct {
 		XMLName            xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListMultipartUploadsResult"`
@@ -135,7 +128,7 @@ func (q *request) listUploads() error {
 		Upload             []listedUpload
 		CommonPrefixes     []listedPrefix
 	}{
-		Bucket: q.bucket, KeyMarker: show(marker), UploadIDMarker: idMarker, Prefix: show(prefix), Delimiter: show(delimiter),
+		Bucket: q.bucket, KeyMarker: show(marker), UploadIDMarker: idMarker, Prefix: show(l.prefix), Delimiter: l.escape(l.delimiter),
 		EncodingType: q.query.Get("encoding-type"), MaxUploads: limit,
 	}
 	if limit > 0 {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -64,6 +66,9 @@ func (q *request) deleteObject() error {
 	if err := q.checkPurge(q.versionID); err != nil {
 		return err
 	}
+	if err := q.checkForcedDelete(); err != nil {
+		return err
+	}
 	if err := q.checkRepeatable(access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: q.name, VersionID: q.wantedID()}); err != nil {
 		return err
 	}
@@ -114,6 +119,16 @@ type wantedObject struct {
 	ETag             string
 	LastModifiedTime string
 	Size             string
+}
+
+func (o wantedObject) hasCondition() bool { return o.ETag != "" || o.Size != "" }
+
+// facts returns the values of the condition keys that only this entry has.
+func (o wantedObject) facts() []access.Fact {
+	if o.ETag == "" {
+		return nil
+	}
+	return []access.Fact{{Key: access.KeyIfMatch, Value: o.ETag}}
 }
 
 type wantedObjects []wantedObject
@@ -197,8 +212,8 @@ func (q *request) deleteObjects() error {
 			fail(o, err)
 		case !q.key.allows(Delete, q.bucket, o.Key):
 			fail(o, refuse("AccessDenied", "the access key may not delete this object; `ashlar key can` says why"))
-		case o.LastModifiedTime+o.Size != "":
-			fail(o, notImplemented("deletes that depend on LastModifiedTime or Size; use the ETag"))
+		case o.LastModifiedTime != "":
+			fail(o, notImplemented("deletes that depend on LastModifiedTime; use the ETag"))
 		case refusals[i] != nil:
 			fail(o, refusals[i])
 		default:
@@ -229,7 +244,7 @@ func (q *request) deleteInBatches(objects []wantedObject) []client.Deleted {
 	size, atOnce := protocol.MaxDeleteBatch, maxDeleteBatches
 	for i, o := range objects {
 		names[o.Key], deletions[i] = true, client.Deletion{Name: o.Key, VersionID: idIn(q.row, o.VersionId)}
-		if o.ETag != "" { // A policy may ask for the condition, so each is a request of its own.
+		if o.hasCondition() { // A policy may ask for the condition, so each is a request of its own.
 			size, atOnce = 1, maxLookups
 		}
 	}
@@ -245,8 +260,8 @@ func (q *request) deleteInBatches(objects []wantedObject) []client.Deleted {
 			// A failure stops further batches. Running ones are not canceled, because their outcomes would be lost.
 			var done []client.Deleted
 			err := context.Cause(failed)
-			if etag := objects[at].ETag; err == nil && etag != "" {
-				done, err = q.deleteIfMatch(batch[0], etag)
+			if err == nil && objects[at].hasCondition() {
+				done, err = q.deleteIfMatch(batch[0], objects[at])
 			} else if err == nil {
 				done, err = q.deleteVersions(q.ctx(), batch)
 			}
@@ -263,22 +278,26 @@ func (q *request) deleteInBatches(objects []wantedObject) []client.Deleted {
 	return outcomes
 }
 
-// deleteIfMatch deletes an object only if its ETag matches etag. The metaservers delete only the version that was
-// compared.
-func (q *request) deleteIfMatch(d client.Deletion, etag string) ([]client.Deleted, error) {
+// deleteIfMatch deletes an object only if it has the wanted ETag and size. The metaservers delete only the version that
+// was compared.
+func (q *request) deleteIfMatch(d client.Deletion, wanted wantedObject) ([]client.Deleted, error) {
 	r := access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: d.Name, VersionID: d.VersionID}
-	ctx, err := q.serving(r, access.Fact{Key: access.KeyIfMatch, Value: etag})
+	ctx, err := q.serving(r, wanted.facts()...)
 	if err != nil {
 		return []client.Deleted{{Err: err}}, nil
 	}
 	for range maxReopens + 1 {
 		o, err := q.gateway.client.Stat(ctx, q.bucket, d.Name, client.WithVersionID(d.VersionID))
 		switch {
+		case errors.Is(err, client.ErrNotFound) && wanted.ETag == "" && d.VersionID == "":
+			return []client.Deleted{{Err: err}}, nil
 		case errors.Is(err, client.ErrNotFound):
-			return []client.Deleted{{Err: refuse("NoSuchKey", "there is no such object, so it does not have this ETag")}}, nil
+			return []client.Deleted{{Err: refuse("NoSuchKey", "there is no such object, so it does not have this ETag or size")}}, nil
 		case err != nil:
 			return nil, err
-		case !matchesETag(etag, etagOf(o)):
+		case wanted.Size != "" && strings.TrimSpace(wanted.Size) != strconv.FormatInt(sizeOf(o), 10):
+			return []client.Deleted{{Err: refuse("PreconditionFailed", "the object does not have this Size")}}, nil
+		case wanted.ETag != "" && !matchesETag(wanted.ETag, etagOf(o)):
 			return []client.Deleted{{Err: refuse("PreconditionFailed", "the object does not have the ETag in If-Match")}}, nil
 		}
 		d.IfVersion = o.Version

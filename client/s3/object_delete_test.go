@@ -45,3 +45,27 @@ func testDeleteBatches(t *testing.T, w *world) {
 	}
 	w.must(404, "HEAD", "/batches/0", "")
 }
+
+// testDeleteBySize: PHP programs pass the entries of a listing to DeleteObjects.
+func testDeleteBySize(_ *testing.T, w *world) {
+	w.must(200, "PUT", "/sizes", "")
+	w.putNames("sizes", "a", "bb")
+	etag := w.must(200, "PUT", "/sizes/c", "").header.Get("Etag")
+	got := w.must(200, "POST", "/sizes?delete", "<Delete><Object><Key>a</Key><Size>1</Size></Object><Object><Key>bb</Key><Size>1</Size></Object>"+
+		"<Object><Key>c</Key><ETag>"+etag+"</ETag><Size>0</Size></Object><Object><Key>gone</Key><Size>1</Size></Object></Delete>")
+	w.has(got, "<Deleted><Key>gone</Key>", "<Error><Key>bb</Key><Code>PreconditionFailed")
+	w.listsExactly("sizes", "list-type=2", "", "bb")
+}
+
+func testForcedDelete(_ *testing.T, w *world) {
+	const force = "X-Minio-Force-Delete"
+	w.must(200, "PUT", "/forced", "")
+	w.putNames("forced", "a", "ab", "d", "d/x")
+	w.must(204, "DELETE", "/forced/a", "", force, "true")
+	w.has(w.must(400, "DELETE", "/forced/d", "", force, "true"), "mc rm --recursive")
+	w.must(400, "DELETE", "/forced/d/", "", force, "1")
+	w.must(200, "PUT", "/forced?versioning", enableVersioning)
+	w.must(400, "DELETE", "/forced/ab", "", force, "true")
+	w.listsExactly("forced", "list-type=2", "", "ab", "d", "d/x")
+	w.must(204, "DELETE", "/forced/d", "", force, "false")
+}

@@ -82,6 +82,8 @@ func (q *request) postForm() error {
 	if q.isLikeMinIO {
 		h.Set("Content-Type", cmp.Or(h.Get("Content-Type"), guessContentType(q.name)))
 		q.adaptUpload(h)
+	} else if hasRawBytes(h) {
+		q.originals = replaceUnstorable(h)
 	}
 	if err := q.resolveNames(h); err != nil {
 		return err
@@ -103,6 +105,9 @@ func (q *request) postForm() error {
 		return err
 	}
 	if q.signature, err = sigv4.Unsigned(q.http); err != nil {
+		return err
+	}
+	if err := q.recordSlashRule(); err != nil {
 		return err
 	}
 	checkEnd := func() error { return q.checkLateFields(form, head, h) }

@@ -269,9 +269,10 @@ func (q *request) describeObject(o client.Object) (_ client.Object, err error) {
 	}
 	writeMetadata(h, o)
 	if q.isLikeMinIO {
-		writeOriginals(h, o)
+		decodeUserMetadata(h, o)
 		h.Set("X-Content-Type-Options", "nosniff") // Sites that serve their users' uploads rely on it.
 	}
+	writeOriginals(h, o)
 	q.describeVersion(o)
 	describeLock(h, o.Lock)
 	q.showExpiration(o)

@@ -12,9 +12,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// MinIO stores and returns the bytes of a header as they came: ISO 8859-1 from Python or Java, a tab, a Content-Type
-// with a file name. Ashlar's metadata is plain UTF-8. So the gateway stores the nearest such text in the usual place,
-// which the SDK and other gateways show, and the original bytes beside it.
+// Clients send headers that are not plain UTF-8: ISO 8859-1 from browsers, Python or Java, a tab, a Content-Type with a
+// file name. Ashlar's metadata is plain UTF-8. So the gateway stores the nearest such text in the usual place, which the
+// SDK shows, and the original bytes beside it.
 
 // originalPrefix and a header's name in lower case are the key of its original value, in Base64.
 const originalPrefix = own + "original:"
@@ -22,6 +22,18 @@ const originalPrefix = own + "original:"
 // isContentHeader reports whether a standard header is stored with an object.
 func isContentHeader(name string) bool {
 	return name == "Content-Type" || slices.ContainsFunc(keptHeaders, func(kept keptHeader) bool { return kept.name == name })
+}
+
+// hasRawBytes reports whether a value in h has a tab, or is not ASCII.
+func hasRawBytes(h http.Header) bool {
+	for _, values := range h {
+		for _, value := range values {
+			if strings.ContainsFunc(value, func(c rune) bool { return c == '\t' || c >= utf8.RuneSelf }) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // toStorable returns the text that stands for a header's value.
@@ -66,9 +78,8 @@ func replaceUnstorable(h http.Header) (originals map[string]string) {
 // fitsHeader reports whether HTTP can carry a value. A form or the SDK can send any bytes.
 func fitsHeader(value string) bool { return !protocol.HasControl(strings.ReplaceAll(value, "\t", "")) }
 
-// writeOriginals follows writeMetadata, and sets the values of the headers as they were uploaded. It skips an original
-// whose text has been changed since.
-func writeOriginals(h http.Header, o client.Object) {
+// decodeUserMetadata follows writeMetadata, and undoes the encoding of RFC 2047, which MinIO does not use.
+func decodeUserMetadata(h http.Header, o client.Object) {
 	for key, value := range o.UserMetadata {
 		encoded := mime.BEncoding.Encode("UTF-8", value)
 		if encoded == value {
@@ -78,6 +89,11 @@ func writeOriginals(h http.Header, o client.Object) {
 			h[name] = []string{value}
 		}
 	}
+}
+
+// writeOriginals sets the values of the headers as they were uploaded. It skips a header whose text is encoded, or has
+// been changed since.
+func writeOriginals(h http.Header, o client.Object) {
 	for key, value := range o.UserMetadata {
 		name, isOriginal := strings.CutPrefix(key, originalPrefix)
 		if !isOriginal {

@@ -238,7 +238,7 @@ func testConditionalDeletes(t *testing.T, g *granted) {
 		g.must(200, "PUT", "/if-match/"+name, name)
 	}
 	deleter := g.as(g.newKey("", "delete:if-match"))
-	want(deleter.deleteIf("if-match", "a", etagElement("a"), "b", etagElement("other"), "c", "<ETag>*</ETag>", "d", "", "none", "<ETag>*</ETag>", "e", "<Size>1</Size>"),
+	want(deleter.deleteIf("if-match", "a", etagElement("a"), "b", etagElement("other"), "c", "<ETag>*</ETag>", "d", "", "none", "<ETag>*</ETag>", "e", "<LastModifiedTime>1</LastModifiedTime>"),
 		"e=NotImplemented b=PreconditionFailed none=NoSuchKey")
 	for name, status := range map[string]int{"a": 404, "b": 200, "c": 404, "d": 404, "e": 200} {
 		g.must(status, "HEAD", "/if-match/"+name, "")

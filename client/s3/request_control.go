@@ -13,8 +13,8 @@ func isForS3Control(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, "/v20180820/") && r.Header["X-Amz-Account-Id"] != nil
 }
 
+// refuseS3Control responds as AWS does in regions without that API. Terraform's provider then uses S3's own operations.
 func (q *request) refuseS3Control() error {
 	q.service = awsquery.STS // Its clients read errors in that form.
-	return notImplemented("S3 Control; use GetBucketTagging and PutBucketTagging for the tags of a bucket. " +
-		"In OpenTofu and Terraform, set skip_requesting_account_id and skip_credentials_validation")
+	return refuse("MethodNotAllowed", "this gateway does not support S3 Control; use GetBucketTagging and PutBucketTagging for the tags of a bucket")
 }

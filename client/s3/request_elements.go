@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -36,6 +37,7 @@ var missingFeatures = map[string]string{
 	"NotificationConfiguration/CloudFunctionConfiguration": useQueue,
 	"NotificationConfiguration/EventBridgeConfiguration":   useQueue,
 	"VersioningConfiguration/ExcludedPrefixes":             useLifecycle,
+	"VersioningConfiguration/PurgeOnDelete":                useLifecycle,
 	"VersioningConfiguration/ExcludeFolders":               useLifecycle,
 }
 
@@ -126,6 +128,20 @@ type elementCheck struct {
 	items    int
 	filledIn map[*xmlShape]int
 	dropped  []droppedElement
+	// rootName must contain rootWord.
+	rootName, rootWord string
+	// hasStrayText means that there is text in a place for elements.
+	hasStrayText bool
+}
+
+// rootWords has the documents whose root has other names in some SDKs, such as ObjectLockRetention. The field XMLName
+// checks the roots of the others.
+var rootWords = map[reflect.Type]string{
+	reflect.TypeFor[*completeRequest]():   "MultipartUpload",
+	reflect.TypeFor[*versioningRequest](): "Versioning",
+	reflect.TypeFor[*lockConfiguration](): "ObjectLock",
+	reflect.TypeFor[*objectRetention]():   "Retention",
+	reflect.TypeFor[*legalHold]():         "LegalHold",
 }
 
 type openElement struct {
@@ -137,7 +153,35 @@ type openElement struct {
 }
 
 func newElementCheck(v any) *elementCheck {
-	return &elementCheck{root: shapeOf(reflect.TypeOf(v)), filledIn: map[*xmlShape]int{}}
+	t := reflect.TypeOf(v)
+	return &elementCheck{root: shapeOf(t), rootWord: rootWords[t], filledIn: map[*xmlShape]int{}}
+}
+
+// refusal returns nil if the decoded value has all of a request's document.
+func (c *elementCheck) refusal() error {
+	switch {
+	case c.rootName == "":
+		return refuseDocument("it has no element")
+	case len(c.dropped) > 0:
+		return c.dropped[0].refusal()
+	case !strings.Contains(strings.ToLower(c.rootName), strings.ToLower(c.rootWord)):
+		return refuseDocument(protocol.Quote(c.rootName) + " is the document of another operation")
+	case c.hasStrayText:
+		return refuseDocument("it has text in a place for elements")
+	}
+	return nil
+}
+
+func (c *elementCheck) checkText(text []byte) {
+	if len(c.open) > 0 {
+		if shape := c.open[len(c.open)-1].shape; shape == nil || shape.children == nil {
+			return
+		}
+	}
+	// JavaScript joins a list of elements with commas, and Windows begins a file with a byte order mark.
+	if len(bytes.Trim(text, " \t\r\n,\uFEFF")) > 0 {
+		c.hasStrayText = true
+	}
 }
 
 func (c *elementCheck) begin(name string) {
@@ -149,6 +193,7 @@ func (c *elementCheck) begin(name string) {
 		c.drop(droppedElement{name: name})
 	default:
 		c.items++
+		c.rootName = name
 		e.shape, e.item = c.root, c.items
 	}
 	c.open = append(c.open, e)

@@ -51,6 +51,17 @@ func testDroppedElements(t *testing.T, w *world) {
 	w.must(200, "PUT", "/elements?acl", strings.Replace(acl, "</Grantee>", "<Type>CanonicalUser</Type></Grantee>", 1))
 }
 
+// testOlderRoots has the root elements of early releases of AWS's SDK for JavaScript 3, and a file from Windows.
+func testOlderRoots(_ *testing.T, w *world) {
+	w.must(200, "PUT", "/roots", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	id := w.beginUpload("/roots/a")
+	w.must(200, "POST", "/roots/a?uploadId="+id, strings.ReplaceAll(completion(w.putPart("/roots/a", id, 1, "part")), "Complete", "Completed"))
+	w.must(200, "PUT", "/roots/a?legal-hold", "<ObjectLockLegalHold><Status>ON</Status></ObjectLockLegalHold>")
+	w.must(200, "PUT", "/roots/a?retention",
+		"\uFEFF<ObjectLockRetention>\r\n<Mode>GOVERNANCE</Mode><RetainUntilDate>"+inYears(1)+"</RetainUntilDate></ObjectLockRetention>\r\n")
+	w.hasHeaders(w.must(200, "HEAD", "/roots/a", ""), "X-Amz-Object-Lock-Legal-Hold", "ON", "X-Amz-Object-Lock-Mode", "GOVERNANCE")
+}
+
 // testDroppedFields: a form does not lose a guarantee that is in the wrong place.
 func testDroppedFields(_ *testing.T, w *world) {
 	w = w.openBucket("fields")

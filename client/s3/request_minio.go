@@ -153,6 +153,11 @@ func (q *request) adaptUpload(h http.Header) {
 	if types := h["Content-Type"]; types != nil && types[0] == "" {
 		h.Set("Content-Type", guessContentType(q.name))
 	}
+	for _, name := range []string{lockModeHeader, legalHoldHeader} {
+		if h[name] != nil {
+			h.Set(name, strings.ToUpper(listIn(h, name)))
+		}
+	}
 	for name, values := range h {
 		if checksumOf(name) == nil {
 			continue

@@ -2,11 +2,8 @@ package s3_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,10 +22,15 @@ func TestLikeMinIO(t *testing.T) {
 		"PoliciesOnShortNames": testPoliciesOnShortNames, "OriginalBytes": testOriginalBytes, "OnlyInMinIOMode": testOnlyInMinIOMode,
 		"ForbiddenOldNames": testForbiddenOldNames, "VersionOfSource": testVersionOfSource, "RemovedHash": testRemovedHash,
 		"OldNullVersions": testOldNullVersions, "RenamedVersions": testRenamedVersions, "DeniedListing": testDeniedListing,
-		"ConditionOnOldName": testConditionOnOldName, "PrefixWithSlash": testPrefixWithSlash, "VersioningFromAnotherGateway": testVersioningFromAnotherGateway,
+		"ConditionOnOldName": testConditionOnOldName, "VersioningFromAnotherGateway": testVersioningFromAnotherGateway,
+
+		"PrefixWithSlash": testPrefixWithSlash, "OldFolders": testOldFolders, "FolderInTwoForms": testFolderInTwoForms,
+		"ChangedFlags": testChangedFlags, "RuleOfDeletedBucket": testRuleOfDeletedBucket, "StoredIsListed": testStoredIsListed,
+		"PoliciesOnOldFolders": testPoliciesOnOldFolders,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			plain, minio := shared.in(t), shared.in(t)
+			plain.server = plain.serveWithoutRecords()
 			minio.server = minio.listen(minio.gateway(s3.Config{AllowPublic: true, MinIORequests: true}))
 			part(t, plain, minio)
 		})
@@ -228,22 +230,6 @@ func testConditionOnOldName(_ *testing.T, plain, minio *granted) {
 	plain.must(404, "HEAD", "/old-condition//a", "")
 }
 
-func testPrefixWithSlash(t *testing.T, plain, minio *granted) {
-	plain.must(200, "PUT", "/prefixes", "")
-	var log strings.Builder
-	g := minio.gateway(s3.Config{MinIORequests: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	const repeats = 100
-	for _, prefix := range append([]string{"plain/"}, slices.Repeat([]string{"/a//b"}, repeats)...) {
-		r := minio.request("GET", "/prefixes?prefix="+prefix, "")
-		sign(r, minio.key, time.Now(), "")
-		g.ServeHTTP(httptest.NewRecorder(), r)
-	}
-	got := log.String()
-	if n := strings.Count(got, "bucket=prefixes prefix=/a//b use=a/b"); n == 0 || n == repeats || strings.Contains(got, "plain/") {
-		t.Errorf("the log has %s", got)
-	}
-}
-
 func testOldUploads(_ *testing.T, plain, minio *granted) {
 	plain.must(200, "PUT", "/old-uploads", "")
 	begun := plain.must(200, "POST", "/old-uploads//a?uploads", "")
@@ -301,7 +287,10 @@ func testOriginalBytes(t *testing.T, plain, minio *granted) {
 	minio.must(200, "PUT", "/originals/a", "a", headers...)
 	minio.must(200, "PUT", "/originals/copy", "", "X-Amz-Copy-Source", "originals/a")
 	minio.hasHeaders(minio.must(200, "HEAD", "/originals/copy", ""), headers...)
-	plain.hasHeaders(plain.must(200, "HEAD", "/originals/a", ""), "Content-Type", "text/plain", "Content-Disposition", "inline; x=é")
+	plain.hasHeaders(plain.must(200, "HEAD", "/originals/a", ""), headers[2:]...)
+	plain.must(200, "PUT", "/originals/plain", "a", headers...)
+	minio.hasHeaders(minio.must(200, "HEAD", "/originals/plain", ""), headers...)
+	plain.hasHeaders(plain.must(200, "HEAD", "/originals/plain", ""), "X-Amz-Meta-Name", "=?UTF-8?b?TcO8bGxlcg==?=")
 	long := []string{"X-Amz-Meta-Long", strings.Repeat("\xfc", 1020)}
 	minio.must(200, "PUT", "/originals/long", "a", long...)
 	minio.hasHeaders(minio.must(200, "HEAD", "/originals/long", ""), long...)
@@ -331,5 +320,4 @@ func testOnlyInMinIOMode(_ *testing.T, plain, minio *granted) {
 	minio.responses(withUnsigned(minio, "X-Amz-Copy-Source", "only-minio/a"), 403, "AccessDenied")
 	plain.must(404, "GET", "/only-minio//a", "")
 	plain.must(404, "DELETE", "/only-minio/a?uploadId=none", "")
-	plain.must(400, "PUT", "/only-minio/a", "", "X-Amz-Meta-Name", "M\xfcller")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
@@ -24,6 +25,8 @@ import (
 //   - ignored: it is in IgnoredMembers, and so in the manual, and the outcome is the same without it;
 //   - refused: every other one gets an error that names it, and the request changes nothing.
 //
+// Each operation with a document also gets text, JSON, nothing, and the documents of the others.
+//
 // The quick tier reads testdata/s3-model.txt, so a new botocore cannot break it, and sends only the refused members. The
 // full tier sends all, and takes the model from the botocore in ASHLAR_S3_CLIENTS if that is set.
 func TestModel(t *testing.T) {
@@ -34,6 +37,11 @@ func TestModel(t *testing.T) {
 	m.watched = w.in(t)
 	m.watched.server = w.serve(s3.Config{Served: func(s s3.Served) { m.served <- s }})
 	model := readModel(t)
+	for _, op := range model {
+		if op.root != "" && len(op.samples()) > 0 && !slices.Contains(m.roots, op.root) {
+			m.roots = append(m.roots, op.root)
+		}
+	}
 	for _, op := range model {
 		t.Run(op.name, func(t *testing.T) {
 			m.world, m.watched = w.in(t), m.watched.in(t)
@@ -178,6 +186,8 @@ type modelWalk struct {
 	served  chan s3.Served
 	buckets int
 	counts  map[string]int
+	// roots has the root elements of the served documents.
+	roots []string
 }
 
 func (m *modelWalk) walk(op modelOperation) {
@@ -194,6 +204,9 @@ func (m *modelWalk) walk(op modelOperation) {
 		m.t.Fatalf("it is neither served nor refused: %d %s; give it a sample", plain.Status, plain.Code)
 	}
 	m.counts["operations"]++
+	if op.root != "" || op.name == "PutBucketPolicy" {
+		m.checkWrongBodies(op, f)
+	}
 	// The plain request has changed f, so repeating it might change nothing.
 	untouched := sync.OnceValue(func() fixture { return m.newFixture(op) })
 	outcomes := map[string]string{}
@@ -225,6 +238,45 @@ func (m *modelWalk) walk(op modelOperation) {
 			m.counts["refused"]++
 			m.checkRefused(op, untouched(), member)
 		}
+	}
+}
+
+// checkWrongBodies takes a fixture that has the setting, so that a request which wipes it is noticed.
+func (m *modelWalk) checkWrongBodies(op modelOperation, f fixture) {
+	if op.name == "CreateBucket" || op.method == "POST" { // Their plain request cannot be repeated.
+		f = m.newFixture(op)
+	}
+	var rest sample
+	var elements []string
+	for _, one := range op.plain() {
+		if element, isElement := strings.CutPrefix(one, "/"); isElement {
+			elements = append(elements, element)
+		} else if !strings.HasPrefix(one, "body=") {
+			rest = append(rest, one)
+		}
+	}
+	own := writeElement(op.root, elements)
+	bodies := []string{
+		"Buy milk.", `{"Status": "Enabled"}`, "{}", "\n", `<?xml version="1.0"?>`, "<!-- none -->",
+		"<" + op.root + ">a=b</" + op.root + ">", `{"body": "` + own + `"}`, writeElement("AccelerateConfiguration", elements),
+	}
+	if op.name != "CreateBucket" {
+		bodies = append(bodies, "")
+	}
+	for _, root := range m.roots {
+		if root != op.root {
+			bodies = append(bodies, "<"+root+"/>", writeElement(root, elements))
+		}
+	}
+	before := m.readState(op, f)
+	for _, body := range bodies {
+		m.counts["wrong bodies"]++
+		if got := m.sendSample(op, f, rest.with("body="+body)); got.status != http.StatusBadRequest {
+			m.t.Errorf("the body %q gets %d %s", body, got.status, got.body)
+		}
+	}
+	if after := m.readState(op, f); after != before {
+		m.t.Errorf("wrong bodies have changed\n%s\nto\n%s", before, after)
 	}
 }
 

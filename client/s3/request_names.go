@@ -1,11 +1,9 @@
 package s3
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"iter"
-	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,67 +12,92 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/slashes"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// S3 keeps every slash of a name. If a name begins with a slash, MinIO drops that one and all repeated ones, so its
-// applications say /a//b for a/b. Where the gateway follows MinIO, it resolves such a name once, before it authorizes
-// the request. So policies, locks and events all see the name that is really used.
+// In a bucket that drops slashes (package slashes), the gateway resolves a long name once, before it authorizes the
+// request. So policies, locks and events all see the name that is really used.
 //
 // The SDK or an earlier release may have stored an object under the long name. That name then means this object until it
-// is deleted or renamed, and the short name afterwards. With a version id, it means the one that has this version.
+// is deleted or renamed. With a version id, it means the one that has this version.
 // Clients repeat requests, so a deletion is refused if its repetition would delete the object with the short name
 // (checkRepeatable).
 
-// shortenName returns the name under which MinIO stores an object. A name that MinIO refuses stays as it is.
-func shortenName(name string) string {
-	if !strings.HasPrefix(name, "/") {
-		return name
-	}
-	short := strings.Join(strings.FieldsFunc(name, func(c rune) bool { return c == '/' }), "/")
-	if short != "" && strings.HasSuffix(name, "/") {
-		short += "/"
-	}
-	return cmp.Or(short, name)
-}
-
 // resolveNames decides which objects the request means. h holds its headers, or the fields of a form.
-func (q *request) resolveNames(h http.Header) error {
-	if q.isLongName(q.name) {
-		name, err := q.chooseEarly(h, q.asAction(), q.name, shortenName(q.name))
-		if err != nil {
-			return err
-		}
-		q.name = name
+func (q *request) resolveNames(h http.Header) (err error) {
+	var resolve func() error
+	isListing := q.operation.action.IsListing() && q.operation.action != access.ListenBucketNotification
+	switch {
+	case slashes.IsLong(q.name):
+		resolve = q.resolveLongName
+	case isListing && strings.HasPrefix(q.query.Get("prefix"), "/"):
+		resolve = q.resolvePrefix
+	}
+	if resolve != nil {
+		q.slashes, err = q.findSlashRecord(q.bucket)
+	}
+	if err == nil && q.slashes.drops {
+		err = q.delegateEarly(h, resolve)
+	}
+	if err != nil {
+		return err
 	}
 	if len(q.name) > protocol.MaxNameLength {
 		return refuse("KeyTooLongError", "the name of an object must be at most 1024 bytes long")
 	}
-	if q.isLikeMinIO && strings.HasSuffix(q.operation.at.sub, copySource) {
+	if strings.HasSuffix(q.operation.at.sub, copySource) {
 		return q.resolveCopySource()
 	}
 	return nil
 }
 
 // isLongName reports whether the request could also mean a shorter form of the name.
-func (q *request) isLongName(name string) bool { return q.isLikeMinIO && shortenName(name) != name }
+func (q *request) isLongName(name string) bool { return q.slashes.drops && slashes.IsLong(name) }
 
-// chooseEarly is chooseName for a request that is not authorized yet.
-func (q *request) chooseEarly(h http.Header, r access.Request, names ...string) (string, error) {
+// delegateEarly calls resolve on behalf of a client whose request is not authorized yet.
+func (q *request) delegateEarly(h http.Header, resolve func() error) error {
 	ctx := q.ctx()
 	defer func() { q.delegate, *q.http = nil, *q.http.WithContext(ctx) }() // authorize delegates with the chosen names.
 	if err := q.delegateToClient(h); err != nil {
-		return "", err
+		return err
 	}
-	return q.chooseName(r, names)
+	return resolve()
+}
+
+func (q *request) resolveLongName() error {
+	name, isInUse, err := q.chooseForm(q.asAction(), nil)
+	if err == nil && name != q.name {
+		q.name, q.isShortened = name, isInUse || q.operation.action == access.PutObject
+	}
+	return err
+}
+
+// chooseForm returns the long name in r, or its short form.
+func (q *request) chooseForm(r access.Request, facts []access.Fact) (name string, isInUse bool, err error) {
+	short := r
+	short.Name = slashes.Shorten(r.Name)
+	if isInUse, err := q.isNameInUse(r, facts); err != nil || isInUse {
+		return r.Name, isInUse, err
+	}
+	if q.query.Has("uploadId") {
+		return short.Name, false, nil
+	}
+	if isInUse, err := q.isNameInUse(short, facts); err != nil || isInUse || protocol.CheckName(r.Name) != nil {
+		return short.Name, isInUse, err
+	}
+	if keeps, err := q.keepsNewName(r); err != nil || keeps {
+		return r.Name, false, err
+	}
+	return short.Name, false, nil
 }
 
 // chooseName returns the first of the names that is in use for r, or else the last one.
-func (q *request) chooseName(r access.Request, names []string, facts ...access.Fact) (string, error) {
+func (q *request) chooseName(r access.Request, names []string) (string, error) {
 	last := names[len(names)-1]
 	for _, r.Name = range names[:slices.Index(names, last)] {
-		if isInUse, err := q.isNameInUse(r, facts); err != nil || isInUse {
+		if isInUse, err := q.isNameInUse(r, nil); err != nil || isInUse {
 			return r.Name, err
 		}
 	}
@@ -148,31 +171,13 @@ func (q *request) isForbiddenNameInUse(r access.Request) (bool, error) {
 			return isFound(err)
 		}
 	}
-	if isListed, err := isNameListed(q, r, rights, access.ListBucket, q.gateway.client.List); isListed || err != nil || r.VersionID == "" {
-		return isListed, err
+	listing := access.Request{Action: access.ListBucket, Bucket: r.Bucket, Name: r.Name}
+	first, _, err := q.findFirstName(listing)
+	if first != r.Name && err == nil && r.VersionID != "" {
+		listing.Action = access.ListBucketVersions
+		first, _, err = q.findFirstName(listing)
 	}
-	return isNameListed(q, r, rights, access.ListBucketVersions, q.gateway.client.ListVersions)
-}
-
-// isNameListed reports whether a listing has the name in r. Without operator rights, the client must be allowed the action.
-func isNameListed[E interface{ Key() string }](
-	q *request, r access.Request, rights *privileges, action access.Action,
-	list func(context.Context, string, ...client.Option) iter.Seq2[E, error],
-) (bool, error) {
-	ctx, err := q.serving(access.Request{Action: action, Bucket: r.Bucket, Name: r.Name})
-	if err != nil {
-		return false, err
-	}
-	if rights.isOperator {
-		ctx = asGateway(ctx)
-	}
-	for e, err := range list(ctx, r.Bucket, client.WithPrefix(r.Name), client.WithPageSize(1)) {
-		if err != nil {
-			return isFound(err)
-		}
-		return e.Key() == r.Name, nil
-	}
-	return false, nil
+	return first == r.Name, err
 }
 
 // isFound interprets the error of a lookup. A delete marker counts as found, and a refusal does not.
@@ -193,7 +198,7 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 		return nil
 	}
 	short := r
-	short.Name = shortenName(r.Name)
+	short.Name = slashes.Shorten(r.Name)
 	ctx, err := q.serving(short, facts...)
 	if err != nil {
 		return err
@@ -215,6 +220,11 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 
 // resolveDeleted resolves the names in the body of DeleteObjects. refusals has the result of checkRepeatable for each.
 func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err error) {
+	if slices.ContainsFunc(objects, func(o wantedObject) bool { return slashes.IsLong(o.Key) }) {
+		if q.slashes, err = q.findSlashRecord(q.bucket); err != nil {
+			return nil, err
+		}
+	}
 	refusals = make([]error, len(objects))
 	var lookups errgroup.Group
 	lookups.SetLimit(maxLookups)
@@ -226,12 +236,9 @@ func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err 
 		if checkVersionID(q.row, o.VersionId) == nil {
 			r.VersionID = idIn(q.row, o.VersionId)
 		}
-		var facts []access.Fact
-		if o.ETag != "" {
-			facts = []access.Fact{{Key: access.KeyIfMatch, Value: o.ETag}}
-		}
+		facts := o.facts()
 		lookups.Go(func() (err error) {
-			if r.Name, err = q.chooseName(r, []string{o.Key, shortenName(o.Key)}, facts...); err != nil {
+			if r.Name, _, err = q.chooseForm(r, facts); err != nil {
 				return err
 			}
 			objects[i].Key = r.Name
@@ -242,20 +249,49 @@ func (q *request) resolveDeleted(objects []wantedObject) (refusals []error, err 
 	return refusals, lookups.Wait()
 }
 
-// warnOfPrefix logs a listing that misses the objects whose names were shortened. As in MinIO, the client gets no error.
-func (q *request) warnOfPrefix(prefix string) {
-	if !q.isLikeMinIO || !strings.HasPrefix(prefix, "/") {
-		return
+// resolveCopySource rewrites the header of a copy, so that parseCopySource finds in it the object that the client means.
+func (q *request) resolveCopySource() error {
+	bucket, spellings, version := q.readCopySource()
+	if spellings[0] == "" || checkOpenBucket(bucket) != nil {
+		return nil // The operation refuses it.
 	}
-	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, "prefix in " + q.bucket}, slog.LevelWarn,
-		"an S3 client lists a prefix that begins with a slash, but new objects are stored without it; make the client use the other prefix",
-		"bucket", q.bucket, "prefix", clip(prefix), "use", clip(strings.TrimLeft(shortenName(prefix), "/")))
+	names := spellings
+	if slashes.IsLong(spellings[0]) {
+		record, err := q.findSlashRecord(bucket)
+		if err != nil {
+			return err
+		}
+		if record.drops {
+			names = nil
+			for _, name := range spellings {
+				names = append(names, name, slashes.Shorten(name))
+			}
+		}
+	}
+	if len(names) == 1 && !q.isLikeMinIO {
+		return nil
+	}
+	return q.delegateEarly(q.http.Header, func() error {
+		chosen, err := q.chooseName(access.Request{Action: access.GetObject, Bucket: bucket, VersionID: version}, names)
+		source := bucket + "/" + url.QueryEscape(chosen)
+		if strings.Contains(first(q.http.Header, copySource), "?versionId=") {
+			source += "?versionId=" + version
+		}
+		q.http.Header = maps.Clone(q.http.Header) // A handler must not change the headers of its request.
+		q.http.Header.Set(copySource, source)
+		return err
+	})
 }
 
-// resolveCopySource rewrites the header of a copy, so that parseCopySource finds in it the object that MinIO would.
-// MinIO also takes a whole URL and an unescaped %, and reads + as itself. If no object has that name, + is a space as in S3.
-func (q *request) resolveCopySource() error {
-	path, version, hasVersion := strings.Cut(first(q.http.Header, copySource), "?versionId=")
+// readCopySource returns the names that the source of a copy can mean, apart from slashes. MinIO also takes a whole URL
+// and an unescaped %, and reads + as itself. If no object has that name, + is a space as in S3.
+func (q *request) readCopySource() (bucket string, names []string, version string) {
+	header := first(q.http.Header, copySource)
+	if !q.isLikeMinIO {
+		bucket, name, version, _ := parseCopySource(header)
+		return bucket, []string{name}, version
+	}
+	path, version, _ := strings.Cut(header, "?versionId=")
 	if scheme, rest, _ := strings.Cut(path, "://"); scheme == "http" || scheme == "https" {
 		_, path, _ = strings.Cut(rest, "/")
 	}
@@ -266,18 +302,5 @@ func (q *request) resolveCopySource() error {
 	}
 	bucket, name, _ := strings.Cut(strings.TrimPrefix(withPlus, "/"), "/")
 	_, fallback, _ := strings.Cut(strings.TrimPrefix(withSpace, "/"), "/")
-	if name == "" || checkOpenBucket(bucket) != nil {
-		return nil // The operation refuses it.
-	}
-	names := slices.Compact([]string{name, shortenName(name), fallback, shortenName(fallback)})
-	chosen, err := q.chooseEarly(q.http.Header, access.Request{Action: access.GetObject, Bucket: bucket, VersionID: version}, names...)
-	if err != nil {
-		return err
-	}
-	source := bucket + "/" + url.QueryEscape(chosen)
-	if hasVersion {
-		source += "?versionId=" + version
-	}
-	q.http.Header.Set(copySource, source) // adaptToMinIO has made a copy of the headers.
-	return nil
+	return bucket, slices.Compact([]string{name, fallback}), version
 }

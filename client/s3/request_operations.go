@@ -268,6 +268,23 @@ var featuresOff = []operation{
 		effects: readsSettings, verb: List, run: missing("ReplicationConfigurationNotFoundError"),
 	},
 	{name: "DeleteBucketReplication", at: route{http.MethodDelete, bucket, "replication"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
+	{name: "GetBucketAbac", at: route{http.MethodGet, bucket, "abac"}, effects: readsSettings, verb: Find, run: (*request).getABAC},
+	{
+		name: "ListBucketAnalyticsConfigurations", at: route{http.MethodGet, bucket, "analytics"},
+		effects: readsSettings, verb: Find, run: listNone("ListBucketAnalyticsConfigurationResult"),
+	},
+	{
+		name: "ListBucketIntelligentTieringConfigurations", at: route{http.MethodGet, bucket, "intelligent-tiering"},
+		effects: readsSettings, verb: Find, run: listNone("ListBucketIntelligentTieringConfigurationsOutput"),
+	},
+	{
+		name: "ListBucketInventoryConfigurations", at: route{http.MethodGet, bucket, "inventory"},
+		effects: readsSettings, verb: Find, run: listNone("ListInventoryConfigurationsResult"),
+	},
+	{
+		name: "ListBucketMetricsConfigurations", at: route{http.MethodGet, bucket, "metrics"},
+		effects: readsSettings, verb: Find, run: listNone("ListMetricsConfigurationsResult"),
+	},
 }
 
 // formUpload is not in operations, because its parameters and its signature are in the body.

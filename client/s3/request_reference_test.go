@@ -16,6 +16,11 @@ import (
 var SharedRoutes = map[string]string{
 	"ListObjectsV2": "ListObjects", "GetBucketLifecycle": "GetBucketLifecycleConfiguration", "GetBucketNotification": "GetBucketNotificationConfiguration",
 	"PutBucketLifecycle": "PutBucketLifecycleConfiguration", "PutBucketNotification": "PutBucketNotificationConfiguration",
+
+	"GetBucketAnalyticsConfiguration":          "ListBucketAnalyticsConfigurations",
+	"GetBucketIntelligentTieringConfiguration": "ListBucketIntelligentTieringConfigurations",
+	"GetBucketInventoryConfiguration":          "ListBucketInventoryConfigurations",
+	"GetBucketMetricsConfiguration":            "ListBucketMetricsConfigurations",
 }
 
 const operationsIntroduction = `# S3 operations
@@ -47,6 +52,7 @@ var IgnoredMembers = []struct{ Members, In, Reason string }{
 	{"LocationConstraint", "", "A cluster has one region."},
 	{"DisplayName @xsi:type", "Acl", "The ID or the URI identifies a grantee."},
 	{"?continuation-token ?max-annotation-results x-amz-checksum-mode", "Annotation", "No object has annotations."},
+	{"?continuation-token", "Configurations", "These lists are empty."},
 }
 
 const membersIntroduction = `
@@ -64,7 +70,7 @@ const otherIgnored = `| 'Size', 'LastModified' and 'ChecksumType' of a 'Part'; '
 | metadata and tags of a copy, without the directive 'REPLACE' | As in S3, the copy has those of its source. |
 | 'x-amz-acl' and 'x-amz-grant-*' under MinIO's rules of access | As in MinIO, only policies give access. |
 | form fields after the file | S3 ignores them too. A second file, a lock, encryption, a checksum, a condition or a malformed field is refused, and so are more than 100 fields or 16 MiB. |
-| headers, parameters and form fields that S3 does not have | S3 [ignores them too](s3-differences.md#requests-and-errors). |
+| headers, parameters and form fields that S3 does not have | S3 [ignores them too](s3-differences.md#requests-and-errors). MinIO has [extensions that are refused](s3-differences.md#minios-extensions). |
 
 S3 has no conditions in 'CreateMultipartUpload'. The gateway tests 'If-Match' and 'If-None-Match' there when the upload begins, and again when it is completed, unless 'CompleteMultipartUpload' has a condition of its own.
 `

@@ -48,6 +48,10 @@ func (q *request) route() error {
 	if err := q.adaptToMinIO(); err != nil {
 		return err
 	}
+	if isUpload := q.http.Method == http.MethodPut || q.http.Method == http.MethodPost; isUpload && !q.isLikeMinIO && hasRawBytes(q.http.Header) {
+		q.http.Header = q.http.Header.Clone()
+		q.originals = replaceUnstorable(q.http.Header)
+	}
 	level := levelOf(q.bucket, q.name)
 	var subs []string
 	for name, values := range q.query {

@@ -76,7 +76,7 @@ var operationSamples = map[string][]string{
 	},
 	"DeleteObject": {"", "?versionId=$VERSION x-amz-bypass-governance-retention=true"},
 	"DeleteObjects": {
-		"/Object/Key=$OBJECT", "/Object/Key=$OBJECT /Quiet=true", "/Object/Key=$OBJECT /Object/ETag=other",
+		"/Object/Key=$OBJECT", "/Object/Key=$OBJECT /Quiet=true", "/Object/Key=$OBJECT /Object/ETag=other", "/Object/Key=$OBJECT /Object/Size=1",
 		"/Object/Key=$OBJECT /Object/VersionId=$VERSION x-amz-bypass-governance-retention=true",
 	},
 	"PutObjectLegalHold": {"/Status=ON"},

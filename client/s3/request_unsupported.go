@@ -21,6 +21,8 @@ var selectors = map[string][]string{
 		"lifecycle", "location", "logging", "metadataAnnotationTable", "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable",
 		"metadataTable", "metrics", "notification", "object-lock", "ownershipControls", "policy", "policyStatus", "publicAccessBlock", "replication",
 		"requestPayment", "session", "tagging", "uploads", "versioning", "versions", "website",
+		// These are MinIO's.
+		"minio-inventory", "qos", "qos-metrics", "replication-check", "replication-metrics", "replication-reset-status",
 	},
 	object: {
 		"acl", "annotation", "annotationName", "attributes", "encryption", "legal-hold", "part", "renameObject", "restore", "retention", "select",
@@ -87,6 +89,11 @@ var (
 // refuseHeaders responds with NotImplemented to a header that asks for a guarantee, unless the operation supports it.
 func (q *request) refuseHeaders(h http.Header, served []string) error {
 	for name := range h {
+		if strings.HasPrefix(name, "X-Minio-") {
+			if err := q.refuseExtension(h, name); err != nil {
+				return err
+			}
+		}
 		if !strings.HasPrefix(name, "X-Amz-") || q.ignoresHeader(name) {
 			continue
 		}

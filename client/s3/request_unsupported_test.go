@@ -1,9 +1,12 @@
 package s3_test
 
 import (
+	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/sigv4"
 )
 
 // TestIgnored: what S3 ignores does not stop a request, and changes nothing.
@@ -42,4 +45,22 @@ func TestIgnored(t *testing.T) {
 	if got := w.must(501, "DELETE", "/ignored/name", "", "X-Amz-Server-Side-Encryption-Customer-Key", "hush"); strings.Contains(got.body, "hush") {
 		t.Errorf("the refusal repeats an encryption key: %s", got.body)
 	}
+}
+
+func testRepeatedParameter(t *testing.T, w *world) {
+	w.must(200, "PUT", "/repeats", "")
+	upload := func(query string, header ...string) reply {
+		r := w.request("PUT", "/repeats/a?"+query, "content", header...)
+		signed, err := url.Parse(sigv4.Presign("PUT", *r.URL, w.key.ID, w.key.Secret, "here", time.Now(), time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.URL = signed
+		return w.send(r)
+	}
+	w.responses(upload("x-amz-tagging=team%3Dred", "X-Amz-Tagging", "team=red"), 200, "")
+	w.responses(upload("x-amz-tagging=team%3Dred", "X-Amz-Tagging", "team=blue"), 403, "AccessDenied")
+	w.responses(upload("x-amz-acl=private", "X-Amz-Tagging", "team=blue"), 403, "AccessDenied")
+	w.responses(upload("x-amz-checksum-crc32=AAAAAA%3D%3D", "X-Amz-Checksum-Crc32", "AAAAAA=="), 400, "BadDigest")
+	w.has(w.must(200, "GET", "/repeats/a?tagging", ""), "red")
 }

@@ -21,20 +21,20 @@ const (
 	maxXMLRun = 16 << 10
 )
 
-// decodeXML decodes src into v, and refuses an element that v cannot hold.
+// decodeXML decodes src into v. It refuses a body that is not the document of v, or has more than v can hold.
 func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML, maxXMLElements) }
 
 func decodeXMLUpTo(src io.Reader, v any, bytes int64, elements int) error {
-	dropped, err := decodeKnownXML(src, v, bytes, elements)
-	if len(dropped) > 0 {
-		return dropped[0].refusal()
+	check, err := decodeKnownXML(src, v, bytes, elements)
+	if err != nil {
+		return err
 	}
-	return err
+	return check.refusal()
 }
 
-// decodeKnownXML decodes what v can hold, and returns the other elements of a valid document. It reads to EOF, because
-// the body's signature and checksums are verified only then.
-func decodeKnownXML(src io.Reader, v any, bytes int64, elements int) ([]droppedElement, error) {
+// decodeKnownXML decodes what v can hold, and returns what else the document has. It reads to EOF, because the body's
+// signature and checksums are verified only then.
+func decodeKnownXML(src io.Reader, v any, bytes int64, elements int) (*elementCheck, error) {
 	limited := &io.LimitedReader{R: src, N: bytes}
 	tokens := &boundedTokens{src: limited, room: maxXMLRun, maxElements: elements, check: newElementCheck(v)}
 	tokens.raw = xml.NewDecoder(tokens)
@@ -49,10 +49,18 @@ func decodeKnownXML(src io.Reader, v any, bytes int64, elements int) ([]droppedE
 		return nil, err
 	case limited.N == 0:
 		return nil, refuse("MalformedXML", "the XML is too long")
-	case err != io.EOF || tokens.raw.InputOffset() == 0:
-		return nil, refuse("MalformedXML", "the body is not the XML that this operation expects: "+err.Error())
+	case err != io.EOF:
+		return nil, refuseDocument(err.Error())
+	case tokens.raw.InputOffset() == 0:
+		return nil, refuseDocument("it is empty")
+	case tokens.check.rootName == "" && tokens.check.hasStrayText:
+		return nil, refuseDocument("it has no element; send XML, not JSON or text")
 	}
-	return tokens.check.dropped, nil
+	return tokens.check, nil
+}
+
+func refuseDocument(why string) error {
+	return refuse("MalformedXML", "the body is not the XML that this operation expects: "+why)
 }
 
 // boundedTokens wraps both the input and the output of an XML tokenizer, to limit the bytes read and the tokens
@@ -89,6 +97,8 @@ func (b *boundedTokens) Token() (xml.Token, error) {
 	case xml.EndElement:
 		b.depth, b.room = b.depth-1, maxXMLRun
 		b.check.end()
+	case xml.CharData:
+		b.check.checkText(t)
 	}
 	return token, err
 }

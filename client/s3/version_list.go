@@ -29,7 +29,7 @@ type versionList struct {
 
 // listVersions returns one page. Its marker names a position, so it does not matter whether that version still exists.
 func (q *request) listVersions() error {
-	l, err := q.readListQuery()
+	l, err := q.readObjectQuery()
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (q *request) listVersions() error {
 		return err
 	}
 	out := versionList{
-		Name: q.bucket, Prefix: l.show(l.prefix), KeyMarker: l.show(after), VersionIDMarker: afterID, Delimiter: l.show(l.delimiter),
+		Name: q.bucket, Prefix: l.show(l.prefix), KeyMarker: l.show(after), VersionIDMarker: afterID, Delimiter: l.escape(l.delimiter),
 		MaxKeys: l.limit, EncodingType: q.query.Get("encoding-type"), IsTruncated: more,
 	}
 	lines := takeXMLBuffer()

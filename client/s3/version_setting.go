@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,6 +25,17 @@ type versioningConfiguration struct {
 	MfaDelete string `xml:",omitempty"`
 }
 
+// versioningRequest also has what MinIO's SDKs send for features that are off.
+type versioningRequest struct {
+	Status, MfaDelete, MFADelete string
+	ExcludeFolders               bool
+}
+
+func (r versioningRequest) asksForMFA() bool {
+	off := []string{"", "Disabled", "Suspended"}
+	return !slices.Contains(off, r.MfaDelete) || !slices.Contains(off, r.MFADelete)
+}
+
 func hasVersioning(b client.Bucket) bool { return b.Versioning != client.VersioningOff }
 
 func (q *request) getVersioning() error {
@@ -32,7 +44,7 @@ func (q *request) getVersioning() error {
 }
 
 func (q *request) putVersioning() error {
-	var wanted versioningConfiguration
+	var wanted versioningRequest
 	if err := q.requireSetting(&wanted); err != nil {
 		return err
 	}
@@ -43,7 +55,9 @@ func (q *request) putVersioning() error {
 		}
 	}
 	switch {
-	case cmp.Or(wanted.MfaDelete, "Disabled") != "Disabled":
+	case wanted.ExcludeFolders:
+		return notImplemented("the element ExcludeFolders; " + useLifecycle)
+	case wanted.asksForMFA():
 		return notImplemented("MFA delete (MfaDelete); use object lock, or keys without the verb purge")
 	case change.Versioning == client.VersioningOff:
 		return refuse("IllegalVersioningConfigurationException", "the status of versioning must be Enabled or Suspended, not "+protocol.Quote(wanted.Status))

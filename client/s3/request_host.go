@@ -1,0 +1,118 @@
+package s3
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+)
+
+// Most SDKs put the bucket into the host name. A gateway that does not know the domain takes the start of the path for the
+// bucket. Then an upload looks like CreateBucket, and a listing like ListBuckets, which clients read as an empty bucket.
+
+// maxBucketLabels bounds how many labels of a host name are tried as the name of a bucket.
+const maxBucketLabels = 3
+
+// mayHaveBucketInHost reports whether the host name could be BUCKET.DOMAIN with an unknown domain.
+func (q *request) mayHaveBucketInHost() bool {
+	host := hostOf(q.http)
+	_, notAddress := netip.ParseAddr(host)
+	isKnown := strings.EqualFold(host, q.gateway.cfg.Domain) || q.gateway.bucketInHost(host) != ""
+	return notAddress != nil && !isKnown && strings.Contains(host, ".") && !strings.HasPrefix(host, "s3.")
+}
+
+// findBucketInHost returns the existing bucket with which the host name begins, or "". Only a client with a key may learn that.
+func (q *request) findBucketInHost() (string, error) {
+	if !q.verified || !q.mayHaveBucketInHost() {
+		return "", nil
+	}
+	labels := strings.Split(hostOf(q.http), ".")
+	for n := 1; n < len(labels) && n <= maxBucketLabels; n++ {
+		name := strings.Join(labels[:n], ".")
+		if checkOpenBucket(name) != nil {
+			continue
+		}
+		b, err := q.gateway.describeBucket(asGateway(q.ctx()), name)
+		found, err := isFound(err)
+		if err != nil {
+			return "", err
+		}
+		if found && b.State != client.BucketAbsent {
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+// refuseBucketInHost refuses a request that would succeed as another operation than the client means. The host name
+// alone proves nothing, because backups.example.com may be a gateway that has a bucket named backups.
+func (q *request) refuseBucketInHost() error {
+	if !q.lacksPartOfPath() {
+		return nil
+	}
+	name, err := q.findBucketInHost()
+	if name == "" {
+		return err
+	}
+	return forOperator{refuse("InvalidRequest", "the request would be taken for "+q.operation.name+q.adviseDomain(name))}
+}
+
+// lacksPartOfPath reports whether a request to the service is like one to a bucket, or one to a bucket like one to an object.
+func (q *request) lacksPartOfPath() bool {
+	switch q.operation.at.level {
+	case object:
+		return false
+	case service:
+		isPaged := q.query.Has("delimiter") || q.query.Has("max-keys") // Some programs send these with ListBuckets.
+		isOfFolder := isPaged && q.query.Has("prefix")
+		return isOfFolder || slices.ContainsFunc([]string{"list-type", "encoding-type", "marker"}, q.query.Has) || slices.ContainsFunc(selectors[bucket], q.query.Has)
+	}
+	if strings.HasSuffix(q.query.Get("x-id"), "Object") { // Some SDKs name their operation.
+		return true
+	}
+	h := q.http.Header
+	if q.operation.name != "CreateBucket" {
+		return q.query.Has("versionId") || h["X-Amz-Checksum-Mode"] != nil || h["Range"] != nil
+	}
+	for name := range h {
+		isOfEmptyFile := checksumOf(name) != nil && q.http.ContentLength == 0 // minio-java sends Content-MD5 with any request.
+		if isOfEmptyFile || name == "X-Amz-Trailer" || strings.HasPrefix(name, metaHeader) {
+			return true
+		}
+	}
+	return false
+}
+
+func (q *request) adviseDomain(bucket string) string {
+	host := hostOf(q.http)
+	return "; if " + host + " means the bucket " + bucket + ", start the server with --domain " + strings.TrimPrefix(host, bucket+".") +
+		", or make the client use path-style addresses; if it is the name of the gateway, use --domain " + host
+}
+
+// suggestDomain adds a hint to an error whose cause may be that the gateway has misread the host name.
+func (q *request) suggestDomain(err error) error {
+	e, host := asS3(err), hostOf(q.http)
+	detailed, isDetailed := errors.AsType[*detailedError](err)
+	isOfCopySource := isDetailed && detailed.BucketName != q.bucket
+	isUpload := e.Code == "MalformedXML" && q.operation.name == "CreateBucket"
+	hasNoRoute := e.Code == "NotImplemented" && q.operation.name == "" && q.name == "" && q.http.Method != http.MethodGet
+	var name string
+	switch {
+	case isOfCopySource:
+	case e.Code == "NoSuchBucket" && host == q.bucket+".localhost":
+		return forOperator{refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)}
+	case e.Code == "NoSuchBucket", e.Code == "InvalidBucketName":
+		name, _ = q.findBucketInHost()
+	case isUpload, hasNoRoute:
+		if name, _ = q.findBucketInHost(); name == "" && q.mayHaveBucketInHost() {
+			name, _, _ = strings.Cut(host, ".")
+		}
+	}
+	if name == "" {
+		return err
+	}
+	return forOperator{refuse(e.Code, e.Message+q.adviseDomain(name))}
+}

@@ -1,0 +1,49 @@
+package s3_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3"
+)
+
+func testBucketInHost(t *testing.T, w *world) {
+	w.must(200, "PUT", "/hosted", "")
+	w.must(200, "PUT", "/hosted-empty", "")
+	send := func(host, method, path, body string, header ...string) reply {
+		r := w.request(method, path, body, header...)
+		r.Host = host
+		sign(r, w.key, time.Now(), "")
+		return w.send(r)
+	}
+	const host = "hosted.store.test:7480"
+	for i, got := range []reply{
+		send(host, "PUT", "/orders.json", `{"orders": []}`),
+		send(host, "PUT", "/orders.json?x-id=PutObject", ""),
+		send(host, "PUT", "/orders.json", "", "X-Amz-Checksum-Crc32", "AAAAAA=="),
+		send(host, "PUT", "/Orders 2.json", "content"),
+		send(host, "PUT", "/folder/orders.json", "content"),
+		send(host, "POST", "/orders.json?uploads", ""),
+		send(host, "DELETE", "/hosted-empty?x-id=DeleteObject", ""),
+		send(host, "GET", "/?list-type=2&prefix=a", ""),
+		send(host, "GET", "/?delimiter=%2F&prefix=a", ""),
+		send(host, "GET", "/?versioning", ""),
+		send("new.store.test", "PUT", "/", ""),
+	} {
+		if got.status < 400 {
+			t.Errorf("request %d gets %d", i, got.status)
+		}
+		w.has(got, "--domain store.test")
+	}
+	w.must(404, "HEAD", "/orders.json", "")
+	w.must(200, "HEAD", "/hosted-empty", "")
+
+	// A gateway may have the name of one of its buckets.
+	for _, path := range []string{"/hosted-too", "/hosted/a"} {
+		w.responses(send(host, "PUT", path, "", "Content-Md5", base64Of(md5Of(""))), 200, "")
+	}
+	w.has(send(host, "GET", "/", ""), "hosted-too")
+	w.lacks(send("gateway.store.test", "GET", "/hosted-none/a", ""), "--domain")
+	w.server = w.serve(s3.Config{Domain: "hosted.store.test"})
+	w.has(send(host, "GET", "/?encoding-type=url", ""), "hosted-too")
+}
