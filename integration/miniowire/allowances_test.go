@@ -47,6 +47,16 @@ var allowances = []*allowance{
 	allow("every object and bucket reports `AES256`", ``, `^Ashlar: (.*encryption=AES256$|bucket ServerSideEncryptionConfiguration/)`),
 	allow("every object and bucket reports `AES256`", `^GET \S+\?encryption`, `^MinIO: status=404 .*, Ashlar: status=200$`),
 	allow("`NextVersionIdMarker` is a position in the listing", `versions`, `^Ashlar: ListVersionsResult/NextVersionIdMarker=`),
+	allow("| `x-minio-force-delete` for a folder", `x-minio-force-delete`, `, Ashlar: status=(400 InvalidRequest|409 BucketNotEmpty|404 NoSuchBucket)$`),
+	allow("| `x-minio-force-create` for a bucket that exists", `x-minio-force-create`, `, Ashlar: status=409 `),
+	allow("| `x-minio-source-*` in a write", `^(PUT|POST|DELETE) .*x-minio-source-`, notImplemented),
+	allow("the status of MinIO's replication, QoS and inventory", `^GET \S+[?&](replication-|qos|minio-inventory)`, notImplemented),
+	allow("| `x-minio-extract`", `x-minio-extract`, `, Ashlar: status=501`),
+	allow("| `x-minio-fanout-list`", `(?i)fanout`, `, Ashlar: status=(403|501) `),
+	allow("| versioning with `ExcludedPrefixes`", `(?i)<ExcludedPrefixes>|<ExcludeFolders>true|<PurgeOnDelete>|<MfaDelete>Enabled`, notImplemented),
+	allow("| lifecycle rules with `DelMarkerExpiration`", `<(DelMarkerExpiration|AllVersionsExpiration|Compression)>`, `, Ashlar: status=400 MalformedXML$`),
+	allow("| events of replication", `s3:(Replication|Scanner):`, `, Ashlar: status=400 InvalidArgument$`),
+	allow("has `ObjectParts` only for a multipart object", `^GET \S+\?attributes`, `^MinIO: \S+/(ObjectParts/|Checksum/)`),
 	allow(s3Headers, ``, `^Ashlar: (.* )?x-amz-(abort-.*|bucket-region|checksum-type|copy-source-version-id|transition-default-.*|website-redirect-location)=`),
 	allow(s3Headers, ``, `^Ashlar: (x-amz-version-id=|.* x-amz-version-id=null)`),
 	// The SDKs turn the codes of a 404 into results, so those must be equal.
@@ -56,6 +66,7 @@ var allowances = []*allowance{
 	allow(s3Errors, `^POST \S+lambdaArn`, `^MinIO: status=400 BadRequest`+notImplemented),
 	allow(takesMore, `\?cors`, `^MinIO: status=(501|404) .*, Ashlar: status=20.$|^Ashlar: bucket CORSConfiguration/`),
 	allow(takesMore, `x-amz-checksum-(sha512|xxhash3)`, `^MinIO: status=400 .*, Ashlar: status=200$|^Ashlar: a\[0\] `),
+	allow("keeps the tags in `CreateBucket`", `<CreateBucketConfiguration.*<Tags>`, `^Ashlar: bucket Tagging/`),
 	// The SDKs take the checksum of a completed upload from the body.
 	allow("", `^POST \S+uploadId=`, `^MinIO: x-amz-checksum-`),
 	// For the SDKs, a missing legal hold is one that is off.

@@ -13,18 +13,19 @@ import (
 
 // The intended differences, by the bold words with which the manual begins each.
 const (
-	ownHeaders = "MinIO's own headers"
-	s3Headers  = "Headers of S3"
-	s3Errors   = "Errors"
-	cors       = "CORS"
-	takesMore  = "Requests that MinIO refuses"
-	conditions = "Conditions and ranges"
-	unsigned   = "Unsigned headers and parameters"
-	ambiguous  = "Ambiguous requests"
-	unstorable = "Metadata that cannot be stored"
+	ownHeaders  = "MinIO's own headers"
+	s3Headers   = "Headers of S3"
+	s3Errors    = "Errors"
+	cors        = "CORS"
+	takesMore   = "Requests that MinIO refuses"
+	conditions  = "Conditions and ranges"
+	unsigned    = "Unsigned headers and parameters"
+	ambiguous   = "Ambiguous requests"
+	slashPrefix = "A prefix that begins with a slash"
+	unstorable  = "Metadata that cannot be stored"
 )
 
-var differences = []string{ownHeaders, s3Headers, s3Errors, cors, takesMore, conditions, unsigned, ambiguous, unstorable}
+var differences = []string{ownHeaders, s3Headers, s3Errors, cors, takesMore, conditions, unsigned, ambiguous, slashPrefix, unstorable}
 
 func TestManualListsDifferences(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/s3-differences.md")
@@ -82,6 +83,9 @@ func fits(difference string, there, here response) bool {
 		return !isTaken(there) && isTaken(here)
 	case unstorable:
 		return isTaken(there) && !isTaken(here)
+	case slashPrefix:
+		isShown := strings.Contains(here.body, "<Key>/") || here.meaning() == "InvalidArgument"
+		return !strings.Contains(there.body, "<Key>") && isShown
 	case cors:
 		return isTaken(here) && here.header("Access-Control-Allow-Origin") == there.header("Access-Control-Allow-Origin")
 	case conditions, unsigned, ambiguous:

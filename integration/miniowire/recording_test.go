@@ -138,6 +138,7 @@ func (p *player) send(t *testing.T, r request) response {
 			r.signedHash = value
 		}
 	}
+	r.unsigned = []string{"User-Agent: MinIO (Linux; amd64) minio-java/8.5.17"} // The responses are judged by the strictest SDK.
 	got, err := send(p.address, r)
 	if err != nil {
 		t.Fatalf("%v at %s: %v", r, p.address, err)

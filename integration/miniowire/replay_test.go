@@ -56,7 +56,6 @@ func startReplay(t *testing.T) *replay {
 	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(webhook.Close)
 	env := []string{"MINIO_KMS_SECRET_KEY=" + miniotest.KMSKey, "MINIO_NOTIFY_WEBHOOK_ENABLE_hook=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook=" + webhook.URL}
-	env = append(env, "GOGC=400", "GOMAXPROCS=1") // This saves CPU time, because requests come one at a time.
 	mode := server.NewMachine(t, ashlar, nil)
 	mode.Env = slices.Concat(mode.Env, env, []string{"MINIO_ROOT_USER=" + keyID, "MINIO_ROOT_PASSWORD=" + secret})
 	mode.Quiet = true

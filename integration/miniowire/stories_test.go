@@ -114,7 +114,7 @@ func (t teller) tellOfNames() (all []story) {
 	versioning := withXML("PUT", "/$BUCKET?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	for _, name := range names {
 		source := "x-amz-copy-source: " + pick(t, "", "/") + t.path(name)[1:]
-		prefix := "/$BUCKET?prefix=" + sigv4.Escape(pick(t, "", "/")+name, false)
+		prefix := "/$BUCKET?prefix=" + sigv4.Escape(name, false)
 		all = append(all,
 			tell("", put(t.path(name)), call("HEAD", t.path(name)), call("PUT", t.path("copy"), source), call("GET", prefix),
 				pick(t, call("DELETE", t.path(name)), deleteMany(t.lengthen(name))), call("GET", t.path(name))),
@@ -222,7 +222,7 @@ func (t teller) tellOfQueries() (all []story) {
 	} {
 		all = append(all, tell("", put(t.path("a")), call("GET", t.path("a")+"?"+query)))
 	}
-	for _, query := range []string{"prefix=a&prefix=b", "max-keys=", "max-keys=-1", "encoding-type=URL", "list-type=2&start-after=%2Fb", "versions&prefix=%2F"} {
+	for _, query := range []string{"prefix=a&prefix=b", "max-keys=", "max-keys=-1", "encoding-type=URL", "list-type=2&start-after=%2Fb"} {
 		all = append(all, tell("", put(t.path("a")), call("GET", "/$BUCKET?"+query)))
 	}
 	for _, query := range []string{"x=1", "versionId=", "x-amz-meta-a=%E9", "cache-control=a", "Content-Disposition=b"} {
@@ -238,6 +238,9 @@ func (t teller) tellOfQueries() (all []story) {
 		tell("", put(t.path("a")), capitals.signed(presignedV4)),
 		tell(unsigned, put(t.path("a")), capitals.signed(presignedV2)),
 		tell(ambiguous, put(t.path("a")), call("GET", t.path("a")+"?response-content-type=a&response-content-type=b").signed(headerV4)),
+		tell("", put("/$BUCKET/a"), call("GET", "/$BUCKET?prefix=%2F")),
+		tell(slashPrefix, put("/$BUCKET//a"), call("GET", "/$BUCKET?versions&prefix=%2F")),
+		tell(slashPrefix, put(t.path("a/b")), call("GET", "/$BUCKET?prefix=%2Fa%2F")),
 		tell(takesMore, call("GET", "/$BUCKET?prefix=a%2F%2F")),
 	)
 }
