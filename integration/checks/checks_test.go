@@ -100,6 +100,17 @@ func TestLargeJobsTakeTurnsAndDelayNoOther(t *testing.T) {
 	})
 }
 
+func TestFewJobsWithBurstsRunAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		s := scheduler{cores: 2, sampleLoad: func() float64 { return 0 }}
+		s.run(slices.Repeat([]job{{pkg: hasBursts[0]}}, 2*mostWithBursts), func(job) { time.Sleep(time.Hour) })
+		if took := time.Since(begun).Truncate(time.Hour); took != 2*time.Hour {
+			t.Errorf("two rounds of an hour have taken %v", took)
+		}
+	})
+}
+
 func TestOnlyUnexpectedSkipsAreListed(t *testing.T) {
 	const log = `=== RUN   TestLong
     a_test.go:1: takes long; ASHLAR_TIER=release runs it

@@ -28,6 +28,8 @@ var (
 	hasManyClusters = []string{"integration/kubernetes", "integration/partial", "integration/costs", "integration/dist"}
 	// takesLong has the tests that begin next, so that none of them is left to run alone at the end.
 	takesLong = []string{"integration/faults", "integration/product", "integration/exports", "integration/sites"}
+	// hasBursts has the tests that wait at first, and later need much of the CPU. Only mostWithBursts run at once.
+	hasBursts = []string{"integration/product", "integration/miniomove"}
 	// sharesSetUp has the packages in integration that get one process for all tests, as those outside it do.
 	sharesSetUp = []string{"integration/dist", "integration/kubernetes", "integration/rules"}
 )
@@ -48,6 +50,8 @@ func (j job) matches(entry string) bool { return entry == j.pkg || entry == j.na
 func (j job) runsAlone() bool { return slices.ContainsFunc(measuresTime, j.matches) }
 
 func (j job) isLarge() bool { return slices.ContainsFunc(hasManyClusters, j.matches) }
+
+func (j job) hasBursts() bool { return slices.ContainsFunc(hasBursts, j.matches) }
 
 func (j job) rank() int {
 	order := slices.Concat(measuresTime, hasManyClusters, takesLong, []string{j.pkg})

@@ -14,6 +14,8 @@ const (
 	samplePeriod = time.Second
 	// jobsPerCore limits the jobs that wait side by side, because all may need the CPU at the same moment.
 	jobsPerCore = 4
+	// mostWithBursts keeps such jobs from starving each other until their clusters lose their leaders.
+	mostWithBursts = 2
 )
 
 // scheduler runs jobs side by side, as far as the CPU has time for them.
@@ -22,8 +24,8 @@ type scheduler struct {
 	// sampleLoad returns the share of the CPU that was busy since the last call.
 	sampleLoad func() float64
 
-	running, runningLarge int
-	load                  float64
+	running, runningLarge, runningBursts int
+	load                                 float64
 }
 
 type jobEnd struct {
@@ -57,12 +59,20 @@ func (s *scheduler) run(jobs []job, do func(job)) {
 	}
 }
 
-func (s *scheduler) mayStart(j job) bool { return !j.isLarge() || s.runningLarge == 0 }
+func (s *scheduler) mayStart(j job) bool {
+	if j.isLarge() {
+		return s.runningLarge == 0
+	}
+	return !j.hasBursts() || s.runningBursts < mostWithBursts
+}
 
 func (s *scheduler) count(j job, change int) {
 	s.running += change
 	if j.isLarge() {
 		s.runningLarge += change
+	}
+	if j.hasBursts() {
+		s.runningBursts += change
 	}
 }
 
