@@ -114,7 +114,6 @@ func TestProgramsWithPolicies(t *testing.T) {
 	})
 	t.Run("tofu", func(t *testing.T) {
 		g.world.in(t).runProgram("tofu", `
-			tofu init -input=false -plugin-dir "$PLUGINS"
 			tofu apply -auto-approve -input=false -no-color
 			tofu plan -detailed-exitcode -input=false -no-color`, map[string]string{"main.tf": tofuProvider + `
 			resource "aws_s3_bucket" "b" { bucket = "tofu" }

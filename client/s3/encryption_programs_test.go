@@ -28,7 +28,6 @@ func TestProgramsWithEncryption(t *testing.T) {
 			aws s3 cp --sse AES256 large s3://aws/managed`,
 		"python3": "python3 script.py",
 		"tofu": `
-			tofu init -input=false -plugin-dir "$PLUGINS"
 			tofu apply -auto-approve -input=false -no-color
 			tofu plan -detailed-exitcode -input=false -no-color
 			tofu destroy -auto-approve -input=false -no-color`,

@@ -32,7 +32,6 @@ func TestProgramsWithLifecycle(t *testing.T) {
 	t.Run("tofu", func(t *testing.T) {
 		tier.Need(t, tier.Release) // The provider reads the rules back for about a minute.
 		w.in(t).runProgram("tofu", `
-			tofu init -input=false -plugin-dir "$PLUGINS"
 			tofu apply -auto-approve -input=false -no-color
 			tofu plan -detailed-exitcode -input=false -no-color`, map[string]string{"main.tf": tofuProvider + tofuLifecycle})
 	})

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
 // runProgram runs a script with an S3 client against the gateway, in a folder that has these files. mc knows
-// the gateway as a, and so does rclone. tofu finds the provider for AWS in $PLUGINS.
+// the gateway as a, and so does rclone. tofu has the provider for AWS.
 func (w *world) runProgram(program, script string, files map[string]string) {
 	t, dir := w.t, w.t.TempDir()
 	t.Helper()
@@ -35,8 +36,7 @@ func (w *world) runProgram(program, script string, files map[string]string) {
 	}
 	probe := probeFor(program)
 	if program == "tofu" {
-		const plugins = `PLUGINS=$(dirname "$(command -v tofu)")/../plugins` + "\n"
-		probe, script = plugins+`ls "$PLUGINS/registry.terraform.io/hashicorp/aws"`, plugins+script
+		probe = otherstores.UseAWSProvider
 	}
 	if out, err := bash(probe); err != nil && isRequired(program) {
 		t.Fatalf("this run needs a client that is missing: %v\n%s", err, out)
@@ -110,7 +110,6 @@ func TestProgramsWithVersions(t *testing.T) {
 	})
 	t.Run("tofu", func(t *testing.T) {
 		w.in(t).runProgram("tofu", `
-			tofu init -input=false -plugin-dir "$PLUGINS"
 			tofu apply -auto-approve -input=false -no-color
 			tofu plan -detailed-exitcode -input=false -no-color`, map[string]string{"main.tf": tofuProvider + `
 			resource "aws_s3_bucket" "b" { bucket = "tofu" }

@@ -28,7 +28,6 @@ func TestProgramsWithWebsite(t *testing.T) {
 	})
 	t.Run("tofu", func(t *testing.T) {
 		w.in(t).runProgram("tofu", `
-			tofu init -input=false -plugin-dir "$PLUGINS"
 			tofu apply -auto-approve -input=false -no-color
 			tofu plan -detailed-exitcode -input=false -no-color`, map[string]string{"main.tf": tofuProvider + tofuWebsite})
 	})

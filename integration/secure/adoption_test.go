@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -149,11 +150,16 @@ func (g s3Door) checkClosed(bucket string, want int) {
 func closeObjects(t *testing.T, bucket, prefix string, gateways ...s3Door) (end func() []string) {
 	running, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
+	const racingRounds = 30 // They overlap the step of the adoption. The rest waits for restarts.
 	closed := make([][]string, len(gateways))
 	for w, g := range gateways {
 		g.ctx = running
 		workers.Go(func() {
+			pace := time.Tick(loadPause)
 			for i := 0; running.Err() == nil; i++ {
+				if i >= racingRounds {
+					<-pace
+				}
 				if path := fmt.Sprint("/", bucket, "/", prefix, w, "-", i); g.putClosed(path) == nil {
 					closed[w] = append(closed[w], path)
 				}

@@ -179,6 +179,9 @@ func isWhole(ctx context.Context, c *cluster.Cluster, files trust.Files) bool {
 	return err == nil && answer == len(c.Members())
 }
 
+// loadPause paces each worker of a load, which would otherwise take all CPU time for as long as the test waits.
+const loadPause = 150 * time.Millisecond
+
 // load writes and reads until the function returned is called, which fails the test if any
 // operation has failed.
 func load(t *testing.T, ctx context.Context, cfg client.Config) (end func()) {
@@ -193,7 +196,9 @@ func load(t *testing.T, ctx context.Context, cfg client.Config) (end func()) {
 	content := strings.Repeat("on the move ", 20_000)
 	for w := range 3 {
 		workers.Go(func() error {
+			pace := time.Tick(loadPause)
 			for i := 0; running.Err() == nil; i++ {
+				<-pace
 				name := fmt.Sprintf("%s/%d/%d", t.Name(), w, i)
 				if _, err := sdk.Put(ctx, "moved", name, strings.NewReader(name+content)); err != nil {
 					return fmt.Errorf("put %s: %w", name, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/otherstores"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -191,8 +192,7 @@ output "key" { value = "key=${aws_iam_access_key.ann.id}:${nonsensitive(aws_iam_
 func TestIAMWithOpenTofu(t *testing.T) {
 	tier.Need(t, tier.Full)
 	a, dir := newWorld(t, 1).newAccount(protocol.DefaultOwner, "admin"), t.TempDir()
-	const plugins = `"$(dirname "$(command -v tofu)")/../plugins"`
-	if out, err := a.runScript(dir, "ls "+plugins+"/registry.terraform.io/hashicorp/aws"); err != nil {
+	if out, err := a.runScript(dir, otherstores.UseAWSProvider); err != nil {
 		lackCondaTool(t, "OpenTofu with the provider aws", out)
 	}
 	reference := readIAMReference(t, "OpenTofu and Terraform")
@@ -204,7 +204,6 @@ func TestIAMWithOpenTofu(t *testing.T) {
 	_, provider, _ := strings.Cut(reference, "```hcl\n")
 	provider, _, _ = strings.Cut(provider, "```")
 	a.noError(os.WriteFile(filepath.Join(dir, "main.tf"), []byte(provider+tofuResources), 0o600))
-	a.mustRun(dir, "tofu init -plugin-dir "+plugins)
 
 	for _, step := range []struct{ number, rights string }{{"1", "a"}, {"2", "b"}} {
 		out := a.mustRun(dir, "export TF_VAR_step="+step.number+"; tofu apply -auto-approve; tofu plan -detailed-exitcode")
