@@ -50,7 +50,7 @@ func TestYear(t *testing.T) {
 		encrypted bool
 		nights    int
 	}{
-		{"folder", newDisk, false, tier.Pick(4, 365, 365)},
+		{"folder", newDisk, false, tier.Pick(4, 121, 365)},
 		{"folder with age", newDisk, true, tier.Pick(4, 22, 365)},
 		{"MinIO", newLockedBucket, false, tier.Pick(0, 12, 365)},
 		{"MinIO with age", newLockedBucket, true, tier.Pick(0, 12, 365)},

@@ -13,7 +13,7 @@ import (
 // TestReplaceAllNodes does what an upgrade of Kubernetes nodes with local disks does, as fast as the budget allows.
 func TestReplaceAllNodes(t *testing.T) {
 	t.Run("copies", func(t *testing.T) {
-		install(t, tier.Full, "").replaceAll(1, nil)
+		install(t, tier.Release, "").replaceAll(1, nil) // The slow repair does the same, and more.
 	})
 	t.Run("4+2", func(t *testing.T) {
 		s := install(t, tier.Full, "disks: {count: 2}\nextraArgs: [--code=4+2]")

@@ -144,6 +144,9 @@ func (w fullWorld) expectAllFreed() {
 func TestFreeOnTheWayThroughCrashes(t *testing.T) {
 	for _, drives := range []int{1, 4, 8} {
 		t.Run(fmt.Sprint(drives), func(t *testing.T) {
+			if drives == 8 { // Four drives have the same crashes, and TestFreeOnTheWayCodesSmallObjects has eight.
+				tier.Need(t, tier.Release)
+			}
 			w := newFullWorld(t, fullVolume(drives))
 			refusal := w.refused("not enough free space", "ENDS THE WAY BACK")
 			if strings.Contains(refusal, "metadata survives fewer") != (drives > 1) {

@@ -18,8 +18,9 @@ import (
 )
 
 var (
-	binary    = flag.String("noninterference.binary", "", "the ashlar command to test (default: built from this tree)")
-	firstSeed = flag.Uint64("noninterference.seed", 0, "the first seed; 0 draws one")
+	binary = flag.String("noninterference.binary", "", "the ashlar command to test (default: built from this tree)")
+	// Seed 1 has failed before. .ci/search draws others.
+	firstSeed = flag.Uint64("noninterference.seed", 1, "the first seed; 0 draws one")
 	seedCount = flag.Uint64("noninterference.seeds", 1, "the number of seeds")
 )
 

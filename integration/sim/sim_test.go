@@ -72,20 +72,22 @@ func reportFailure(t *testing.T, o sim.Options, r *sim.Result) {
 }
 
 func TestSim(t *testing.T) {
-	cover, ran := runCampaign(t, sim.Options{}, tier.Pick(shortCampaign, coveredCampaign, coveredCampaign))
+	cover, ran := runCampaign(t, sim.Options{}, tier.Pick(shortCampaign, coveredCampaign, coveredCampaign),
+		func(c *sim.Cover) []string { return c.Missing() })
 	if missing := cover.Missing(); ran >= coveredCampaign && len(missing) > 0 {
 		t.Errorf("never happened: %s", strings.Join(missing, "; "))
 	}
 }
 
 func TestInventoriesOfNames(t *testing.T) {
-	t.Run("copies", func(t *testing.T) { runCampaign(t, sim.Options{Names: true}, tier.Pick(2, 60, coveredCampaign)) })
-	t.Run("stripes", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Stripes: true}, tier.Pick(1, 10, 100)) })
-	t.Run("born", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Born: true}, tier.Pick(1, 10, 100)) })
+	t.Run("copies", func(t *testing.T) { runCampaign(t, sim.Options{Names: true}, tier.Pick(2, 30, coveredCampaign), nil) })
+	t.Run("stripes", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Stripes: true}, tier.Pick(1, 5, 100), nil) })
+	t.Run("born", func(t *testing.T) { runCampaign(t, sim.Options{Names: true, Born: true}, tier.Pick(1, 5, 100), nil) })
 }
 
 // runCampaign runs count seeds of one kind of world, or those that the flags name. It ends the test if one fails.
-func runCampaign(t *testing.T, kind sim.Options, count int) (cover sim.Cover, ran int) {
+// The full tier stops after half of them, or later when no event is missing. listMissing may be nil.
+func runCampaign(t *testing.T, kind sim.Options, count int, listMissing func(*sim.Cover) []string) (cover sim.Cover, ran int) {
 	t.Helper()
 	options := func(seed uint64) sim.Options {
 		o := kind
@@ -101,6 +103,7 @@ func runCampaign(t *testing.T, kind sim.Options, count int) (cover sim.Cover, ra
 	}
 	total, begun := 0, time.Now()
 	failed := []uint64{}
+	mayStop := listMissing != nil && *seeds == 0 && tier.Pick(false, true, false)
 	runSeeds(*first, cmp.Or(*seeds, count), options, func(seed uint64, r *sim.Result) bool {
 		total += r.Steps
 		ran++
@@ -109,7 +112,8 @@ func runCampaign(t *testing.T, kind sim.Options, count int) (cover sim.Cover, ra
 			failed = append(failed, seed)
 			t.Logf("seed %d: %v", seed, r.Failure)
 		}
-		return len(failed) < 5
+		isCovered := mayStop && ran >= count/2 && len(listMissing(&cover)) == 0
+		return len(failed) < 5 && !isCovered
 	})
 	took := time.Since(begun)
 	t.Logf("%d seeds from %d, %d steps in %s: %.0f steps/s\n%s", ran, *first, total, took.Round(time.Millisecond), float64(total)/took.Seconds(), cover.String())

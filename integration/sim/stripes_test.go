@@ -11,7 +11,8 @@ import (
 const coveredStripes = 60
 
 func TestStripes(t *testing.T) {
-	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(1, coveredStripes, 500))
+	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(1, coveredStripes, 500),
+		func(c *sim.Cover) []string { return c.Stripes.Missing() })
 	t.Logf("\n%s", cover.Stripes.String())
 	if missing := cover.Stripes.Missing(); ran >= coveredStripes && len(missing) > 0 {
 		t.Errorf("never happened: %q", missing)
@@ -19,7 +20,8 @@ func TestStripes(t *testing.T) {
 }
 
 func TestBornStripes(t *testing.T) {
-	cover, ran := runCampaign(t, sim.Options{Born: true}, tier.Pick(1, coveredStripes, 500))
+	cover, ran := runCampaign(t, sim.Options{Born: true}, tier.Pick(1, coveredStripes, 500),
+		func(c *sim.Cover) []string { return c.Births.Missing(false) })
 	t.Logf("\n%s%s", cover.Births.String(), cover.Stripes.String())
 	if missing := cover.Births.Missing(false); ran >= coveredStripes && len(missing) > 0 {
 		t.Errorf("never happened: %q", missing)
@@ -28,7 +30,7 @@ func TestBornStripes(t *testing.T) {
 
 func TestVerifiedStripes(t *testing.T) {
 	const covered = coveredStripes / 4
-	cover, ran := runCampaign(t, sim.Options{Checksums: true}, tier.Pick(1, covered, 500))
+	cover, ran := runCampaign(t, sim.Options{Checksums: true}, tier.Pick(1, covered, 500), nil)
 	t.Logf("\n%s%s", cover.Births.String(), cover.Stripes.String())
 	if missing := cover.Births.Missing(true); ran >= covered && len(missing) > 0 {
 		t.Errorf("never happened: %q", missing)

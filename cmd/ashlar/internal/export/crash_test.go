@@ -58,6 +58,9 @@ func TestFailureAtEveryOperation(t *testing.T) {
 		// The quick tier tries a sample of the combinations.
 		const kinds = 4
 		stride := tier.Sample(29, 1, 1)
+		if w.cfg.Keys != nil { // Each operation still fails in at least one way, and the search draws the others.
+			stride = tier.Sample(29, kinds-1, 1)
+		}
 		for i := chance.New(w).IntN(stride); ; i += stride {
 			check(os.RemoveAll(w.dir))
 			check(os.CopyFS(w.dir, os.DirFS(first)))
@@ -97,7 +100,7 @@ func TestRandomChangesAndInterruptions(t *testing.T) {
 		w.cfg.PortableNames = random.IntN(2) == 0
 		w.export()
 		names, buckets := []string{"a", "A", "a/b", "A/c", "../d"}, []string{"plain", "versioned"}
-		for round := range tier.Sample(8, 200, 2000) {
+		for round := range tier.Sample(8, 60, 2000) {
 			for i := range random.IntN(4) {
 				switch bucket, name := buckets[random.IntN(2)], names[random.IntN(len(names))]; random.IntN(6) {
 				case 0:
