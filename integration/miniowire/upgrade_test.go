@@ -219,13 +219,14 @@ func TestDoctorMergesSplitFolders(t *testing.T) {
 			t.Errorf("the split folder %s gets %d %s", folder, got.status, got.body)
 		}
 	}
-	for range folders {
+	for i := range folders {
 		said, _ := m.Try("doctor")
-		command := regexp.MustCompile(`mv -r [\w/]+ [\w/]+`).FindString(said)
-		if command == "" {
-			t.Fatalf("doctor names no folder: %s", said)
+		commands := regexp.MustCompile(`snapshot create [\w-]+|mv -r [\w/]+ [\w/]+`).FindAllString(said, -1)
+		if len(commands) != 2 {
+			t.Fatalf("doctor must name a snapshot and a folder: %s", said)
 		}
-		m.Run(strings.Fields(command)...)
+		m.Run(strings.Fields(fmt.Sprint(commands[0], " round", i))...)
+		m.Run(strings.Fields(commands[1])...)
 	}
 	if said, _ := m.Try("doctor"); strings.Contains(said, "slash") {
 		t.Errorf("doctor still says: %s", said)

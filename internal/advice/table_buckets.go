@@ -23,9 +23,9 @@ var (
 		remedy: "Delete snapshots that you no longer need.",
 	})
 	FolderInTwoForms = define(Kind{
-		code: "folder-in-two-forms", severity: warning, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash", losesData: true,
+		code: "folder-in-two-forms", severity: warning, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",
 		cause:  "A bucket that drops leading slashes has a folder both with and without one, so S3 clients cannot list it with the slash.",
-		remedy: "Merge the two with `ashlar mv -r`, which replaces objects of the same name.",
+		remedy: "Take a snapshot, and merge the two with `ashlar mv -r`, which replaces objects of the same name.",
 	})
 	NamesInTwoForms = define(Kind{
 		code: "names-in-two-forms", severity: note, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",

@@ -21,9 +21,12 @@ func (j *judge) judgeMixedNames() {
 			continue
 		}
 		short := slashes.Shorten(m.Folder)
-		merge := advice.Run("if one application has written both, stop it and merge them, which replaces objects of the same name",
-			"mv", "-r", m.Bucket+"/"+m.Folder, m.Bucket+"/"+short)
-		j.add(advice.FolderInTwoForms, "bucket "+m.Bucket, steps{merge.Losing(), advice.Read("or give one of the folders another name").Else()},
+		next := steps{
+			advice.Run("if one application has written both, stop it, and take a snapshot", "snapshot", "create", m.Bucket),
+			advice.Run("then merge the folders, which replaces objects of the same name", "mv", "-r", m.Bucket+"/"+m.Folder, m.Bucket+"/"+short),
+			advice.Read("or give one of the folders another name").Else(),
+		}
+		j.add(advice.FolderInTwoForms, "bucket "+m.Bucket, next,
 			"the bucket %s has the folders %s and %s, so S3 clients cannot list the first; release 0.7 stored new objects without the leading slash",
 			m.Bucket, protocol.Quote(m.Folder), protocol.Quote(short))
 	}
