@@ -47,7 +47,7 @@ func (q *request) checkForcedDelete() error {
 		return err
 	}
 	if !hasVersioning(q.row) && !strings.HasSuffix(q.name, "/") {
-		below, mayList, err := q.findFirstName(q.listingOf(q.name + "/"))
+		below, mayList, err := q.findFirstForClient(q.listingOf(q.name + "/"))
 		isAlone := mayList && below == ""
 		if err != nil || isAlone {
 			return err

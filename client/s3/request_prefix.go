@@ -48,14 +48,18 @@ func (q *request) resolvePrefix() error {
 	}
 	// With the gateway's rights, the choice would reveal names letter by letter.
 	firstLong, _, errLong := q.findFirstForClient(q.listingOf(long))
-	firstShort, _, errShort := q.findFirstForClient(q.listingOf(short))
+	firstShort, mayListShort, errShort := q.findFirstForClient(q.listingOf(short))
+	folders := slashes.Folders(long)
+	if firstLong != "" && !mayListShort && errShort == nil && len(folders) > 0 { // The client may still write there.
+		firstShort, _, errShort = q.findFirstName(q.listingOf(slashes.Shorten(folders[0])))
+	}
 	// In a bucket of release 0.6, /log finds /logs/, and has nothing to do with logo.png.
-	mayMeanBoth := len(slashes.Folders(long)) > 0 || q.slashes.rule == slashes.Dropped
+	mayMeanBoth := len(folders) > 0 || q.slashes.rule == slashes.Dropped
 	switch err := cmp.Or(errLong, errShort); {
 	case err != nil:
 		return err
 	case firstLong != "" && firstShort != "" && mayMeanBoth:
-		q.listed.refusal = refuse("InvalidBucketState", "the prefix means both "+protocol.Quote(firstLong)+" and "+protocol.Quote(firstShort)+
+		q.listed.refusal = refuse("InvalidBucketState", "the prefix means names that begin with "+protocol.Quote(long)+" and with "+protocol.Quote(short)+
 			", which one listing cannot show; merge the folders with `ashlar mv -r`, as `ashlar doctor` says, or list without a prefix")
 		return nil
 	case firstLong != "":
@@ -101,7 +105,7 @@ func (q *request) keepsNewName(r access.Request) (bool, error) {
 		}
 		break
 	}
-	if first == "" || q.slashes.rule != slashes.Undecided {
+	if first == "" || q.slashes.rule == slashes.Dropped {
 		return false, nil
 	}
 	return isFound(q.decideInstead(r)) // A key for release 0.7 may have only the short name.

@@ -139,6 +139,8 @@ func testOldFolders(_ *testing.T, plain, minio *granted) {
 
 	// Release 0.7 has stored these for another application.
 	minio.hasContent("/old-folders//flat", "flat")
+	minio.putNames("old-folders", "/zone")
+	minio.listsExactly("old-folders", "list-type=2", "/", append(long, "/zone")...)
 	minio.putNames("old-folders", "/uploads/b")
 	minio.listsExactly("old-folders", "list-type=2", "uploads/", "uploads/a", "uploads/b")
 	minio.putNames("old-folders", "/laptop/locks/2")
@@ -166,6 +168,8 @@ func testFolderInTwoForms(t *testing.T, plain, minio *granted) {
 	for _, kind := range listingKinds {
 		minio.has(minio.must(409, "GET", "/both-forms?prefix=/laptop/&"+kind, ""), "ashlar mv")
 	}
+	minio.server = minio.listen(minio.gateway(s3.Config{Client: plain.c, MinIORequests: true}))
+	minio.as(plain.newKey("", "write:both-forms", "list:both-forms//laptop/")).must(409, "GET", "/both-forms?prefix=/laptop/", "")
 	minio.reports("folder-in-two-forms", "both-forms", true)
 	plain.check(plain.c.Move(t.Context(), client.Source{Bucket: "both-forms", Name: "/laptop/old"}, "both-forms", "laptop/old"))
 	minio.listsExactly("both-forms", "list-type=2", "/laptop/", "/laptop/new", "/laptop/old")

@@ -46,7 +46,7 @@ func runSeeds(from uint64, count int, options func(seed uint64) sim.Options, fn 
 				}
 				r := sim.Run(options(seed))
 				mu.Lock()
-				enough = enough || !fn(seed, r)
+				enough = !fn(seed, r) || enough
 				mu.Unlock()
 			}
 		})
