@@ -20,6 +20,8 @@ ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 # What `make dist` builds for, and where it writes.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 DIST    ?= $(CURDIR)/dist
+# HOST/NAMESPACE to which the images will be pushed. With it, the chart names its image.
+IMAGE_PREFIX ?=
 # Released programs need no C library, and have no path of the machine that built them.
 STATIC  := CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath -tags=pebblegozstd"
 
@@ -80,7 +82,7 @@ static: ## the command as it is released, for GOOS and GOARCH; it goes to BIN
 	$(STATIC) $(GO) build -ldflags "-s -w $(STAMP)" -o $(BIN)/ ./cmd/ashlar
 
 dist: ## archives, deb, rpm, images, the chart and checksums in dist/, for TARGETS (needs GNU tar, zip; images need buildah)
-	$(STATIC) GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" COMMIT="$(COMMIT)" deploy/package/build "$(DIST)" $(TARGETS)
+	$(STATIC) GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" COMMIT="$(COMMIT)" IMAGE_PREFIX="$(IMAGE_PREFIX)" deploy/package/build "$(DIST)" $(TARGETS)
 
 site: $(BIN)/site-tools/installed ## the manual and the help of all commands as a website in bin/site (needs Python)
 	rm -rf $(BIN)/manual $(BIN)/site

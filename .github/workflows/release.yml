@@ -8,6 +8,9 @@ on:
 
 permissions: {}
 
+env:
+  IMAGE_PREFIX: ${{ vars.IMAGE_PREFIX }}
+
 defaults:
   run:
     shell: bash
@@ -34,8 +37,6 @@ jobs:
         with:
           persist-credentials: false
       - name: Check the tag and the settings
-        env:
-          IMAGE_PREFIX: ${{ vars.IMAGE_PREFIX }}
         run: |
           number=$(sed -n 's/^const Number = "\(.*\)"$/\1/p' internal/release/release.go)
           if [[ ! $GITHUB_REF_NAME =~ ^"v$number"(-[a-z][a-z0-9.]*)?$ ]]; then
@@ -51,7 +52,7 @@ jobs:
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends binutils buildah crun zip
           git config --global --add safe.directory "$PWD"
-          make dist VERSION="$GITHUB_REF_NAME" DEBIAN_SOURCES=yes
+          make dist VERSION="$GITHUB_REF_NAME" IMAGE_PREFIX="$IMAGE_PREFIX" DEBIAN_SOURCES=yes
       - uses: actions/upload-artifact@v7
         with:
           name: dist
@@ -65,8 +66,6 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write
-    env:
-      IMAGE_PREFIX: ${{ vars.IMAGE_PREFIX }}
     steps:
       - uses: actions/download-artifact@v8
         with:

@@ -60,7 +60,10 @@ func TestChart(t *testing.T) {
 		// A pod that breaks the restricted Pod Security Standard causes a warning.
 		k.run("kubectl", "create --dry-run=server --validate=strict --warnings-as-errors --filename rendered.yaml")
 	}
-	for flags, says := range map[string]string{"": "image.repository", "--values run.yaml --set replica=5": "replica"} {
+	if want := `image: "` + imagePrefix + "/" + image + `"`; !strings.Contains(k.run("helm", "template store "+chart), want) {
+		t.Errorf("without values, the released chart lacks %s", want)
+	}
+	for flags, says := range map[string]string{"--set image.repository=": "image.repository", "--values run.yaml --set replica=5": "replica"} {
 		if _, err := output(k.command("helm", "template store "+chart+" "+flags)); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("helm template %s: %v", flags, err)
 		}

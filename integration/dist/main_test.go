@@ -26,6 +26,8 @@ const (
 	version = "1.2.3"
 	commit  = "0123456789abcdef0123456789abcdef01234567"
 	image   = "ashlar:" + version
+	// imagePrefix is where the released chart expects the image.
+	imagePrefix = "localhost:5000/storage"
 )
 
 func TestMain(m *testing.M) { os.Exit(releaseAndRun(m)) }
@@ -42,7 +44,8 @@ func releaseAndRun(m *testing.M) int {
 			return 1
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
-		out, err := exec.Command("make", "-C", repository, "dist", "TARGETS=linux/"+runtime.GOARCH, "DIST="+dir, "VERSION=v"+version, "COMMIT="+commit).CombinedOutput()
+		out, err := exec.Command("make", "-C", repository, "dist", "TARGETS=linux/"+runtime.GOARCH, "DIST="+dir,
+			"VERSION=v"+version, "COMMIT="+commit, "IMAGE_PREFIX="+imagePrefix).CombinedOutput()
 		if err == nil {
 			err = os.Setenv(distVariable, dir)
 		}

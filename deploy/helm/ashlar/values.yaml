@@ -1,5 +1,5 @@
 image:
-  # Required. Build the image, push it to your registry, and name it here.
+  # A released chart names its image. If this is empty, build the image, push it to your registry, and name it here.
   repository: ""
   # Default: the chart's appVersion.
   tag: ""
