@@ -28,6 +28,7 @@ disks: {storageClass: local}
 secrets: {existingSecret: mine}
 buckets: [a, b]
 console: {url: "https://console.example.com"}
+ingress: {enabled: true, className: public, tlsSecret: public, annotations: {a: b}, serviceAnnotations: {c: d}}
 websites: {enabled: true, url: "https://BUCKET.example.net"}
 s3: {url: "https://s3.example.com", allowHttp: false, tlsSecret: tls, domain: s3.example.com, trustedProxies: [10.0.0.0/8], service: {type: NodePort, port: 443, annotations: {a: b}}}
 antiAffinity: preferred
@@ -84,6 +85,38 @@ func TestChart(t *testing.T) {
 	}
 }
 
+func TestChartIngress(t *testing.T) {
+	k := &kubernetes{t, begin(t), t.TempDir()}
+	render := "template store " + released(t, "ashlar-"+version+".tgz") + " --set ingress.enabled=true,"
+	const s3, console = "s3.url=https://s3.test", "console.url=https://console.test"
+	for _, c := range []struct{ values, has, lacks string }{
+		{s3, `host: "s3.test"`, "store-ashlar-console"},
+		{"s3.url=https://S3.test:8443/", `hosts: ["s3.test"]`, "*."},
+		{"s3.url=http://s3.test", `host: "s3.test"`, "tls:"},
+		{s3 + ",s3.domain=s3.test", `hosts: ["s3.test","*.s3.test"]`, "affinity: cookie"},
+		{s3 + ",s3.allowHttp=false", "backend-protocol: HTTPS", "serversscheme: http\n"},
+		{s3 + `,ingress.annotations.nginx\.ingress\.kubernetes\.io/proxy-body-size=5g`, "body-size: 5g", `body-size: "0"`},
+		{console, "affinity: cookie", `{"name":"s3"}`},
+		{console + ",ingress.enabled=false", "targetPort: console", "kind: Ingress"},
+	} {
+		if got := k.run("helm", render+c.values); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+			t.Errorf("%s must give %q and not %q:\n%s", c.values, c.has, c.lacks, got)
+		}
+	}
+	for _, c := range []struct{ values, says string }{
+		{"s3.url=", "has no host name"},
+		{"s3.url=s3.test", "must have a host name"},
+		{console + "/console", "no path"},
+		{s3 + ",console.url=https://s3.test:7490", "different host names"},
+		{s3 + ",s3.domain=test", "names a bucket"},
+		{"s3.url=http://s3.test,ingress.tlsSecret=public", "would not be used"},
+	} {
+		if _, err := output(k.command("helm", render+c.values)); err == nil || !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s must fail with %q: %v", c.values, c.says, err)
+		}
+	}
+}
+
 // TestChartWithReleasedValues renders as `helm upgrade --reuse-values` does: the old defaults replace the new ones.
 func TestChartWithReleasedValues(t *testing.T) {
 	k := &kubernetes{t, begin(t), t.TempDir()}
@@ -93,10 +126,13 @@ func TestChartWithReleasedValues(t *testing.T) {
 		t.Fatal("there are no released values: ", err)
 	}
 	const render = "template store ./ashlar --set image.repository=ashlar,secrets.existingSecret=mine"
-	want := k.run("helm", render)
+	renderBoth := func() string {
+		return k.run("helm", render) + k.run("helm", render+",ingress.enabled=true,s3.url=https://s3.example.com")
+	}
+	want := renderBoth()
 	for _, file := range files {
 		mustOutput(t, exec.Command("cp", file, filepath.Join(k.dir, "ashlar")))
-		if diff := cmp.Diff(want, k.run("helm", render)); diff != "" {
+		if diff := cmp.Diff(want, renderBoth()); diff != "" {
 			t.Errorf("%s: %s", file, diff)
 		}
 	}

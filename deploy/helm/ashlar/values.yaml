@@ -61,8 +61,20 @@ s3:
     annotations: {}
 
 console:
-  # The public URL of the console, for sign-in links and single sign-on.
+  # The public URL of the console, for sign-in links and single sign-on. With it, the console gets a Service on the port 7490.
   url: ""
+
+ingress:
+  # An Ingress for the hosts of s3.url and console.url. Set s3.trustedProxies too.
+  # If s3.domain is the host of s3.url, the Ingress also serves BUCKET.HOST.
+  enabled: false
+  # Default: that of the Kubernetes cluster.
+  className: ""
+  # A Secret of the type kubernetes.io/tls for all hosts. Default: the certificate of the ingress controller.
+  tlsSecret: ""
+  # For the Ingress, and for the Services behind it. They override those that the chart sets for Traefik and ingress-nginx.
+  annotations: {}
+  serviceAnnotations: {}
 
 websites:
   # Serve the websites of buckets on the port 8080 of the S3 Service. It also lets S3 clients read public objects without a key.

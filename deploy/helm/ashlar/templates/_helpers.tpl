@@ -27,6 +27,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- .Values.s3.domain | default (printf "%s.%s.svc" (include "ashlar.name" .) .Release.Namespace) -}}
 {{- end -}}
 
+{{/* The scheme that clients inside Kubernetes use. */}}
+{{- define "ashlar.scheme" -}}
+{{ if .Values.s3.allowHttp }}http{{ else }}https{{ end }}
+{{- end -}}
+
 {{- define "ashlar.image" -}}
 {{ required "set image.repository to the image that you have pushed" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
