@@ -123,3 +123,14 @@ func (c *client) verify() {
 	check(c.s.t, c.ledger.Violations())
 	c.s.t.Logf("all %d objects are intact; %d requests have failed so far", len(names), len(c.failures.Items()))
 }
+
+// expectStatus sends a request, and returns the body of its response.
+func (s *store) expectStatus(c *s3test.Client, q s3test.Request, want int) []byte {
+	s.t.Helper()
+	response, err := c.Do(s.ctx, q)
+	check(s.t, err)
+	if response.Status != want {
+		s.t.Fatalf("%s %s gets %d instead of %d: %.500s", q.Method, q.Path, response.Status, want, response.Body)
+	}
+	return response.Body
+}

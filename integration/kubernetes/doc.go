@@ -1,4 +1,5 @@
-// Package kubernetes tests the Helm chart under a real kubelet, with the commands of docs/operate/kubernetes.md.
+// Package kubernetes tests the Helm chart under a real kubelet, with the commands of docs/operate/kubernetes.md and
+// docs/operate/kubernetes-buckets.md. Traefik serves the Ingress. The COSI driver does not run: its requests are replayed.
 //
 // All tests share one Kubernetes with a single node: etcd, the control plane, the kubelet, containerd, kube-proxy and
 // CoreDNS. It runs in a user namespace whose root is nobody on this machine, so it cannot change the machine's settings,
@@ -10,5 +11,6 @@
 // that nothing acknowledged is lost.
 //
 // The tests need root and the programs of `.ci/tools full`. The replacement of all nodes, the daily operation, a
-// rollout beside a pod that is down, and failed disks are in the full tier, and the others in the release tier.
+// rollout beside a pod that is down, failed disks, the Ingress and declared buckets are in the full tier, and the others
+// in the release tier.
 package kubernetes

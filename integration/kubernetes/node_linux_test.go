@@ -75,15 +75,20 @@ func skipWithoutTools(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("Kubernetes needs root")
 	}
-	for _, program := range programs {
-		if err := exec.Command("env", "PATH="+path, "sh", "-c", "command -v "+program).Run(); err != nil {
-			t.Skipf("%s is not installed; put the output of `.ci/tools full` into ASHLAR_S3_CLIENTS", program)
-		}
-	}
+	skipWithoutPrograms(t, programs...)
 	trial := exec.Command("true")
 	trial.Dir, trial.SysProcAttr = "/", newNamespaces()
 	if err := trial.Run(); err != nil {
 		t.Skip("Kubernetes needs a user namespace: ", err)
+	}
+}
+
+func skipWithoutPrograms(t *testing.T, names ...string) {
+	t.Helper()
+	for _, program := range names {
+		if err := exec.Command("env", "PATH="+path, "sh", "-c", "command -v "+program).Run(); err != nil {
+			t.Skipf("%s is not installed; put the output of `.ci/tools full` into ASHLAR_S3_CLIENTS", program)
+		}
 	}
 }
 

@@ -10,21 +10,23 @@ import (
 	"testing"
 )
 
-const page = "../../docs/operate/kubernetes.md"
+var pages = []string{"../../docs/operate/kubernetes.md", "../../docs/operate/kubernetes-buckets.md"}
 
 func readBlocks(t *testing.T) (blocks []string) {
 	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, match := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		blocks = append(blocks, match[1])
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+			blocks = append(blocks, match[1])
+		}
 	}
 	return blocks
 }
 
-// findBlock returns the only block of commands in the page that contains part.
+// findBlock returns the only block of the pages that contains part.
 func findBlock(t *testing.T, part string) (found string) {
 	t.Helper()
 	for _, block := range readBlocks(t) {
@@ -50,7 +52,7 @@ func TestEachBlockOfThePageIsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, call := range regexp.MustCompile(`(?:\.follow\(|findBlock\(t, )"([^"]+)"`).FindAllSubmatch(source, -1) {
+		for _, call := range regexp.MustCompile(`(?:\.follow\(|findBlock\((?:s\.)?t, )"([^"]+)"`).FindAllSubmatch(source, -1) {
 			isRun[findBlock(t, string(call[1]))] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -98,9 +99,13 @@ func (s *store) remove() {
 func (s *store) try(script string) (string, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, stepTimeout)
 	defer cancel()
+	return output(s.command(ctx, script))
+}
+
+func (s *store) command(ctx context.Context, script string) *exec.Cmd {
 	cmd := s.node.enter(ctx, script)
 	cmd.Dir, cmd.Env = s.dir, append(cmd.Env, "HOME="+s.dir, "KUBECONFIG="+filepath.Join(s.dir, "kubeconfig"))
-	return output(cmd)
+	return cmd
 }
 
 func (s *store) run(script string) string {
