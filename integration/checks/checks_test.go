@@ -26,7 +26,7 @@ func must(t *testing.T, err error) {
 func TestListsNameTestsThatExist(t *testing.T) {
 	seeds, err := readSeeds(filepath.Join(top, seedsFile))
 	must(t, err)
-	names := slices.Concat(measuresTime, hasManyClusters, takesLong, sharesSetUp)
+	names := slices.Concat(measuresTime, hasManyClusters, takesLong, hasBursts, sharesSetUp)
 	for _, j := range seeds {
 		names = append(names, j.name())
 	}
