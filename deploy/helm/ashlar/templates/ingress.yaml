@@ -10,6 +10,9 @@
       {{- fail (printf "for the Ingress, %s.url must have a host name and no path, as in https://%s.example.com, but it is %q" $port $port .) }}
     {{- end }}
     {{- $host := lower (urlParse .).hostname }}
+    {{- if regexMatch "^[0-9.]+$" $host }}
+      {{- fail (printf "for the Ingress, %s.url must have a host name, not the address %s" $port $host) }}
+    {{- end }}
     {{- if hasKey $backends $host }}
       {{- fail "for the Ingress, s3.url and console.url must have different host names" }}
     {{- end }}
