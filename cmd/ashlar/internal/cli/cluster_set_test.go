@@ -43,7 +43,8 @@ func startGrowing(t *testing.T) *growing {
 	g := &growing{t: t, stored: map[string][]byte{}}
 	g.meta = servers.StartMeta(t, metaserver.Config{
 		Dir: t.TempDir(), Bootstrap: true, AutoRedundancy: true, AutoQuorum: true,
-		Timing: dispatch.Timing{RoundTick: 50 * time.Millisecond, WriterWait: 100 * time.Millisecond},
+		// A shorter WriterWait would let the leader delete the blocks of a put that its client has not reported yet.
+		Timing: dispatch.Timing{RoundTick: 50 * time.Millisecond},
 	})
 	t.Cleanup(func() { servers.Close(t, g.meta) })
 	var err error
@@ -102,7 +103,7 @@ func (g *growing) startLoad() (stop func()) {
 	var stopped atomic.Bool
 	var load sync.WaitGroup
 	load.Go(func() {
-		tick := time.NewTicker(25 * time.Millisecond)
+		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; !stopped.Load(); i++ {
 			name := fmt.Sprint("load", i)
