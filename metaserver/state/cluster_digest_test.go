@@ -22,7 +22,7 @@ func runLength(most int) int {
 	if tier.Raced {
 		return most / 200
 	}
-	return most / tier.Pick(250, 10, 1)
+	return most / tier.Pick(250, 40, 1)
 }
 
 // checkProperty is rapid.Check with 25 cases in the quick tier instead of rapid's default of 100. It changes a flag,

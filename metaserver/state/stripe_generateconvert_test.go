@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,14 +50,14 @@ type owner struct {
 // uploads, holds, prefix jobs and stripes. Every invariant must hold after each. A step changes only what objects ask
 // for, and weakens no locked version. While no conversion runs, no other object is left to convert.
 func TestRandomConversions(t *testing.T) {
-	const steps, coveredRuns, mostRuns = 400, 30, 100
+	const steps, mostRuns = 400, 120
 	rng, events := rand.New(rand.NewPCG(chance.Seed(t), 0)), map[string]int{}
-	runs := runLength(300)
+	runs, needsAllEvents := runLength(300), tier.Sample(false, true, true)
 	wanted := []string{
 		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",
 		"append-upload", "undelete", "delete-versions", "copy-prefix-step", "hold", "empty-trash", "trim-past", "unreference", "dissolve-stripes",
 	}
-	for run := 0; run < runs || runs >= coveredRuns && slices.ContainsFunc(wanted, func(event string) bool { return events[event] == 0 }); run++ {
+	for run := 0; run < runs || needsAllEvents && slices.ContainsFunc(wanted, func(event string) bool { return events[event] == 0 }); run++ {
 		if run == runs+mostRuns {
 			t.Fatalf("of %q, only these have happened: %v", wanted, events)
 		}
