@@ -51,7 +51,7 @@ LINKS    ?= 100
 # What the scripted operator attends to.
 INCIDENTS   ?= 50
 DEPLOYMENTS ?= server,roles
-SITES       ?= 8
+SITES       ?= 4
 MODULE   := github.com/ashlar/ashlar
 PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-vtproto \
 	--go_out=. --go_opt=module=$(MODULE) \
@@ -229,11 +229,11 @@ faults: ## every fault alone on real processes, for minutes (some need root, nft
 partial: ## half-broken disks, DNS and clocks in every layout; ONLY=3x1/dns-away chooses scenarios (root)
 	$(RELEASE) -timeout 2h -run '$(if $(ONLY),TestHalfBroken/$(ONLY),TestHalfBroken|TestLoad)' ./integration/partial
 
-links: ## network faults: LINKS (100) drawn from SEED on, SITES (8) at a time; ONLY=3x1/link-all-both-large/leader names some instead (root)
+links: ## network faults: LINKS (100) drawn from SEED on, SITES (4) at a time; ONLY=3x1/link-all-both-large/leader names some instead (root)
 	$(RELEASE) -timeout 0 -run TestBadLinks ./integration/partial -links.seed $(SEED) -links.seeds $(LINKS) -links.only '$(ONLY)' \
 		-partial.at-once $(SITES)
 
-operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (8) at a time (root)
+operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \
 		-operator.deployments $(DEPLOYMENTS) -partial.at-once $(SITES)
 

@@ -16,7 +16,8 @@ import (
 )
 
 var (
-	atOnce = flag.Int("partial.at-once", 8, "how many clusters run at a time")
+	// A cluster that lacks CPU time loses its leader, and then needs even more of it.
+	atOnce = flag.Int("partial.at-once", 4, "how many clusters run at a time")
 	limit  = flag.Duration("partial.limit", wait.Limit, "how long to wait for service, and for each other state")
 	logDir = flag.String("partial.logs", "", "folder for the whole logs of failed scenarios (default: print their ends)")
 )
