@@ -10,7 +10,8 @@ import (
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
 	"cmd/ashlar/internal/server/verdict", "internal/exportaccess",
-	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/pbversion", "internal/text", "protocol", "protocol/access",
+	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/links",
+	"internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
 	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/gc", "metaserver/internal/suffrage",
 }
@@ -66,7 +67,8 @@ func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
-			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/pbversion", "internal/text",
+			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/links",
+	"internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}

@@ -776,8 +776,12 @@ type MetaMember struct {
 	// has no vote only while it joins.
 	Machine string `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
 	// It has been silent for the setting away_after_ms, so a spare machine or disk may replace it.
-	Away          bool              `protobuf:"varint,11,opt,name=away,proto3" json:"away,omitempty"`
-	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Away       bool              `protobuf:"varint,11,opt,name=away,proto3" json:"away,omitempty"`
+	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// As in BlockNode.
+	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
+	// Its links to other members that do not work, by its own word.
+	BadLinks      []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +896,20 @@ func (x *MetaMember) GetAway() bool {
 func (x *MetaMember) GetEncryption() *FolderEncryption {
 	if x != nil {
 		return x.Encryption
+	}
+	return nil
+}
+
+func (x *MetaMember) GetSilence() Link_Reason {
+	if x != nil {
+		return x.Silence
+	}
+	return Link_NONE
+}
+
+func (x *MetaMember) GetBadLinks() []*Link {
+	if x != nil {
+		return x.BadLinks
 	}
 	return nil
 }
@@ -3138,7 +3156,7 @@ var File_wire_cluster_proto protoreflect.FileDescriptor
 const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x12wire_cluster.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"Y\n" +
+	"wire.proto\x1a\x0fwire_cert.proto\x1a\x0fwire_link.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"Y\n" +
 	"\x14ClusterStatusRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x19\n" +
 	"\apadding\x18\xbe\b \x01(\fR\apadding\"\xf9\x10\n" +
@@ -3200,7 +3218,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
 	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\x12\"\n" +
-	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\x8d\x03\n" +
+	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\xef\x03\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -3218,7 +3236,9 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bR\x04away\x12<\n" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
-	"encryption\"\x9d\x0f\n" +
+	"encryption\x121\n" +
+	"\asilence\x18\xcc\b \x01(\x0e2\x16.ashlar.v1.Link.ReasonR\asilence\x12-\n" +
+	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\"\x9d\x0f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3502,66 +3522,70 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*Step)(nil),                  // 30: ashlar.v1.Step
 	(Level)(0),                    // 31: ashlar.v1.Level
 	(*FolderEncryption)(nil),      // 32: ashlar.v1.FolderEncryption
-	(*Version)(nil),               // 33: ashlar.v1.Version
-	(*BlockNode)(nil),             // 34: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 35: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 36: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 37: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 38: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 39: ashlar.v1.WrongParity
+	(Link_Reason)(0),              // 33: ashlar.v1.Link.Reason
+	(*Link)(nil),                  // 34: ashlar.v1.Link
+	(*Version)(nil),               // 35: ashlar.v1.Version
+	(*BlockNode)(nil),             // 36: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 37: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 38: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 39: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 40: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 41: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
 	31, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
 	32, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	33, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	33, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	33, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	5,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	6,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	34, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	33, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	35, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	36, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	37, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	38, // 12: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	39, // 13: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	10, // 14: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
-	8,  // 15: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
-	0,  // 16: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
-	0,  // 17: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
-	1,  // 18: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	38, // 19: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
-	1,  // 20: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
-	13, // 21: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	13, // 22: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	33, // 23: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	38, // 24: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	10, // 25: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	31, // 26: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	6,  // 27: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	16, // 28: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	9,  // 29: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	31, // 30: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	29, // 31: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	33, // 32: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	27, // 33: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	27, // 34: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	25, // 35: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	23, // 36: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	24, // 37: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	26, // 38: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	28, // 39: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	28, // 40: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	28, // 41: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	28, // 42: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 43: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 44: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	30, // 45: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	33, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
+	34, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
+	35, // 4: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	35, // 5: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	35, // 6: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	5,  // 7: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	6,  // 8: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	36, // 9: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	35, // 10: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	37, // 11: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	38, // 12: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	39, // 13: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	40, // 14: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	41, // 15: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	10, // 16: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
+	8,  // 17: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
+	0,  // 18: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
+	0,  // 19: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
+	1,  // 20: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
+	40, // 21: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	1,  // 22: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
+	13, // 23: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	13, // 24: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	35, // 25: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	40, // 26: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	10, // 27: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
+	31, // 28: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	6,  // 29: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	16, // 30: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
+	9,  // 31: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
+	31, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	29, // 33: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	35, // 34: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	27, // 35: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	27, // 36: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	25, // 37: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	23, // 38: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	24, // 39: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	26, // 40: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	28, // 41: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	28, // 42: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	28, // 43: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	28, // 44: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 45: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 46: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	30, // 47: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3571,6 +3595,7 @@ func file_wire_cluster_proto_init() {
 	}
 	file_wire_proto_init()
 	file_wire_cert_proto_init()
+	file_wire_link_proto_init()
 	file_wire_lock_proto_init()
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()

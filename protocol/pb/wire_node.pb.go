@@ -185,8 +185,12 @@ type BlockNode struct {
 	Encryption *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// How many data folders it has registered, and its limit for blocks in flight; 0 if unknown. Clients size their
 	// windows by them.
-	Disks         uint32 `protobuf:"varint,761,opt,name=disks,proto3" json:"disks,omitempty"`
-	MemoryBytes   uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	Disks       uint32 `protobuf:"varint,761,opt,name=disks,proto3" json:"disks,omitempty"`
+	MemoryBytes uint64 `protobuf:"varint,762,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	// The code for why_silent, whose words may change.
+	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
+	// Its links to other nodes that do not work, by its own word.
+	BadLinks      []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -401,6 +405,20 @@ func (x *BlockNode) GetMemoryBytes() uint64 {
 		return x.MemoryBytes
 	}
 	return 0
+}
+
+func (x *BlockNode) GetSilence() Link_Reason {
+	if x != nil {
+		return x.Silence
+	}
+	return Link_NONE
+}
+
+func (x *BlockNode) GetBadLinks() []*Link {
+	if x != nil {
+		return x.BadLinks
+	}
+	return nil
 }
 
 // FolderEncryption describes a data folder, or all those of a node. If it is absent, they are plain.
@@ -1815,7 +1833,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"\x0fwire_node.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"\x82\a\n" +
+	"wire.proto\x1a\x0fwire_link.proto\"\xe4\a\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1848,7 +1866,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x12\x15\n" +
 	"\x05disks\x18\xf9\x05 \x01(\rR\x05disks\x12\"\n" +
-	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytesB\x0f\n" +
+	"\fmemory_bytes\x18\xfa\x05 \x01(\x04R\vmemoryBytes\x121\n" +
+	"\asilence\x18\xcc\b \x01(\x0e2\x16.ashlar.v1.Link.ReasonR\asilence\x12-\n" +
+	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinksB\x0f\n" +
 	"\r_refused_zone\"\xaf\x01\n" +
 	"\x10FolderEncryption\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\x05state\x12!\n" +
@@ -2018,33 +2038,37 @@ var file_wire_node_proto_goTypes = []any{
 	(*NodeSetAnswer)(nil),     // 18: ashlar.v1.NodeSetAnswer
 	(*NodeRemoveRequest)(nil), // 19: ashlar.v1.NodeRemoveRequest
 	(*NodeRemoveAnswer)(nil),  // 20: ashlar.v1.NodeRemoveAnswer
-	(*Version)(nil),           // 21: ashlar.v1.Version
-	(Level)(0),                // 22: ashlar.v1.Level
+	(Link_Reason)(0),          // 21: ashlar.v1.Link.Reason
+	(*Link)(nil),              // 22: ashlar.v1.Link
+	(*Version)(nil),           // 23: ashlar.v1.Version
+	(Level)(0),                // 24: ashlar.v1.Level
 }
 var file_wire_node_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.BlockNode.state:type_name -> ashlar.v1.NodeState
 	4,  // 1: ashlar.v1.BlockNode.scrub:type_name -> ashlar.v1.Scrub
 	3,  // 2: ashlar.v1.BlockNode.encryption:type_name -> ashlar.v1.FolderEncryption
-	0,  // 3: ashlar.v1.FolderEncryption.state:type_name -> ashlar.v1.EncryptionState
-	5,  // 4: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	21, // 5: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	21, // 6: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	0,  // 7: ashlar.v1.RegisterRequest.encryption:type_name -> ashlar.v1.EncryptionState
-	21, // 8: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	21, // 9: ashlar.v1.ConfirmAnswer.version:type_name -> ashlar.v1.Version
-	22, // 10: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	2,  // 11: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	13, // 12: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	21, // 13: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	21, // 14: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,  // 15: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	21, // 16: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	21, // 17: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	21, // 3: ashlar.v1.BlockNode.silence:type_name -> ashlar.v1.Link.Reason
+	22, // 4: ashlar.v1.BlockNode.bad_links:type_name -> ashlar.v1.Link
+	0,  // 5: ashlar.v1.FolderEncryption.state:type_name -> ashlar.v1.EncryptionState
+	5,  // 6: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	23, // 7: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	23, // 8: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	0,  // 9: ashlar.v1.RegisterRequest.encryption:type_name -> ashlar.v1.EncryptionState
+	23, // 10: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	23, // 11: ashlar.v1.ConfirmAnswer.version:type_name -> ashlar.v1.Version
+	24, // 12: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	2,  // 13: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	13, // 14: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	23, // 15: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	23, // 16: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,  // 17: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	23, // 18: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	23, // 19: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -2053,6 +2077,7 @@ func file_wire_node_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_link_proto_init()
 	file_wire_node_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

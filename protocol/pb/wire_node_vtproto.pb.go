@@ -48,6 +48,27 @@ func (m *BlockNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.BadLinks) > 0 {
+		for iNdEx := len(m.BadLinks) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.BadLinks[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x44
+			i--
+			dAtA[i] = 0xea
+		}
+	}
+	if m.Silence != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Silence))
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.MemoryBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MemoryBytes))
 		i--
@@ -1584,6 +1605,15 @@ func (m *BlockNode) SizeVT() (n int) {
 	if m.MemoryBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.MemoryBytes))
 	}
+	if m.Silence != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Silence))
+	}
+	if len(m.BadLinks) > 0 {
+		for _, e := range m.BadLinks {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2712,6 +2742,59 @@ func (m *BlockNode) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1100:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Silence", wireType)
+			}
+			m.Silence = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Silence |= Link_Reason(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1101:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BadLinks", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.BadLinks = append(m.BadLinks, &Link{})
+			if err := m.BadLinks[len(m.BadLinks)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
