@@ -25,6 +25,7 @@ func (s *Server) otherMembers() (addresses []string) {
 // reach those only in a cluster of two zones, where a block's only copies can lie behind the link between them.
 func (s *Server) mayRelay(ctx context.Context, addr string) bool {
 	if slices.Contains(s.otherMembers(), addr) {
+		s.replica.SuspectLinks() // The caller has failed to reach that metaserver.
 		return true
 	}
 	nodes, _ := readStale(s.replica, state.Nodes)

@@ -55,7 +55,6 @@ type Server struct {
 	dispatcher *dispatch.Dispatcher
 	leading    atomic.Bool
 	met        atomic.Uint32 // the highest generation that a blockserver had met at the start
-	contacts   contacts
 	repairs    repairs
 	service    atomic.Pointer[service]
 	secrets    *credentials.Secrets

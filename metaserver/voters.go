@@ -72,7 +72,7 @@ func (s *Server) takeNextStep(ctx context.Context) (step suffrage.Step, err erro
 	}
 	group := s.replica.Configuration()
 	members := describeRoles(group, rows, s.ID())
-	silent := s.contacts.silent()
+	silent := s.findSilentMembers()
 	for i, m := range members {
 		if silent[m.ID].Away {
 			members[i].Away, members[i].Answers = true, false
@@ -222,7 +222,7 @@ func (s *Server) forgetMember(ctx context.Context, id string) error {
 // only after the promotion, so the server does not report ready until then.
 func (s *Server) awaitsVote(ctx context.Context) bool {
 	rows, err := s.memberRows(ctx)
-	members, silent := describeRoles(s.replica.Configuration(), rows, s.replica.Status().LeaderID), s.contacts.silent()
+	members, silent := describeRoles(s.replica.Configuration(), rows, s.replica.Status().LeaderID), s.findSilentMembers()
 	for i, m := range members {
 		if m.ID == s.ID() && m.Voter {
 			return false

@@ -86,7 +86,7 @@ func (s *Server) wire() {
 	s.registry.MustRegister(metrics.Collector{
 		ID: s.ID(), Replica: s.replica, API: s.api, Client: s.client, Trust: s.cfg.trust, Logger: s.cfg.Logger,
 		Refused:  map[string]*trust.Refusals{"client": &s.refused.client, "raft": &s.refused.raft, "admin": &s.refused.admin},
-		IsLeader: s.IsLeader, SilentMembers: func() int { return len(s.contacts.silent()) },
+		IsLeader: s.IsLeader, SilentMembers: func() int { return len(s.findSilentMembers()) },
 		DescribeNode: func(n *pb.BlockNode) bool {
 			seen := s.dispatcher.Observed(protocol.NodeID(n.GetNode()))
 			seen.Describe(n)
@@ -110,11 +110,13 @@ func (s *Server) wire() {
 // group converts the replica's status to an api.Group.
 func (s *Server) group() api.Group {
 	st := s.replica.Status()
-	g := api.Group{Leader: st.LeaderID, Silent: s.contacts.silent()}
+	g := api.Group{Leader: st.LeaderID, Silent: s.findSilentMembers(), BadLinks: s.replica.BadLinks()}
 	for _, m := range st.Members {
 		g.Members = append(g.Members, m.ID)
 		if _, isSilent := g.Silent[m.ID]; !isSilent && s.replica.HasLostEntries(m.ID) {
-			g.Silent[m.ID] = api.Silence{Since: s.cfg.now(), Why: "it runs on an older copy of its folder; move that away, and let it join again"}
+			g.Silent[m.ID] = api.Silence{
+				Since: s.cfg.now(), Reason: pb.Link_REJECTED, Why: "it runs on an older copy of its folder; move that away, and let it join again",
+			}
 		}
 		if m.Voter {
 			g.Voters = append(g.Voters, m.ID)

@@ -20,22 +20,22 @@ type Row struct {
 	Reason pb.Link_Reason
 	// Failures counts the failed calls of the current series.
 	Failures uint8
-	// streak counts the last calls that had the same kind of result: good, late or failed.
-	streak uint8
+	// Streak counts the last calls that had the same kind of result: good, late or failed. Both counts stop at LastingAfter.
+	Streak uint8
 }
 
 // Record returns the row after one more call. The reason NONE stands for success.
 func (r Row) Record(reason pb.Link_Reason) Row {
-	next := Row{Reason: reason, Failures: r.Failures, streak: 1}
+	next := Row{Reason: reason, Failures: r.Failures, Streak: 1}
 	if stateFor(reason) == stateFor(r.Reason) {
-		next.streak = min(r.streak+1, LastingAfter)
+		next.Streak = min(r.Streak+1, LastingAfter)
 	}
 	// A refused connection shows a stopped peer, and says nothing about the link.
 	hasRestarted := r.Reason == pb.Link_REFUSED
 	switch {
 	case next.HasFailed():
 		next.Failures = min(r.Failures+1, LastingAfter)
-	case next.streak == LastingAfter, hasRestarted:
+	case next.Streak == LastingAfter, hasRestarted:
 		next.Failures = 0
 	}
 	return next
@@ -54,7 +54,7 @@ func stateFor(reason pb.Link_Reason) pb.Link_State {
 
 // State returns the state that is reported to operators.
 func (r Row) State() pb.Link_State {
-	if r.streak < brokenAfter {
+	if r.Streak < brokenAfter {
 		return pb.Link_WORKS
 	}
 	return stateFor(r.Reason)

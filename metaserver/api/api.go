@@ -54,6 +54,8 @@ type Group struct {
 	// Syncs says how long a write to each member's log took lately. Only the leader knows
 	// this about other members.
 	Syncs map[string]time.Duration
+	// BadLinks has the links that each member finds broken or slow.
+	BadLinks map[string][]*pb.Link
 	// HandedOver says when and why each member last handed leadership over. A member that
 	// never did is not in it.
 	HandedOver map[string]string
@@ -73,8 +75,9 @@ type Group struct {
 // Silence says since when a member does not respond, and why (dispatch.WhySilent). The zero time means that it was silent
 // before this server started.
 type Silence struct {
-	Since time.Time
-	Why   string
+	Since  time.Time
+	Reason pb.Link_Reason
+	Why    string
 	// Away means that the silence has lasted so long that a spare should replace the member.
 	Away bool
 }

@@ -16,7 +16,8 @@ func (g Group) describeMembers(members []*pb.MetaMember) {
 		m.Leader = m.GetId() == g.Leader
 		m.Voter = slices.Contains(g.Voters, m.GetId())
 		silence, silent := g.Silent[m.GetId()]
-		m.Silent, m.WhySilent, m.Away = silent, silence.Why, silence.Away
+		m.Silent, m.Silence, m.WhySilent, m.Away = silent, silence.Reason, silence.Why, silence.Away
+		m.BadLinks = g.BadLinks[m.GetId()]
 		if !silence.Since.IsZero() {
 			m.SilentSinceUnixMs = silence.Since.UnixMilli()
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -51,7 +52,12 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 	}
 	a.cfg.Group().describeMembers(status.GetMembers())
 	c := &survival.Cluster{Quorum: int(status.GetQuorum()), QuorumSpansZones: status.GetQuorumZones() > 1, Tables: tablesInUse(layout, status.GetCounters())}
-	for _, m := range status.GetMembers() {
+	for i, m := range status.GetMembers() {
+		for j, other := range status.GetMembers()[:i] {
+			if links.IsBroken(m, other) {
+				c.BrokenLinks = append(c.BrokenLinks, [2]int{j, i})
+			}
+		}
 		c.Metaservers = append(c.Metaservers, survival.Metaserver{
 			Host: survival.HostOf(m.GetClientAddress()), Machine: m.GetMachine(), Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(),
 		})

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -78,25 +76,24 @@ func (r *Replica) shutDown(ctx context.Context, courtesy bool) error {
 	r.lead.close()
 	// Nothing may write to the folder after Close: it may be moved or deleted.
 	r.watcher.room.measuring.Lock()
-	r.watcher.reach.checking.Lock()
+	r.watcher.peers.running.Wait()
 	r.watcher.scrub.running.Lock()
 	return errors.Join(err, r.closeDisk(ctx.Done()))
 }
 
-// handOverAtClose transfers leadership, if this member leads. Raft keeps trying for a whole ElectionTimeout, even if
-// all other members have stopped.
+// handOverAtClose transfers leadership, if this member leads. The other members in this process may be about to stop too.
+// If they go on, the elector chooses one of them.
 func (r *Replica) handOverAtClose(ctx context.Context) {
-	if r.raftNode().State() != raft.Leader {
+	if !r.lead.now.Load().Leader {
 		return
 	}
 	if r.cfg.elector != nil {
-		// With an in-process elector, the election timeout is long, and the next election does not depend on the
-		// transfer.
+		// The election timeout may be long, and the next election does not depend on the transfer.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.cfg.Pace)
 		defer cancel()
 	}
-	if err := r.TransferLeadership(ctx); err != nil {
+	if err := r.handOverToAny(ctx, r.cfg.elector.runs); err != nil {
 		r.cfg.Logger.Info("leadership was not handed on", "error", err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/logstore"
 )
 
-// engine is the raft instance with its transport. It is replaced only when a snapshot from the leader shows that the
-// local log has diverged. The log is then deleted, but the old instance still remembers its last entry, so it would
+// engine is the raft instance with its transport. It is replaced if it is wedged, or when a snapshot from the leader
+// shows that the local log has diverged. The log is then deleted, but the old instance still remembers its last entry, so it would
 // vote for members that lack committed entries, and forever reject the entries after the snapshot. A new instance knows
 // only the snapshot.
 type engine struct {
@@ -50,7 +50,7 @@ func (r *Replica) startRaft() error {
 	}
 	machine := &fsm{
 		states: r.states, folder: r.folder, snapshots: r.snapshots, logs: r.logs, progress: r.progress, committed: &r.committed,
-		fatal: r.fail, healthy: r.checkHealthy, replace: r.replaceRaft,
+		fatal: r.fail, healthy: r.checkHealthy, replace: r.replaceDivergedRaft,
 	}
 	r.logs.StartAnswering()
 	node, err := raft.NewRaft(rc, machine, retainingLog{failStopLog{witnessedLog{r.logs, r}}}, r.logs, r.snapshots, trackedTransport{transport, r})
@@ -77,10 +77,22 @@ func (l failStopLog) GetLog(index uint64, out *raft.Log) error {
 	return nil
 }
 
-// replaceRaft restarts raft after the local log has diverged, and is called from the FSM goroutine. The old raft
-// instance must no longer reach other members, so the Raft port is muted until the new one runs.
-func (r *Replica) replaceRaft() {
+// replaceDivergedRaft is called from the FSM goroutine.
+func (r *Replica) replaceDivergedRaft() {
 	r.cfg.Logger.Warn("the local log has diverged from the leader's snapshot; raft restarts from the snapshot")
+	r.replaceRaft()
+}
+
+// replaceWedgedRaft ends a transfer that raft has never finished. That instance would refuse all entries in each term that
+// it leads (https://github.com/hashicorp/raft/issues/696).
+func (r *Replica) replaceWedgedRaft() {
+	r.cfg.Logger.Warn("raft still waits for a leadership transfer of an earlier term; it restarts")
+	r.replaceRaft()
+}
+
+// replaceRaft restarts raft. The old instance must no longer reach other members, so the Raft port is muted until the new
+// one runs.
+func (r *Replica) replaceRaft() {
 	unmute := r.layer.Mute()
 	r.engine.replacing.Go(func() {
 		r.engine.mu.Lock()

@@ -86,6 +86,9 @@ func (t trackedTransport) AppendEntries(
 			m.NoteCall(err)
 		case resp.Success:
 			m.NoteAppend(req.PrevLogEntry+uint64(len(req.Entries)), last)
+			if m.Has+catchup.Level >= last {
+				m.CaughtUpAt = time.Now()
+			}
 		default:
 			// Its log is shorter, or differs at an entry that raft is still looking for.
 			first, _ := t.r.logs.FirstIndex()

@@ -10,82 +10,52 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/metaserver/internal/catchup"
+	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 )
 
-// A leader hands leadership to a healthier member when
-//
-//   - its disk is full, or short of space while the others are a quorum with enough (room.go);
-//   - new connections or large packets between it and others fail (reach.go);
-//   - its disk is slow: every write waits for the leader's own sync, and raft's heartbeats
-//     go on meanwhile, so nobody else would act;
-//   - clients cannot reach it (ReportRefusal).
-//
-// Each member reports its fitness to lead, together with its free disk space. A member that has transferred leadership
-// enters a cooldown, in which it is not given leadership again. So if all members are unhealthy, leadership stays where
-// it is. Clocks only measure performance here. Raft decides who leads, as always.
+// Package succession decides whether a leader gives way. This file gives it the facts, and takes its steps. The times
+// are multiples of ElectionTimeout.
 const (
-	// slowSync is how long a leader's syncs must take before it hands over. They must also
-	// take slowFactor times as long as those of the next leader.
-	slowSync   = 250 * time.Millisecond
-	slowFactor = 5
-	// That must last for slowFor times Pace, and for syncsAhead of those syncs. When a load slows all disks, the leader
-	// knows of its own first: the others write each entry after it, and report later.
-	slowFor    = 3
-	syncsAhead = 2
-	// After a leadership transfer, a member has a cooldown of handOverCooldown times ElectionTimeout. Between two attempts to
-	// transfer, it waits for handOverRetry times Pace.
+	// After it has given way, a member rests for handOverCooldown.
 	handOverCooldown = 60
-	handOverRetry    = 3
-	// A leader that steps down is silent for stepDownFor times ElectionTimeout, which outlasts its lease.
+	// A leader that steps down is silent for stepDownFor, which outlasts its lease.
 	stepDownFor = 2
+	// A member that is cut off asks for votes only when it has heard no leader for yieldFor. It must ask in the end, because
+	// it may have the only log that can win.
+	yieldFor = 5
 )
 
-// handovers records this replica's leadership transfers.
+// handovers records why and when this replica has given way.
 type handovers struct {
 	mu    sync.Mutex
-	retry time.Time // when the next try may begin
-	rest  time.Time // the end of the cooldown after a transfer
+	rest  time.Time // the end of the cooldown
 	count uint64
 	last  string
 	// refusal is why clients cannot reach this member. It is empty if they can.
 	refusal string
-	// slowerSince is since when this leader's disk has been much slower than another member's; zero if it is not.
-	slowerSince time.Time
+
+	// Only the goroutine that has locked room.measuring uses term.
+	term leaderTerm
 }
 
-// trackSlowness returns for how long isSlower has been true.
-func (h *handovers) trackSlowness(isSlower bool) time.Duration {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !isSlower {
-		h.slowerSince = time.Time{}
-		return 0
-	}
-	h.slowerSince = cmp.Or(h.slowerSince, time.Now())
-	return time.Since(h.slowerSince)
+// leaderTerm is what a leader remembers about its term.
+type leaderTerm struct {
+	succession.Leader
+	number uint64
+	began  time.Time
+	// committed is the commit index at the time advanced, when the group last made progress or had nothing to do.
+	committed uint64
+	advanced  time.Time
 }
 
-// state returns why clients cannot reach this member, and whether it is in the cooldown after a leadership transfer.
+// state returns why clients cannot reach this member, and whether it is in its cooldown.
 func (h *handovers) state() (refusal string, resting bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.refusal, time.Now().Before(h.rest)
-}
-
-// readiness reports to a leader whether this member can take over leadership.
-func (r *Replica) readiness() link.Readiness {
-	refusal, resting := r.watcher.handovers.state()
-	switch failed := r.watcher.reach.failed.Load(); {
-	case refusal != "":
-		return link.Refusing
-	case failed.isCurrent(), failed.isLasting():
-		return link.CutOff
-	case resting:
-		return link.Resting
-	default:
-		return link.Ready
-	}
 }
 
 // ReportRefusal records why clients cannot reach this member. An empty reason means that
@@ -117,149 +87,114 @@ func (r *Replica) Fitness() (syncs map[string]time.Duration, handedOver map[stri
 	return nil, nil
 }
 
-// handOverIfUnfit hands leadership over if this member leads and another one can lead
-// better. Only the goroutine that has locked room.measuring may call it.
-func (r *Replica) handOverIfUnfit(own link.Room, now *rooms) {
-	lead := *r.lead.now.Load()
-	if !lead.Leader {
-		r.watcher.handovers.trackSlowness(false)
-		return
+// describeVoters returns this member, whose disk own describes, and then the other voters.
+func (r *Replica) describeVoters(own link.Room, others map[string]peer) succession.Group {
+	describe := func(id string, said link.Report) succession.Voter {
+		return succession.Voter{
+			ID: id, IsFull: said.Level == link.None, IsShort: said.Level == link.Short, Sync: said.Sync, Links: said.Links,
+			IsRefusing: said.Readiness == link.Refusing, IsResting: said.Readiness == link.Resting,
+			IsCutOff: said.Readiness == link.CutOff, ReachesAll: said.ReachesAll,
+		}
 	}
+	self := describe(r.id, link.Report{Room: own, Links: listOwnLinks(others)})
 	refusal, resting := r.watcher.handovers.state()
-	failed := r.watcher.reach.failed.Load()
-	if failed.isLasting() && failed.isCurrent() && failed.lead == lead {
-		// A transfer that cannot succeed would only interrupt the clients that still have a connection. One report
-		// is enough, because a voter that is not cut off reaches a quorum. If nobody reports, all may be cut off, and only
-		// the cooldown keeps leadership from going round.
-		best := r.findFittest(now.others, link.Ready, link.Resting)
-		if best.known || best.silent && !resting {
-			hasFailed := r.transferTo(best.server, failed.why)
-			isOverdue := best.known && failed.count >= 2*cutOffChecks
-			if hasFailed && (failed.isStuck || isOverdue) {
-				r.stepDown(failed.why)
-			}
-			return
+	self.IsHeard, self.IsRefusing, self.IsResting = true, refusal != "", resting
+	group := succession.Group{self}
+	for _, s := range votersOf(r.servers()) {
+		if id := string(s.ID); id != r.id {
+			voter := describe(id, others[id].Report)
+			voter.IsHeard = others[id].isHeard()
+			group = append(group, voter)
 		}
 	}
-	if partial := r.watcher.reach.partial.Load(); partial.isLasting() && partial.lead == lead {
-		r.transferTo(partial.better, partial.why)
-		return
-	}
-	suitable := []link.Readiness{link.Ready}
-	if own.Level == link.None {
-		suitable = append(suitable, link.Resting)
-	}
-	if failed.isCurrent() {
-		suitable = append(suitable, link.CutOff) // it is no worse than this one
-	}
-	best := r.findFittest(now.others, suitable...)
-	isSlower := best.level <= own.Level && best.sync > 0 && own.Sync >= slowSync && own.Sync >= slowFactor*best.sync
-	slowerFor := r.watcher.handovers.trackSlowness(isSlower)
+	return group
+}
+
+// findReadiness returns what the first voter of the group tells the leader.
+func findReadiness(g succession.Group) link.Readiness {
 	switch {
-	case own.Level == link.None && best.known:
-		r.transferTo(best.server, "its disk has no space for metadata")
-	case resting:
-	case own.Level == link.Short && now.refused == "" && best.known && best.level == link.Enough:
-		r.transferTo(best.server, "its disk is short of space for metadata")
-	case refusal != "" && (best.known || best.silent):
-		r.transferTo(best.server, refusal)
-	case slowerFor >= slowFor*r.cfg.Pace+syncsAhead*own.Sync:
-		r.transferTo(best.server,
-			fmt.Sprintf("its disk takes %v for each write of the log, that of %s %v",
-				own.Sync.Round(time.Millisecond), best.server.ID, best.sync.Round(time.Microsecond)))
+	case g[0].IsRefusing:
+		return link.Refusing
+	case g.IsCutOff():
+		return link.CutOff
+	case g[0].IsResting:
+		return link.Resting
+	default:
+		return link.Ready
 	}
 }
 
-// fittest is the voter to hand leadership to.
-type fittest struct {
-	server raft.Server
-	// sync is how long an append to the voter's log takes; 0 if the voter has not reported
-	// that.
-	sync  time.Duration
-	level link.Plenty
-	// known is set if a suitable successor was found. silent is set if there are other voters but none has reported its
-	// health recently, for example because this member has no file descriptor left to ask them. Raft then chooses the
-	// next leader.
-	known, silent bool
+// yieldsElection reports whether this member should leave an election to the others for now.
+func (r *Replica) yieldsElection() bool {
+	t := &r.watcher.peers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.yields && time.Since(r.raftNode().LastContact()) < yieldFor*r.cfg.ElectionTimeout
 }
 
-// findFittest returns the other voter with the best level of free space, and among those the one with the lowest fsync
-// latency. It only considers voters whose disk is not full, and whose readiness is suitable. A voter that has not
-// reported its latency comes last.
-func (r *Replica) findFittest(others map[string]neighbour, suitable ...link.Readiness) (best fittest) {
-	voters, heard := 0, 0
-	for _, s := range r.servers() {
-		if s.Suffrage != raft.Voter || string(s.ID) == r.id {
-			continue
-		}
-		voters++
-		n, told := others[string(s.ID)]
-		if !told || time.Since(n.at) >= 5*r.cfg.HeartbeatTimeout {
-			continue
-		}
-		heard++
-		if n.Level == link.None || !slices.Contains(suitable, n.Readiness) {
-			continue
-		}
-		isFaster := n.Sync > 0 && (best.sync == 0 || n.Sync < best.sync)
-		if !best.known || n.Level < best.level || n.Level == best.level && isFaster {
-			best = fittest{server: s, sync: n.Sync, level: n.Level, known: true}
-		}
-	}
-	best.silent = voters > 0 && heard == 0
-	return best
-}
-
-// avoidCutOff returns the next leader if raft must not choose it, because a voter is cut off. Otherwise it returns the
-// zero Server.
-func (r *Replica) avoidCutOff() raft.Server {
-	if now := r.watcher.room.now.Load(); now != nil {
-		for _, n := range now.others {
-			if n.Readiness == link.CutOff {
-				return r.findFittest(now.others, link.Ready, link.Resting).server
-			}
-		}
-	}
-	return raft.Server{}
-}
-
-func (r *Replica) beginTransfer(to raft.Server) raft.Future {
-	if to.ID == "" {
-		return r.raftNode().LeadershipTransfer()
-	}
-	return r.raftNode().LeadershipTransferToServer(to.ID, to.Address)
-}
-
-// transferTo gives leadership to another voter. With the zero Server, raft chooses one.
-func (r *Replica) transferTo(to raft.Server, why string) (hasFailed bool) {
-	h := &r.watcher.handovers
-	h.mu.Lock()
-	early := time.Now().Before(h.retry)
-	if !early {
-		h.retry = time.Now().Add(handOverRetry * r.cfg.Pace)
-	}
-	h.mu.Unlock()
-	if early {
-		return false
-	}
-	r.cfg.Logger.Warn("this member hands leadership over: "+why, "to", to.ID)
-	if err := r.await(context.Background(), r.beginTransfer(to)); err != nil {
-		r.cfg.Logger.Warn("leadership was not handed over", "error", err)
-		return true
-	}
-	r.noteHandover(why)
-	return false
-}
-
-// stepDown ends a leadership that cannot be transferred: raft first sends the successor all entries, and these may be
-// what the link loses. Without heartbeats, the others hold an election as if this member were dead.
-func (r *Replica) stepDown(why string) {
-	if r.raftNode().State() != raft.Leader {
+// handOverIfUnfit gives way if this member leads and another one can lead better. Only the goroutine that has locked
+// room.measuring may call it.
+func (r *Replica) handOverIfUnfit(group succession.Group, hasQuorumWithSpace bool) {
+	node, term := r.raftNode(), &r.watcher.handovers.term
+	if node.State() != raft.Leader || len(group) == 1 {
+		*term = leaderTerm{}
 		return
 	}
-	r.cfg.Logger.Warn("this member closes its connections, so that the others elect a leader")
-	time.AfterFunc(stepDownFor*r.cfg.ElectionTimeout, r.layer.Mute())
+	if number := node.CurrentTerm(); number != term.number {
+		*term = leaderTerm{number: number, began: time.Now(), advanced: time.Now()}
+	}
+	if committed := node.CommitIndex(); committed != term.committed || committed >= node.LastIndex() || r.awaitsCatchUp() {
+		term.committed, term.advanced = committed, time.Now()
+	}
+	step := term.Decide(succession.View{
+		Group: group, Pace: r.cfg.Pace, ElectionTimeout: r.cfg.ElectionTimeout,
+		LedFor: time.Since(term.began), StuckFor: time.Since(term.advanced), HasQuorumWithSpace: hasQuorumWithSpace,
+	})
+	if step.Reason == succession.None {
+		return
+	}
+	why := r.explainStep(step, group)
+	if step.StepsDown {
+		// Without heartbeats, the others hold an election as if this member were dead.
+		r.cfg.Logger.Warn("this member closes its connections, so that the others elect a leader: " + why)
+		time.AfterFunc(stepDownFor*r.cfg.ElectionTimeout, r.layer.Mute())
+		r.noteHandover(why)
+		return
+	}
+	r.cfg.Logger.Warn("this member hands leadership over: "+why, "to", step.To)
+	isLeftOut := func(id string) bool { return step.To != "" && id != step.To }
+	if err := r.handOverToAny(context.Background(), isLeftOut); err != nil {
+		r.cfg.Logger.Warn("leadership was not handed over", "error", err)
+		return
+	}
 	r.noteHandover(why)
+}
+
+// awaitsCatchUp reports whether a voter is catching up. The next commit may need it, and another leader would have to
+// begin its snapshot again.
+func (r *Replica) awaitsCatchUp() bool {
+	return slices.ContainsFunc(r.CatchingUp(), func(p catchup.Progress) bool { return p.IsVoter && p.Failure == nil && !p.IsStalled })
+}
+
+func (r *Replica) explainStep(step succession.Step, group succession.Group) string {
+	switch step.Reason {
+	case succession.Stuck:
+		return "it has been unable to commit, although its links work"
+	case succession.Full:
+		return "its disk has no space for metadata"
+	case succession.Short:
+		return "its disk is short of space for metadata"
+	case succession.Refusing:
+		refusal, _ := r.watcher.handovers.state()
+		return refusal
+	case succession.Slow:
+		next := group[slices.IndexFunc(group, func(v succession.Voter) bool { return v.ID == step.To })]
+		return fmt.Sprintf("its disk takes %v for each write of the log, that of %s %v",
+			group[0].Sync.Round(time.Millisecond), next.ID, next.Sync.Round(time.Microsecond))
+	}
+	from, failed := group.FindFailedLink()
+	return fmt.Sprintf("metaserver %.12s cannot connect to metaserver %.12s at %s: %s", from, failed.Peer, failed.Address,
+		cmp.Or(advice.Explain(failed.Reason), "check the firewalls, the routes and the MTU between these machines"))
 }
 
 func (r *Replica) noteHandover(why string) {

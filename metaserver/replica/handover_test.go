@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/metaserver/internal/succession"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 )
 
@@ -24,7 +25,7 @@ func TestASlowLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3, nil)
 	slow := g.leader()
-	slow.logs.InjectFault(slowDisk{slowSync + slowSync/5}.Write)
+	slow.logs.InjectFault(slowDisk{succession.SlowSync + succession.SlowSync/5}.Write)
 	wait.Until(t, "another member leads", func() bool {
 		g.put("key", "value")
 		return g.leader() != slow
@@ -36,7 +37,7 @@ func TestASlowLeaderHandsOver(t *testing.T) {
 	next := g.leader()
 	wait.Until(t, "the new leader knows why", func() bool {
 		syncs, notes := next.Fitness()
-		return syncs[slow.name] >= slowSync && strings.Contains(notes[slow.name], "its disk takes")
+		return syncs[slow.name] >= succession.SlowSync && strings.Contains(notes[slow.name], "its disk takes")
 	})
 	if why, count := next.LastHandover(); count != 0 {
 		t.Errorf("the new one handed over as well: %s", why)
@@ -59,44 +60,17 @@ func TestALeaderStaysWhenAllDisksBecomeSlow(t *testing.T) {
 	}
 	putUntilAllReport(time.Nanosecond)
 	for _, m := range append(g.others(l), l) {
-		m.logs.InjectFault(slowDisk{3 * slowSync}.Write)
+		m.logs.InjectFault(slowDisk{3 * succession.SlowSync}.Write)
 	}
-	putUntilAllReport(slowSync)
+	putUntilAllReport(succession.SlowSync)
 	l.awaitLook()
-	putUntilAllReport(slowSync)
-}
-
-// Followers write each entry after the leader. So for the time of one write, their reports are from before the load.
-func TestALeaderWaitsUntilFollowersCanReportASlowWrite(t *testing.T) {
-	t.Parallel()
-	const write = time.Hour // No pause of the test's machine is that long.
-	g := newGroup(t, 2, nil)
-	l := g.leader()
-	l.watcher.room.measuring.Lock()
-	defer l.watcher.room.measuring.Unlock()
-	triesAfter := func(slowerFor time.Duration) bool {
-		h := &l.watcher.handovers
-		h.mu.Lock()
-		h.slowerSince = time.Now().Add(-slowerFor)
-		h.mu.Unlock()
-		fast := neighbour{Room: link.Room{Sync: time.Millisecond}, at: time.Now()}
-		l.handOverIfUnfit(link.Room{Sync: write}, &rooms{others: map[string]neighbour{g.others(l)[0].name: fast}})
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		return !h.retry.IsZero()
-	}
-	if triesAfter(write) {
-		t.Fatal("the leader hands over after one slow write")
-	}
-	if !triesAfter(3 * write) {
-		t.Error("the leader stays after three slow writes")
-	}
+	putUntilAllReport(succession.SlowSync)
 }
 
 // said is what another member has told this one, as a leader, of how well it could lead.
 func (m *member) said(other *member) link.Readiness {
 	if now := m.watcher.room.now.Load(); now != nil {
-		if n, told := now.others[other.name]; told {
+		if n := now.others[other.name]; n.isHeard() {
 			return n.Readiness
 		}
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +32,8 @@ type leadership struct {
 	watch func()
 	// interval, if set, replaces poll as the time until the next call of watch.
 	interval func() time.Duration
+	// onWedged is called if raft keeps refusing the first entry because of a transfer from an earlier term.
+	onWedged func()
 	// confirmBy replaces awaitFirstEntry in tests.
 	confirmBy func(cancel <-chan struct{}, confirmed chan<- Leadership)
 
@@ -91,10 +94,13 @@ func (l *leadership) run() {
 	}
 }
 
+// wedgedAfter is how often raft may refuse a leader's first entry. No transfer begins before that entry is applied.
+const wedgedAfter = 20
+
 // awaitFirstEntry sends the term after this replica has applied an entry of it. It gives up
 // when cancel closes or leadership is lost.
 func (l *leadership) awaitFirstEntry(cancel <-chan struct{}, confirmed chan<- Leadership) {
-	node := l.raft()
+	node, refusals := l.raft(), 0
 	for {
 		term := node.CurrentTerm()
 		err := endWith(node.Barrier(0), l.ended).Error()
@@ -103,6 +109,13 @@ func (l *leadership) awaitFirstEntry(cancel <-chan struct{}, confirmed chan<- Le
 			case confirmed <- Leadership{Leader: true, Term: term}:
 			case <-cancel:
 			}
+			return
+		}
+		if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			refusals++
+		}
+		if refusals == wedgedAfter {
+			l.onWedged()
 			return
 		}
 		select {

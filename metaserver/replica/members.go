@@ -299,34 +299,6 @@ func (r *Replica) RemoveMember(ctx context.Context, id string) error {
 	})
 }
 
-// TransferLeadership hands leadership to the voter that is most up to date, and
-// returns once this member does not lead any more.
-func (r *Replica) TransferLeadership(ctx context.Context) error {
-	if r.raftNode().State() != raft.Leader {
-		return errNotLeader()
-	}
-	return r.awaitChange(ctx, r.beginTransfer(r.avoidCutOff()))
-}
-
-// TransferLeadershipTo hands leadership to the voter with this id.
-func (r *Replica) TransferLeadershipTo(ctx context.Context, id string) error {
-	if r.raftNode().State() != raft.Leader {
-		return errNotLeader()
-	}
-	for _, s := range r.servers() {
-		switch {
-		case string(s.ID) != id:
-		case id == r.id:
-			return nil
-		case s.Suffrage != raft.Voter:
-			return protocol.Errorf(protocol.PreconditionFailed, "member %q has no vote, and cannot lead", id)
-		default:
-			return r.awaitChange(ctx, r.raftNode().LeadershipTransferToServer(s.ID, s.Address))
-		}
-	}
-	return protocol.Errorf(protocol.NotFound, "no member %q; `ashlar member list` names them", id)
-}
-
 // checkLeading returns nil if this member leads and has applied an entry of its term.
 func (r *Replica) checkLeading() error {
 	if err := r.checkServing(); err != nil {

@@ -103,9 +103,9 @@ func TestAReplacedLeaderTellsNobodyThatItIsRemoved(t *testing.T) {
 	old := g.leader()
 	others := g.others(old)
 	wait.Until(t, "a leader says who is no member", func() bool { return old.isRemovedForSure("nobody") })
-	// If it checked its links, it would step down and close its port.
-	old.watcher.reach.checking.Lock()
-	defer old.watcher.reach.checking.Unlock()
+	// If it judged its links, it might step down and close its port.
+	old.watcher.room.measuring.Lock()
+	defer old.watcher.room.measuring.Unlock()
 	g.isolate(old)
 	wait.Until(t, "a certain other member leads", func() bool {
 		if others[1].lead.now.Load().Leader {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -117,7 +118,7 @@ func (r *Replica) CheckRemoval(ctx context.Context, id string) (Electorate, erro
 	return e, nil
 }
 
-// CountVoters asks all voters whether they respond. It leaves out one member, whose id is
+// CountVoters asks all voters whether they respond, also to large packets. It leaves out one member, whose id is
 // the argument without.
 func (r *Replica) CountVoters(ctx context.Context, without string) (e Electorate) {
 	ctx, cancel := context.WithTimeout(ctx, 2*r.cfg.HeartbeatTimeout)
@@ -130,7 +131,7 @@ func (r *Replica) CountVoters(ctx context.Context, without string) (e Electorate
 		e.Voters++
 		go func() {
 			_, err := r.askTerm(ctx, string(s.ID), "")
-			said <- err == nil || string(s.ID) == r.id
+			said <- cmp.Or(err, r.checkStalls(string(s.ID))) == nil || string(s.ID) == r.id
 		}()
 	}
 	for range e.Voters {

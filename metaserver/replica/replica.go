@@ -279,10 +279,10 @@ func (r *Replica) startPortAndRaft() (err error) {
 	}
 	r.lead = &leadership{
 		raft: r.raftNode, notify: r.engine.notify, ended: r.ended, poll: r.cfg.Pace / 10,
-		watch: r.watch, interval: r.checkInterval,
+		watch: r.watch, interval: r.checkInterval, onWedged: r.replaceWedgedRaft,
 	}
 	if r.cfg.ReadOnly {
-		r.lead.watch, r.lead.interval = func() {}, nil
+		r.lead.watch, r.lead.interval = r.watchPeers, nil
 	}
 	r.lead.start()
 	r.rounds = &rounds{

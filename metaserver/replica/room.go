@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,8 +37,6 @@ const (
 	noneShare = 8
 	// The reserve of inodes is 1/reserveShare of all inodes, and at most reserveInodes.
 	reserveInodes = 1000
-	// The space of a member that has missed absentPolls polls in a row is of no use to the group.
-	absentPolls = 3
 
 	// A member warns if it has less than tightPercent of a snapshot's size free.
 	tightPercent = 150
@@ -117,8 +113,6 @@ type room struct {
 
 	// Only the goroutine that has locked measuring uses the fields below.
 	level    link.Plenty
-	asked    time.Time
-	others   map[string]neighbour
 	snapshot time.Time // when the next one may begin
 	// lastLog is the log's last entry when the disk became full. unmute reopens the port of a follower that has closed
 	// its connections.
@@ -149,19 +143,8 @@ type rooms struct {
 	// others.
 	syncs map[string]time.Duration
 	notes map[string]string
-	// others has the other members' disk reports, while this member leads.
-	others map[string]neighbour
-}
-
-// neighbour is what another member has reported about its disk.
-type neighbour struct {
-	link.Room
-	address string
-	at      time.Time
-	// missed counts the polls that have failed since.
-	missed int
-	// mute is set if the member's release does not support disk status queries.
-	mute bool
+	// others has the other members' reports, while this member leads.
+	others map[string]peer
 }
 
 // DiskRoom returns the free bytes on this member's disk, and whether they are too few for new
@@ -253,17 +236,18 @@ func (r *Replica) updateRoom(s space) {
 	said := now.own
 	said.Sync = r.logs.SyncTime()
 	said.Note, _ = r.LastHandover()
-	said.Readiness = r.readiness()
-	said.ReachesAll = r.watcher.reach.reachesAll.Load()
+	others := r.watcher.peers.copyAll()
+	group := r.describeVoters(said, others)
+	said.Readiness, said.ReachesAll = findReadiness(group), group.ReachesAll()
 	now.syncs = map[string]time.Duration{r.id: said.Sync}
 	now.notes = map[string]string{r.id: said.Note}
 	r.layer.SetRoom(said)
 	leads := r.lead.now.Load().Leader
 	if leads || w.level != link.Enough && w.unmute == nil {
-		r.judgeOtherRooms(&now)
+		r.judgeOtherRooms(&now, others)
 	}
 	if leads {
-		now.others = w.others
+		now.others = others
 	}
 	if old := w.now.Swap(&now); old != nil {
 		close(old.replaced)
@@ -278,26 +262,20 @@ func (r *Replica) updateRoom(s space) {
 		r.cfg.Logger.Error("there is no space for what the leader sends; this member stays behind until there is", "left", s.describe(r.cfg.Dir))
 		w.unmute = r.layer.Mute()
 	}
-	r.handOverIfUnfit(said, &now)
+	r.handOverIfUnfit(group, now.refused == "")
 }
 
-// judgeOtherRooms polls the other members' disk status once per Config.Pace, and records in the summary now what follows
-// from it.
-func (r *Replica) judgeOtherRooms(now *rooms) {
-	w, servers := &r.watcher.room, r.servers()
-	if time.Since(w.asked) >= r.cfg.Pace {
-		w.asked = time.Now()
-		w.others = r.askEveryRoom(servers, w.others)
-	}
-	voters, withEnough, writingOthers := votersOf(servers), 0, 0
+// judgeOtherRooms records in the summary now what follows from the others' reports.
+func (r *Replica) judgeOtherRooms(now *rooms, others map[string]peer) {
+	voters, withEnough, writingOthers := votersOf(r.servers()), 0, 0
 	short := map[string]string{}
 	now.without = map[string]string{}
 	for _, s := range voters {
 		id := string(s.ID)
-		n := w.others[id]
+		n := others[id]
 		if id == r.id {
-			n = neighbour{Room: now.own}
-		} else if time.Since(n.at) < 5*r.cfg.HeartbeatTimeout {
+			n.Room = now.own
+		} else if n.isHeard() {
 			now.syncs[id], now.notes[id] = n.Sync, n.Note
 		}
 		switch {
@@ -306,7 +284,7 @@ func (r *Replica) judgeOtherRooms(now *rooms) {
 			withEnough++
 		default:
 			short[id] = n.Text
-			now.refused = cmp.Or(now.refused, explainShortage(id, n.address, n.Text))
+			now.refused = cmp.Or(now.refused, explainShortage(id, string(s.Address), n.Text))
 		}
 		switch {
 		case id == r.id:
@@ -321,42 +299,6 @@ func (r *Replica) judgeOtherRooms(now *rooms) {
 		now.refused = ""
 		maps.Copy(now.without, short)
 	}
-}
-
-func (r *Replica) askEveryRoom(servers []raft.Server, before map[string]neighbour) map[string]neighbour {
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.HeartbeatTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	heard := map[string]neighbour{}
-	for _, s := range servers {
-		id, old := string(s.ID), before[string(s.ID)]
-		if id == r.id {
-			continue
-		}
-		if old.mute && time.Since(old.at) < time.Minute {
-			mu.Lock()
-			heard[id] = old
-			mu.Unlock()
-			continue
-		}
-		asking.Go(func() {
-			said, err := r.layer.AskRoom(ctx, id, string(s.Address))
-			n := neighbour{Room: said, address: string(s.Address), at: time.Now()}
-			switch {
-			case protocol.KindOf(err) == protocol.Unsupported:
-				n.mute = true
-			case err != nil:
-				n = old
-				n.missed++
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			heard[id] = n
-		})
-	}
-	asking.Wait()
-	return heard
 }
 
 // removeKeptTables deletes what is left of received snapshots once the log continues, or if the disk is full.

@@ -237,11 +237,10 @@ func TestAnOldReportOfAFullDiskIsKept(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	l, gone := g.members[0], g.members[1]
 	gone.kill()
-	w := &l.watcher.room
-	w.measuring.Lock()
-	w.others = map[string]neighbour{gone.name: {Room: link.Room{Level: link.None, Text: "nothing is left"}, at: time.Now().Add(-24 * time.Hour)}}
-	w.asked = time.Time{}
-	w.measuring.Unlock()
+	wait.Until(t, "the leader misses the member", func() bool { return l.watcher.peers.copyAll()[gone.name].missed >= absentPolls })
+	l.changePeer(gone.name, func(p *peer) {
+		p.Room, p.heardAt = link.Room{Level: link.None, Text: "nothing is left"}, time.Now().Add(-24*time.Hour)
+	})
 	l.awaitLook()
 	if why, without := l.Shortage(); why != "" || without[gone.name] != "nothing is left" {
 		t.Errorf("new objects are refused because of %q, and without space are %v", why, without)

@@ -32,7 +32,7 @@ type watcher struct {
 	busy  atomic.Bool
 	told  sync.Once
 	room  room
-	reach reach
+	peers peers
 	scrub scrub
 	rest  rest
 	// chosen counts the consecutive periodic checks in which the in-process elector picked this member to start an
@@ -64,7 +64,7 @@ func (r *Replica) watch() {
 	r.watchDisk()
 	r.watchDamage()
 	r.watchRoom()
-	r.watchReach()
+	r.watchPeers()
 	r.watchMembership()
 	r.watchElection()
 }

@@ -3,6 +3,7 @@ package survival
 import (
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -102,7 +103,28 @@ func (j *judge) judgeAll(losses []loss) (verdicts []verdict) {
 func (j *judge) judgeLoss(l loss) verdict {
 	v := verdict{loss: l, blocks: j.judgeBlocks(l), hasQuorum: j.hasQuorum(l)}
 	v.metadata, v.hasLeader = j.judgeMetadata(l)
+	v.hasLeader = v.hasLeader && j.canElect(l)
 	return v
+}
+
+// canElect reports whether one of the voters that remain reaches a majority.
+func (j *judge) canElect(l loss) bool {
+	var voters int
+	var left []int
+	for i, m := range j.Metaservers {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if !m.Down && !slices.Contains(l.metaservers, i) {
+			left = append(left, i)
+		}
+	}
+	return links.CountElectors(left, j.isBroken) > voters/2
+}
+
+func (c *Cluster) isBroken(a, b int) bool {
+	return slices.Contains(c.BrokenLinks, [2]int{a, b}) || slices.Contains(c.BrokenLinks, [2]int{b, a})
 }
 
 // judgeMetadata determines whether the metadata survives the failure l. Raft acknowledges an entry once a majority of

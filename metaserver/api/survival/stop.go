@@ -42,12 +42,17 @@ func (c *Cluster) nameSilentNodes() string {
 	return text.String()
 }
 
-// nameSilentVoters returns a clause for each voter that is down.
+// nameSilentVoters returns a clause for each voter that is down, and for each broken link between two that are not.
 func (c *Cluster) nameSilentVoters() string {
 	var text strings.Builder
 	for _, m := range c.Metaservers {
 		if m.Down && m.Voter {
 			fmt.Fprintf(&text, "; a metaserver on %s does not respond", cmp.Or(m.Machine, m.Host))
+		}
+	}
+	for _, pair := range c.BrokenLinks {
+		if a, b := c.Metaservers[pair[0]], c.Metaservers[pair[1]]; !a.Down && !b.Down {
+			fmt.Fprintf(&text, "; the metaservers on %s and %s cannot reach each other", cmp.Or(a.Machine, a.Host), cmp.Or(b.Machine, b.Host))
 		}
 	}
 	return text.String()

@@ -27,6 +27,8 @@ import (
 // Cluster describes the topology and redundancy from which fault tolerance is computed.
 type Cluster struct {
 	Metaservers []Metaserver
+	// BrokenLinks has the pairs of metaservers that cannot reach each other, as indexes into Metaservers.
+	BrokenLinks [][2]int
 	// Nodes are the blockservers that hold blocks or get new ones.
 	Nodes []Node
 	// Quorum is how many copies a write waits for. With QuorumSpansZones, they are not all in one zone.
@@ -87,7 +89,7 @@ func Usually(c Cluster) *pb.Survival {
 		return nil
 	}
 	c.Metaservers, c.Nodes, c.Stored, c.FewestCopies = slices.Clone(c.Metaservers), slices.Clone(c.Nodes), nil, 0
-	c.Striped = nil
+	c.Striped, c.BrokenLinks = nil, nil
 	for i := range c.Metaservers {
 		c.Metaservers[i].Down = false
 	}

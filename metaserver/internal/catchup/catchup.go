@@ -21,6 +21,8 @@ type Member struct {
 	Has uint64
 	// IsAbsent is set if the last call has failed, or none has been made.
 	IsAbsent bool
+	// CaughtUpAt is when the member has last confirmed a call, and lacked at most Level entries.
+	CaughtUpAt time.Time
 
 	// progress lasts until the member has caught up.
 	progress Progress
@@ -65,6 +67,9 @@ func (m *Member) NoteAppend(has, last uint64) {
 
 // NoteCall records the outcome of a call with entries or a snapshot.
 func (m *Member) NoteCall(err error) { m.IsAbsent, m.progress.Failure = err != nil, err }
+
+// HasFailed reports whether the last call has failed.
+func (m *Member) HasFailed() bool { return m.progress.Failure != nil }
 
 // IsInTransfer reports whether a snapshot was begun and is not installed yet.
 func (m *Member) IsInTransfer() bool { return m.progress.Size > 0 }

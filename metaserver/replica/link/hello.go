@@ -36,6 +36,8 @@ const (
 	RoleProcess Role = 5
 	// roleKept carries what the responding member has kept of a snapshot whose transfer broke (Kept).
 	roleKept Role = 6
+	// roleReport is RoleRoom, with the member's links after each Room (Report).
+	roleReport Role = 7
 )
 
 // Status is the response to a caller's Hello. The numbers are sent to other members, so they

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -30,8 +31,7 @@ type Config struct {
 	Cluster func() protocol.ID
 	// Places returns the known addresses of a member, the most likely one first.
 	Places func(id string) []string
-	// Ports returns the addresses of a member's other ports, the client port first. Without it, this member calls nobody
-	// back (CheckBothWays).
+	// Ports returns the addresses of a member's other ports, the client port first, for CheckBothWays. It may be nil.
 	Ports func(id string) []string
 	// Yields reports whether this member should ask for no pre-votes now. It may be nil.
 	Yields func() bool
@@ -70,15 +70,15 @@ type Layer struct {
 	accept chan net.Conn
 	group  sync.WaitGroup
 	// life ends with Close, and with it the dials that run.
-	life context.Context
-	end  context.CancelFunc
-	room atomic.Pointer[Room]
+	life  context.Context
+	end   context.CancelFunc
+	room  atomic.Pointer[Room]
+	links atomic.Pointer[[]links.Entry]
 	// process identifies this run of the process.
 	process Process
 	started time.Time
-	// idleRoomConns pools the connections for disk status queries: it maps each roomPeer to an *idleRoomConn, which may
-	// already be closed.
-	idleRoomConns sync.Map
+	// idleReportConns maps each reporter to an *idleReportConn, which may already be closed.
+	idleReportConns sync.Map
 
 	mu     sync.Mutex
 	conns  map[net.Conn]bool // true if the connection was accepted
@@ -93,6 +93,7 @@ func New(cfg Config) *Layer {
 	l := &Layer{cfg: cfg, process: newProcess(), started: time.Now(), accept: make(chan net.Conn), conns: map[net.Conn]bool{}}
 	l.life, l.end = context.WithCancel(context.Background())
 	l.SetRoom(Room{})
+	l.SetLinks(nil)
 	l.group.Go(l.acceptAll)
 	return l
 }
@@ -123,7 +124,7 @@ func (l *Layer) Close() error {
 }
 
 // Mute closes all connections and refuses new ones until unmute is called. Meanwhile, the other members continue
-// without this one. The port still serves RoleProcess, and RoleRoom if the disk is full, so that every new leader
+// without this one. The port still serves RoleProcess, and reports if the disk is full, so that every new leader
 // learns why this member lags.
 func (l *Layer) Mute() (unmute func()) {
 	l.mu.Lock()
@@ -145,7 +146,8 @@ func (l *Layer) isMuted() bool {
 }
 
 func (l *Layer) isMutedFor(role Role) bool {
-	return l.isMuted() && (role != RoleRoom || l.room.Load().Level != None)
+	tellsOfFullDisk := (role == RoleRoom || role == roleReport) && l.room.Load().Level == None
+	return l.isMuted() && !tellsOfFullDisk
 }
 
 func (l *Layer) openConns() []net.Conn { return slices.Collect(maps.Keys(l.conns)) }
@@ -239,13 +241,13 @@ func (l *Layer) serveConn(c *conn) {
 		l.serveTerm(c)
 	case RoleMark:
 		l.serveMark(c)
-	case RoleRoom:
-		l.serveRoom(c)
+	case RoleRoom, roleReport:
+		l.serveReports(c, role)
 	case roleKept:
 		l.serveKept(c)
 	case RoleProcess:
 		l.serveProcess(c)
-		l.serveCallBack(c)
+		l.serveEcho(c)
 	default:
 		c.meter = &meter{call: l.cfg.MaxCall, install: l.cfg.MaxInstall}
 		select {
@@ -315,7 +317,7 @@ func (l *Layer) prove(c *conn, id string) error {
 // checkHello validates a caller's handshake and returns the response status. Callers from another cluster are refused.
 func (l *Layer) checkHello(h Hello, parse error) Status {
 	switch own := l.cfg.Cluster(); {
-	case parse != nil || h.Role < RoleRaft || h.Role > roleKept:
+	case parse != nil || h.Role < RoleRaft || h.Role > roleReport:
 		return StatusUnsupported
 	case h.Role == roleKept && l.cfg.Kept == nil:
 		return StatusUnsupported

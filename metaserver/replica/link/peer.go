@@ -132,10 +132,17 @@ func (l *Layer) Disconnect(p Peer) {
 
 // IsOpen reports whether addr accepts a connection. It sends nothing.
 func (l *Layer) IsOpen(addr string, timeout time.Duration) bool {
+	return l.checkOpen(addr, timeout) == nil
+}
+
+func (l *Layer) checkOpen(addr string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(l.life, timeout)
 	defer cancel()
 	c, err := l.connectPlain(ctx, addr)
-	return err == nil && c.Close() == nil
+	if err != nil {
+		return err
+	}
+	return c.Close()
 }
 
 // admitCaller checks a raft caller with the Guard, and sends it the decision if the caller's release supports that.

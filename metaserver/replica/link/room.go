@@ -1,7 +1,6 @@
 package link
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -43,13 +42,9 @@ const (
 const (
 	// maxRoomText bounds the text about a member's disk, in bytes.
 	maxRoomText = 1024
-	// askAgain is the byte that requests another disk status report (Room) on the same connection.
-	askAgain = 1
 	// These bits are explained at Room.
 	reachesAll Readiness = 0x40
 	onlyShort  Readiness = 0x80
-	// roomIdle is the idle timeout of a connection for disk status reports, at both ends.
-	roomIdle = time.Minute
 )
 
 // Room is what a member reports about the disk that has its metadata, and about how well it
@@ -147,72 +142,3 @@ func readRoom(from io.Reader) (r Room, err error) {
 
 // SetRoom sets what this member reports about its disk from now on.
 func (l *Layer) SetRoom(r Room) { l.room.Store(&r) }
-
-// serveRoom sends this member's disk status, and again for each askAgain that it receives.
-func (l *Layer) serveRoom(c *conn) {
-	for request := [1]byte{askAgain}; request[0] == askAgain && !l.isMutedFor(RoleRoom); {
-		if c.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)) != nil {
-			return
-		}
-		if _, err := c.Write(l.room.Load().append(nil)); err != nil {
-			return
-		}
-		until := time.Now().Add(roomIdle)
-		if !c.until.IsZero() && c.until.Before(until) {
-			until = c.until
-		}
-		if c.SetDeadline(until) != nil {
-			return
-		}
-		if _, err := io.ReadFull(c, request[:]); err != nil {
-			return
-		}
-	}
-}
-
-// roomPeer is the key of a pooled connection for disk status queries: the member's id and address.
-type roomPeer struct{ id, addr string }
-
-// idleRoomConn is a connection kept open for the next disk status query (AskRoom), because a TLS handshake costs far
-// more than the query.
-type idleRoomConn struct {
-	*conn
-	expiry *time.Timer
-}
-
-// AskRoom asks member id for its disk status, at addr as in DialTerm, until ctx ends or HandshakeTimeout has passed. If
-// the member's build does not support this request, the error is Unsupported.
-func (l *Layer) AskRoom(ctx context.Context, id, addr string) (Room, error) {
-	peer := roomPeer{id, addr}
-	if found, ok := l.idleRoomConns.LoadAndDelete(peer); ok {
-		idle := found.(*idleRoomConn)
-		idle.expiry.Stop()
-		// If the pooled connection fails, dial again: older builds close the connection after one response.
-		if room, err := l.exchangeRoom(ctx, peer, idle.conn, true); err == nil {
-			return room, nil
-		}
-	}
-	c, err := l.dialMember(ctx, addr, id, RoleRoom)
-	if err != nil {
-		return Room{}, err
-	}
-	return l.exchangeRoom(ctx, peer, c, false)
-}
-
-// exchangeRoom reads one disk status report. Then it keeps c for the next call, or closes it.
-func (l *Layer) exchangeRoom(ctx context.Context, peer roomPeer, c *conn, again bool) (room Room, err error) {
-	hangUp := func() { _ = c.Close() }
-	defer context.AfterFunc(ctx, hangUp)()
-	if err = c.SetDeadline(l.exchangeDeadline(ctx)); err == nil && again {
-		_, err = c.Write([]byte{askAgain})
-	}
-	if err == nil {
-		room, err = readRoom(c)
-	}
-	if err != nil {
-		hangUp()
-		return Room{}, err
-	}
-	l.idleRoomConns.Store(peer, &idleRoomConn{c, time.AfterFunc(roomIdle, hangUp)})
-	return room, nil
-}

@@ -42,7 +42,7 @@ func TestAskRoomKeepsItsConnection(t *testing.T) {
 	expect(Room{}, 4)
 }
 
-// Older builds close the connection after one response, which may lack the last fields.
+// Older builds refuse the role with links, and close the connection after one response, which may lack the last fields.
 func TestAskRoomDialsOlderBuildsAgain(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -55,15 +55,18 @@ func TestAskRoomDialsOlderBuildsAgain(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _ = readHello(c)
-			_, _ = c.Write(appendText(append(Hello{Role: RoleRoom, Cluster: ours, ID: "b"}.Append(nil), byte(Short)), "little"))
+			if h, _ := readHello(c); h.Role == RoleRoom {
+				_, _ = c.Write(appendText(append(Hello{Role: RoleRoom, Cluster: ours, ID: "b"}.Append(nil), byte(Short)), "little"))
+			} else {
+				_, _ = c.Write(Hello{Role: h.Role, Status: StatusUnsupported, Cluster: ours, ID: "b"}.Append(nil))
+			}
 			_ = c.Close()
 		}
 	}()
 	var dials atomic.Int32
 	a := startCountingLayer(t, "a", &dials)
 	for i := range int32(3) {
-		if got, err := a.AskRoom(t.Context(), "b", ln.Addr().String()); err != nil || got != (Room{Level: Short, Text: "little"}) || dials.Load() != i+1 {
+		if got, err := a.AskRoom(t.Context(), "b", ln.Addr().String()); err != nil || got != (Room{Level: Short, Text: "little"}) || dials.Load() != 2*(i+1) {
 			t.Fatalf("call %d: got %+v, %v after %d dials", i, got, err, dials.Load())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -63,7 +64,7 @@ func (m *Machine) askMayStop(ctx context.Context) error {
 	}
 	r := m.disks.Record()
 	if !hasQuorumWithout(status.GetMembers(), r.Disks) {
-		return errMayNotStop("the metadata has no quorum without this machine", "`ashlar member list` shows the voters")
+		return errMayNotStop("the metadata has no quorum without this machine", "`ashlar doctor` names the voters and links that fail")
 	}
 	for _, e := range r.Disks {
 		for _, node := range m.site().ListNodes(status, e) {
@@ -101,19 +102,20 @@ func (m *Machine) noteOtherNodes(status *pb.ClusterStatus) {
 	m.otherHosts, m.filling.isAlone = slices.Compact(hosts), isAlone
 }
 
-// hasQuorumWithout reports whether a majority of the voters responds, apart from those on these disks.
+// hasQuorumWithout reports whether a majority of the voters could elect a leader, apart from those on these disks.
 func hasQuorumWithout(members []*pb.MetaMember, own []disks.Entry) bool {
-	voters, left := 0, 0
+	var voters int
+	var left []*pb.MetaMember
 	for _, member := range members {
 		if !member.GetVoter() {
 			continue
 		}
 		voters++
 		if !member.GetSilent() && !slices.ContainsFunc(own, func(e disks.Entry) bool { return e.Meta.ID == member.GetId() }) {
-			left++
+			left = append(left, member)
 		}
 	}
-	return left > voters/2
+	return links.CountElectors(left, links.IsBroken) > voters/2
 }
 
 func errMayNotStop(why, next string) error {

@@ -3,7 +3,6 @@ package link
 import (
 	"errors"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +16,10 @@ func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A muted member closes the connection as an earlier release does. Mute would close the calls too.
+	old.mu.Lock()
+	old.muted++
+	old.mu.Unlock()
 	for range 2 {
 		if _, err := calls.Ask(time.Minute); err != nil {
 			t.Fatal(err)
@@ -24,9 +27,17 @@ func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
 		if err := a.CheckBothWays(t.Context(), "old"); err != nil {
 			t.Errorf("after a call: %v", err)
 		}
-		if err := a.CheckBothWays(t.Context(), "old"); err == nil || !strings.Contains(err.Error(), "no call of metaserver old") {
+		if err := a.CheckBothWays(t.Context(), "old"); !errors.Is(err, errNoCalls) {
 			t.Errorf("without a call: %v", err)
 		}
+	}
+}
+
+func TestAMemberPassesByItsEcho(t *testing.T) {
+	b := startLayer(t, "b", nil)
+	a := startLayer(t, "a", func(c *Config) { c.Places = func(string) []string { return []string{b.Addr().String()} } })
+	if err := a.CheckBothWays(t.Context(), "b"); err != nil && !errors.Is(err, advice.ErrLate) {
+		t.Error(err)
 	}
 }
 

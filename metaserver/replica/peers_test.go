@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,11 +13,13 @@ import (
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // newGroupWithPorts returns three members, each with a client and an admin port. The network knows those by names such as
@@ -66,12 +69,30 @@ func (g *group) awaitReadiness(m *member, want link.Readiness) {
 	wait.Until(g.t, "the leader knows whether "+m.name+" can lead", func() bool { return g.leader().said(m) == want })
 }
 
-// awaitCutOff waits for twice as many failed checks as make a leader hand over.
+func (m *member) changePeer(id string, change func(*peer)) {
+	t := &m.watcher.peers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change(t.of[id])
+}
+
+// awaitChecks waits until m has begun that many more checks of its link to another voter.
+func (m *member) awaitChecks(of string, count int) {
+	for range count {
+		before := m.watcher.peers.copyAll()[of].checking.began
+		wait.Until(m.g.t, m.name+" checks its link", func() bool {
+			m.SuspectLinks()
+			return m.watcher.peers.copyAll()[of].checking.began.After(before)
+		})
+	}
+}
+
+// awaitCutOff waits until m is cut off, and then for as many checks as a leader needs to step down.
 func (m *member) awaitCutOff() {
 	wait.Until(m.g.t, m.name+" is cut off", func() bool {
-		failed := m.watcher.reach.failed.Load()
-		return failed != nil && failed.count >= 2*cutOffChecks
+		return m.describeVoters(link.Room{}, m.watcher.peers.copyAll()).YieldsElection()
 	})
+	m.awaitChecks(m.g.members[2].name, 2*links.LastingAfter)
 }
 
 func TestALeaderThatIsCutOffHandsOver(t *testing.T) {
@@ -119,16 +140,13 @@ func TestALeaderThatHearsOnlyOneFollowerHandsOver(t *testing.T) {
 	g := newGroupWithPorts(t, func(cfg *Config) { cfg.HeartbeatTimeout = InOneProcess().HeartbeatTimeout })
 	first := g.leader()
 	func() {
-		first.watcher.reach.checking.Lock()
-		defer first.watcher.reach.checking.Unlock()
+		first.watcher.room.measuring.Lock()
+		defer first.watcher.room.measuring.Unlock()
 		g.net.block("m0", "m1")
 		g.net.closeDialed("m0", "m1")
-		wait.Until(t, "the last report of m1 is too old", func() bool {
-			syncs, _ := first.Fitness()
-			_, isHeard := syncs["m1"]
-			return !isHeard
-		})
+		wait.Until(t, "the last report of m1 is too old", func() bool { return !first.watcher.peers.copyAll()["m1"].isHeard() })
 		g.net.block("m0", "m2")
+		first.awaitCutOff()
 	}()
 	wait.Until(t, "it hands over", func() bool {
 		_, count := first.LastHandover()
@@ -143,13 +161,8 @@ func TestALeaderThatIsCutOffStaysBesideADeadFollower(t *testing.T) {
 	first := g.leader()
 	term := first.logs.Term()
 	g.members[1].kill()
-	// A report counts for five heartbeat timeouts. That is less than the checks take, but not with this group's long timeouts.
-	first.watcher.room.measuring.Lock()
-	first.watcher.room.others = nil
-	first.watcher.room.measuring.Unlock()
 	g.net.block("m2", "m0")
 	first.awaitCutOff()
-	wait.Until(t, "it has had time to step down", func() bool { return first.watcher.reach.failed.Load().count >= 3*cutOffChecks })
 	if why, count := first.LastHandover(); count > 0 {
 		t.Fatalf("it has given way: %s", why)
 	}
@@ -194,22 +207,6 @@ func TestAFollowerThatLosesLargePacketsIsNamed(t *testing.T) {
 	wait.Until(t, "it responds again", func() bool { return first.CheckAnswers(t.Context(), "m1") == nil })
 }
 
-func TestFailedChecksAddUpOnALossyLink(t *testing.T) {
-	for checks, want := range map[string]bool{"xxx": false, "xxxx": true, "x.x...x.x": true, "xxx....x": false, "xxxx...": true, "xxxx....": false} {
-		var f *failedChecks
-		for _, check := range checks {
-			if check == 'x' {
-				f = f.followedBy(failedChecks{}, 0)
-			} else {
-				f = f.afterPass()
-			}
-		}
-		if f.isLasting() != want {
-			t.Errorf("after %s, it is cut off: %v", checks, !want)
-		}
-	}
-}
-
 func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 	t.Parallel()
 	for name, blocked := range map[string][][2]string{
@@ -231,26 +228,6 @@ func TestALeaderStaysIfNobodyIsBetter(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestALeaderWithoutReportsKeepsItsCooldown(t *testing.T) {
-	t.Parallel()
-	l := newGroup(t, 3, nil).leader()
-	wait.Until(t, "it leads", func() bool { return l.lead.now.Load().Leader })
-	w := &l.watcher
-	w.room.measuring.Lock()
-	defer w.room.measuring.Unlock()
-	w.reach.checking.Lock()
-	defer w.reach.checking.Unlock()
-	w.reach.failed.Store(&failedChecks{count: cutOffChecks, why: "cut off", lead: *l.lead.now.Load()})
-	defer w.reach.failed.Store(nil)
-	w.handovers.mu.Lock()
-	w.handovers.rest = time.Now().Add(time.Hour)
-	w.handovers.mu.Unlock()
-	l.handOverIfUnfit(link.Room{}, &rooms{})
-	if why, count := l.LastHandover(); count > 0 {
-		t.Errorf("it has handed over: %s", why)
 	}
 }
 
@@ -292,13 +269,66 @@ func TestAMemberThatIsCutOffDoesNotTakeTheLead(t *testing.T) {
 
 func TestMembersThatAreCutOffStillElect(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, electsByItself)
+	g := newGroupWithPorts(t, electsByItself)
+	for _, from := range g.members {
+		for _, to := range g.members {
+			g.net.block(from.name, to.name+" admin")
+		}
+	}
 	for _, m := range g.members {
-		m.watcher.reach.checking.Lock()
-		m.watcher.reach.began = time.Now().Add(time.Hour)
-		m.watcher.reach.failed.Store(&failedChecks{count: cutOffChecks})
-		m.watcher.reach.checking.Unlock()
+		wait.Until(t, m.name+" is cut off", func() bool {
+			return m.describeVoters(link.Room{}, m.watcher.peers.copyAll()).YieldsElection()
+		})
 	}
 	g.leader().kill()
 	g.put("key", "value")
+}
+
+func TestTheLeaderKnowsOfALinkBetweenItsFollowers(t *testing.T) {
+	t.Parallel()
+	g := newGroupWithPorts(t, nil)
+	l := g.leader()
+	g.net.block("m1", "m2 client")
+	var bad map[string][]*pb.Link
+	wait.Until(t, "the leader knows", func() bool {
+		bad = l.BadLinks()
+		return slices.ContainsFunc(bad["m1"], func(l *pb.Link) bool { return l.GetState() == pb.Link_BROKEN })
+	})
+	if got := bad["m1"][0]; got.GetMember() != "m2" || got.GetAddress() != l.portsOf("m2")[0] {
+		t.Errorf("the link is %v", got)
+	}
+	g.net.heal()
+	wait.Until(t, "the link works again", func() bool { return len(l.BadLinks()) == 0 })
+	if why, count := l.LastHandover(); count > 0 {
+		t.Errorf("the leader has handed over: %s", why)
+	}
+}
+
+func TestLinksAreCheckedSeldomWhileNothingHappens(t *testing.T) {
+	t.Parallel()
+	g := newGroupWithPorts(t, nil)
+	m := g.members[1]
+	// wakes reports whether do ends the rest, also if a busy machine stands still afterwards.
+	wakes := func(do func()) bool {
+		table := &m.watcher.peers
+		var before time.Time
+		wait.Until(t, "it checks seldom", func() bool {
+			table.mu.Lock()
+			defer table.mu.Unlock()
+			before = table.alerted
+			return m.chooseCheckInterval() == idleCheckEvery*m.cfg.Pace
+		})
+		do()
+		return wait.For(func() bool {
+			table.mu.Lock()
+			defer table.mu.Unlock()
+			return table.alerted.After(before)
+		})
+	}
+	if !wakes(func() { g.put("key", "value") }) {
+		t.Error("it rests while the log grows")
+	}
+	if !wakes(func() { g.net.block("m2", "m0 admin") }) {
+		t.Error("it rests while another member reports a bad link")
+	}
 }

@@ -1,0 +1,155 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/probe"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// Heartbeats are small, so a member has large packets echoed. That follows the response on a RoleProcess connection:
+//
+//	request:  askEcho uint8 │ probe.Size bytes
+//	response: the same probe.Size bytes
+//
+// Releases before 0.8 close the connection instead. Release 0.7 sends the request 1, which is refused in the same way.
+const askEcho = 2
+
+const (
+	// stepTimeout bounds each step of CheckBothWays: a handshake, or an echo. Load does not use it up, because a leader keeps
+	// its lease only while a round trip takes a third of that.
+	stepTimeout = 3 * time.Second
+	// lateAfter is how long an echo takes on a link that counts as slow.
+	lateAfter = stepTimeout / 3
+)
+
+// errNoCalls stands for the report that an earlier release does not send.
+var errNoCalls = errors.New("no call of that metaserver arrives here")
+
+// CheckBothWays returns an error unless this member can make a new connection to each port of member id, and large packets
+// pass both ways. It wraps advice.ErrStalled if a connection was made and then timed out, and advice.ErrLate if the link is
+// only slow. The member's Report says whether it can connect to this one.
+func (l *Layer) CheckBothWays(ctx context.Context, id string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.life, cancel)()
+	const raftPort, clientPort = 0, 1
+	ports := []string{cmp.Or(l.cfg.Places(id)...)}
+	if l.cfg.Ports != nil {
+		ports = append(ports, l.cfg.Ports(id)...)
+	}
+	results := make([]error, len(ports))
+	var checks sync.WaitGroup
+	for i, address := range ports {
+		checks.Go(func() {
+			var err error
+			switch i {
+			case raftPort:
+				err = l.checkRaftPort(ctx, id)
+			case clientPort:
+				err = l.checkClientPort(ctx, address)
+			default:
+				err = l.checkOpen(address, stepTimeout)
+			}
+			if err != nil {
+				results[i] = &links.PortError{Address: address, Err: err}
+			}
+		})
+	}
+	checks.Wait()
+	if errors.Is(results[raftPort], advice.ErrLate) {
+		return cmp.Or(cmp.Or(results[clientPort:]...), results[raftPort])
+	}
+	return cmp.Or(results...)
+}
+
+func (l *Layer) checkRaftPort(ctx context.Context, id string) error {
+	dialing, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	c, err := l.dialMember(dialing, "", id, RoleProcess)
+	if advice.IsStall(err) {
+		return advice.ErrStalled
+	} else if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	began := time.Now()
+	switch err := requestEcho(c); {
+	case advice.IsStall(err):
+		return advice.ErrStalled
+	case err != nil && !l.takeCalled(id): // An earlier release asks every member for its term each second.
+		return errNoCalls
+	case time.Since(began) > lateAfter:
+		return advice.ErrLate
+	}
+	return nil
+}
+
+func requestEcho(c *conn) error {
+	if err := c.SetDeadline(time.Now().Add(stepTimeout)); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(c, new(Process)[:]); err != nil {
+		return err
+	}
+	request := make([]byte, 1+probe.Size)
+	request[0] = askEcho
+	if _, err := c.Write(request); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(c, request[1:])
+	return err
+}
+
+// takeCalled reports whether member id has asked for this member's term since the last call of takeCalled.
+func (l *Layer) takeCalled(id string) (called bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for open := range l.conns {
+		if c := open.(*conn); c.called.Load() && c.caller == id {
+			c.called.Store(false)
+			called = true
+		}
+	}
+	return called
+}
+
+// serveEcho fails the caller's check while this member is muted, because it then takes no part in the group.
+func (l *Layer) serveEcho(c *conn) {
+	var request [1]byte
+	if _, err := io.ReadFull(c, request[:]); err != nil || request[0] != askEcho || l.isMuted() {
+		return
+	}
+	echo := make([]byte, probe.Size)
+	if _, err := io.ReadFull(c, echo); err == nil {
+		_, _ = c.Write(echo)
+	}
+}
+
+// checkClientPort passes a port that closes the connection, because a client with too many connections can cause that.
+func (l *Layer) checkClientPort(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	var unconnected error
+	c, err := l.cfg.Trust.Dial(ctx, addr, trust.Meta, func(ctx context.Context) (net.Conn, error) {
+		c, err := l.connectPlain(ctx, addr)
+		unconnected = err
+		return c, err
+	})
+	if err == nil {
+		_ = probe.Send(ctx, c)
+	}
+	if unconnected == nil && ctx.Err() != nil {
+		return advice.ErrStalled
+	}
+	return unconnected
+}

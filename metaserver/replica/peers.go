@@ -1,0 +1,321 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/metaserver/internal/succession"
+	"github.com/ashlar/ashlar/metaserver/replica/link"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Each member keeps a table of the others (docs/internals/liveness.md). It fills the table in two ways:
+//
+//   - Once per Pace, it asks each member for its report, on a connection that it keeps.
+//   - A voter checks whether it can make new connections to the other voters, and whether large packets pass. A check
+//     costs as much as 200 reports, so an idle group makes it seldom.
+//
+// A report has the results of its sender's checks. So each member knows all links, in both directions.
+const (
+	// askTimeout bounds the wait for a report.
+	askTimeout = 2 * time.Second
+	// A member that has missed absentPolls reports in a row is of no use to the group.
+	absentPolls = 3
+	// Links are checked every idleCheckEvery times Pace, or every succession.CheckEvery for alertFor after the log has grown
+	// or anything has failed.
+	idleCheckEvery = 60
+	alertFor       = 2 * succession.CheckEvery
+)
+
+// peers is the table of the other members.
+type peers struct {
+	running sync.WaitGroup
+
+	mu sync.Mutex
+	of map[string]*peer
+	// alerted is when the log has last grown, or a link was last in doubt. lastLog is the log's last entry then.
+	alerted time.Time
+	lastLog uint64
+	// yields is set while this member is cut off.
+	yields bool
+}
+
+// peer is what this member knows about another.
+type peer struct {
+	// Report is the last one that has arrived, at heardAt. missed counts the requests for it that have failed since.
+	link.Report
+	heardAt time.Time
+	missed  int
+
+	// calls has the results of those requests. The last began at calledAt, and has ended with callErr.
+	calls    links.Row
+	calledAt time.Time
+	callErr  error
+	// answered is Contact.Answered. failingSince is when the calls began to fail, by the monotonic clock.
+	answered, failingSince time.Time
+
+	// check has the results of the checks, which have been in doubt since checkSince.
+	check      links.Entry
+	checkSince time.Time
+
+	asking, checking task
+}
+
+func (p peer) isHeard() bool { return !p.heardAt.IsZero() && p.missed < absentPolls }
+
+// task is work that is repeated, but never runs twice at once.
+type task struct {
+	began  time.Time
+	isBusy bool
+}
+
+// begin reports whether the task is due, and then marks it as busy.
+func (t *task) begin(every time.Duration) bool {
+	if t.isBusy || time.Since(t.began) < every {
+		return false
+	}
+	*t = task{began: time.Now(), isBusy: true}
+	return true
+}
+
+func (t *peers) copyAll() map[string]peer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make(map[string]peer, len(t.of))
+	for id, p := range t.of {
+		all[id] = *p
+	}
+	return all
+}
+
+// listOwnLinks returns the links of this member that it reports.
+func listOwnLinks(all map[string]peer) (entries []links.Entry) {
+	for _, p := range all {
+		if !p.checkSince.IsZero() {
+			p.check.Age = time.Since(p.checkSince)
+			entries = append(entries, p.check)
+		}
+	}
+	slices.SortFunc(entries, func(a, b links.Entry) int { return strings.Compare(a.Peer, b.Peer) })
+	return entries
+}
+
+// watchPeers begins the requests and checks that are due, and publishes the results of earlier ones.
+func (r *Replica) watchPeers() {
+	if r.checkServing() != nil {
+		return
+	}
+	t, servers := &r.watcher.peers, r.servers()
+	all := t.copyAll()
+	r.layer.SetLinks(listOwnLinks(all))
+	yields := r.describeVoters(link.Room{}, all).YieldsElection()
+	isChecked := func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && suffrageOf(servers, r.id) == raft.Voter && !r.cfg.elector.runs(string(s.ID))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.noteYielding(yields)
+	r.updateMembers(servers)
+	checkEvery := r.chooseCheckInterval()
+	for _, s := range servers {
+		id := string(s.ID)
+		p := t.of[id]
+		if p == nil {
+			continue
+		}
+		if p.asking.begin(r.cfg.Pace - r.lead.poll/2) { // The watcher's ticks are not exact.
+			t.running.Go(func() { r.askPeer(id, p) })
+		}
+		if !isChecked(s) {
+			p.check, p.checkSince = links.Entry{}, time.Time{}
+		} else if p.checking.begin(checkEvery) {
+			t.running.Go(func() { r.checkPeer(id, p) })
+		}
+	}
+}
+
+// noteYielding needs the lock of the table.
+func (r *Replica) noteYielding(yields bool) {
+	t := &r.watcher.peers
+	switch {
+	case yields && !t.yields:
+		r.cfg.Logger.Warn("this member and most others cannot connect to each other, so it avoids leadership")
+	case t.yields && !yields:
+		r.cfg.Logger.Info("this member and a quorum can connect to each other again")
+	}
+	t.yields = yields
+}
+
+// updateMembers needs the lock of the table.
+func (r *Replica) updateMembers(servers []raft.Server) {
+	t := &r.watcher.peers
+	var added time.Time // zero for the members that were there at the start
+	if t.of == nil {
+		t.of = map[string]*peer{}
+	} else {
+		added = r.cfg.Now()
+	}
+	maps.DeleteFunc(t.of, func(id string, _ *peer) bool { return !hasServer(servers, id) })
+	for _, s := range servers {
+		if id := string(s.ID); id != r.id && t.of[id] == nil {
+			t.of[id] = &peer{answered: added}
+		}
+	}
+}
+
+// chooseCheckInterval needs the lock of the table.
+func (r *Replica) chooseCheckInterval() time.Duration {
+	t, last := &r.watcher.peers, r.raftNode().LastIndex()
+	isAlert := last != t.lastLog
+	for _, p := range t.of {
+		reportsDoubt := p.isHeard() && len(p.Links) > 0
+		isAlert = isAlert || reportsDoubt || p.calls.HasFailed() || !p.checkSince.IsZero()
+	}
+	if isAlert {
+		t.alerted, t.lastLog = time.Now(), last
+	}
+	if time.Since(t.alerted) < alertFor*r.cfg.Pace {
+		return succession.CheckEvery * r.cfg.Pace
+	}
+	return idleCheckEvery * r.cfg.Pace
+}
+
+// SuspectLinks makes an idle member check its links soon.
+func (r *Replica) SuspectLinks() {
+	t := &r.watcher.peers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.alerted = time.Now()
+}
+
+func (r *Replica) askPeer(id string, p *peer) {
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	began := time.Now()
+	report, err := r.layer.AskReport(ctx, id, "")
+	isHeard := err == nil || protocol.KindOf(err) == protocol.Unsupported
+	switch {
+	case !isHeard:
+	case !report.HasLinks, report.Level == link.None:
+		// Release 0.7 takes this request as the proof that others can call it. And a full member reports even while it is
+		// muted.
+		err = r.CheckAnswers(ctx, id)
+	default:
+		err = r.checkStalls(id)
+	}
+	if err != nil && ctx.Err() != nil && advice.ReasonOf(err) == pb.Link_OTHER {
+		err = ctx.Err() // The deadline has closed the connection.
+	}
+	t := &r.watcher.peers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p.asking.isBusy = false
+	p.missed++
+	if isHeard {
+		p.Report, p.heardAt, p.missed = report, time.Now(), 0
+	}
+	if err == nil {
+		p.answered = r.cfg.Now()
+	} else if p.callErr == nil {
+		p.failingSince = time.Now()
+	}
+	p.calls, p.calledAt, p.callErr = p.calls.Record(advice.ReasonOf(err)), began, err
+}
+
+func (r *Replica) checkPeer(id string, p *peer) {
+	err := r.layer.CheckBothWays(context.Background(), id)
+	t := &r.watcher.peers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p.checking.isBusy = false
+	p.check.Row = p.check.Record(advice.ReasonOf(err))
+	if failure, ok := errors.AsType[*links.PortError](err); ok {
+		p.check.Peer, p.check.Address = id, failure.Address
+		if p.checkSince.IsZero() {
+			p.checkSince = time.Now()
+		}
+	} else if p.check.IsSteady() {
+		p.checkSince = time.Time{}
+	}
+}
+
+// checkStalls returns advice.ErrStalled if the checks of a voter's Raft port keep stalling.
+func (r *Replica) checkStalls(id string) error {
+	check := r.watcher.peers.copyAll()[id].check
+	keepsStalling := check.Reason == pb.Link_STALLED && check.Streak >= links.LastingAfter
+	if keepsStalling && slices.Contains(r.AddressesOf(id), check.Address) {
+		return advice.ErrStalled
+	}
+	return nil
+}
+
+// Contact describes a member whose last request for a report has failed.
+type Contact struct {
+	Err error
+	// IsSilent is set after several failures in a row. One may come from a restart.
+	IsSilent bool
+	// Answered is the wall-clock time of the last response, or else the time when the member was added. It is zero if the
+	// member has not responded since this replica has started.
+	Answered time.Time
+	// FailingFor is measured by the monotonic clock.
+	FailingFor time.Duration
+}
+
+// FailingContacts returns, by id, the members that have not responded to the last request.
+func (r *Replica) FailingContacts() map[string]Contact {
+	failing := map[string]Contact{}
+	for id, p := range r.watcher.peers.copyAll() {
+		if p.callErr != nil {
+			failing[id] = Contact{p.callErr, p.calls.State() == pb.Link_BROKEN, p.answered, time.Since(p.failingSince)}
+		}
+	}
+	return failing
+}
+
+// BadLinks returns, by id, the links that this member and those that it hears find broken or slow.
+func (r *Replica) BadLinks() map[string][]*pb.Link {
+	bad := map[string][]*pb.Link{}
+	add := func(from string, entries []links.Entry) {
+		for _, e := range entries {
+			if e.State() != pb.Link_WORKS {
+				since := r.cfg.Now().Add(-e.Age).UnixMilli()
+				bad[from] = append(bad[from], &pb.Link{Member: e.Peer, Address: e.Address, State: e.State(), Reason: e.Reason, SinceUnixMs: since})
+			}
+		}
+	}
+	all := r.watcher.peers.copyAll()
+	add(r.id, listOwnLinks(all))
+	for id, p := range all {
+		if p.isHeard() {
+			add(id, p.Links)
+		}
+	}
+	return bad
+}
+
+// portsOf returns the addresses of a member's client and admin ports, if the metadata has them.
+func (r *Replica) portsOf(id string) []string {
+	v, err := r.states.view()
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = v.Close() }()
+	rows, _ := state.MetaMembers(v)
+	for _, m := range rows {
+		if m.GetId() == id {
+			return slices.DeleteFunc([]string{m.GetClientAddress(), m.GetAdminAddress()}, func(a string) bool { return a == "" })
+		}
+	}
+	return nil
+}
