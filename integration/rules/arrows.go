@@ -153,7 +153,9 @@ var rooms = []room{
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
-	{"internal/advice", []string{"protocol", "protocol/pb"}},
+	{"internal/advice", []string{"protocol", "protocol/pb", "protocol/trust"}},
+	{"internal/links", []string{"protocol/pb"}},
+	{"internal/relay", []string{"protocol/pb"}},
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
