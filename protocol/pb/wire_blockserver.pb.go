@@ -1210,6 +1210,8 @@ type BlockserverStatus struct {
 	// has responded at this client address.
 	HearsLeader   bool   `protobuf:"varint,592,opt,name=hears_leader,json=hearsLeader,proto3" json:"hears_leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,593,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
+	// Its links to other servers that do not work, by address. Releases before 0.8 do not tell.
+	BadLinks      []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1382,6 +1384,13 @@ func (x *BlockserverStatus) GetLeaderAddress() string {
 		return x.LeaderAddress
 	}
 	return ""
+}
+
+func (x *BlockserverStatus) GetBadLinks() []*Link {
+	if x != nil {
+		return x.BadLinks
+	}
+	return nil
 }
 
 // Order is one task for one node.
@@ -1802,7 +1811,7 @@ var File_wire_blockserver_proto protoreflect.FileDescriptor
 const file_wire_blockserver_proto_rawDesc = "" +
 	"\n" +
 	"\x16wire_blockserver.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"\xb0\x01\n" +
+	"wire.proto\x1a\x0fwire_link.proto\x1a\x0fwire_node.proto\x1a\x11wire_stripe.proto\"\xb0\x01\n" +
 	"\fScrubRequest\x126\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1e.ashlar.v1.ScrubRequest.ActionR\x06action\x12%\n" +
 	"\x0ewithin_seconds\x18\x02 \x01(\x04R\rwithinSeconds\"A\n" +
@@ -1907,7 +1916,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xc8\x05\n" +
+	"\x10ForgetDiskAnswer\"\xf7\x05\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -1932,7 +1941,8 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\bidentity\x18\xce\x04 \x01(\fR\bidentity\x12\x15\n" +
 	"\x05start\x18\xcf\x04 \x01(\fR\x05start\x12\"\n" +
 	"\fhears_leader\x18\xd0\x04 \x01(\bR\vhearsLeader\x12&\n" +
-	"\x0eleader_address\x18\xd1\x04 \x01(\tR\rleaderAddress\"\xac\x02\n" +
+	"\x0eleader_address\x18\xd1\x04 \x01(\tR\rleaderAddress\x12-\n" +
+	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\"\xac\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.ashlar.v1.OrderKindR\x04kind\x12\x12\n" +
@@ -2018,8 +2028,9 @@ var file_wire_blockserver_proto_goTypes = []any{
 	(*Version)(nil),            // 20: ashlar.v1.Version
 	(*Scrub)(nil),              // 21: ashlar.v1.Scrub
 	(*FolderEncryption)(nil),   // 22: ashlar.v1.FolderEncryption
-	(*Recipe)(nil),             // 23: ashlar.v1.Recipe
-	(Outcome)(0),               // 24: ashlar.v1.Outcome
+	(*Link)(nil),               // 23: ashlar.v1.Link
+	(*Recipe)(nil),             // 24: ashlar.v1.Recipe
+	(Outcome)(0),               // 25: ashlar.v1.Outcome
 }
 var file_wire_blockserver_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
@@ -2036,19 +2047,20 @@ var file_wire_blockserver_proto_depIdxs = []int32{
 	11, // 11: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
 	20, // 12: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
 	20, // 13: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	0,  // 14: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	20, // 15: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	23, // 16: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	16, // 17: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	24, // 18: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	5,  // 19: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	23, // 20: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	18, // 21: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	23, // 14: ashlar.v1.BlockserverStatus.bad_links:type_name -> ashlar.v1.Link
+	0,  // 15: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	20, // 16: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	24, // 17: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	16, // 18: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	25, // 19: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	5,  // 20: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	24, // 21: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	18, // 22: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wire_blockserver_proto_init() }
@@ -2057,6 +2069,7 @@ func file_wire_blockserver_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_link_proto_init()
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()
 	type x struct{}

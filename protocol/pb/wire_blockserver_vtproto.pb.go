@@ -911,6 +911,20 @@ func (m *BlockserverStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.BadLinks) > 0 {
+		for iNdEx := len(m.BadLinks) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.BadLinks[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x45
+			i--
+			dAtA[i] = 0xb2
+		}
+	}
 	if m.AcceptsPlain {
 		i--
 		if m.AcceptsPlain {
@@ -1874,6 +1888,12 @@ func (m *BlockserverStatus) SizeVT() (n int) {
 	}
 	if m.AcceptsPlain {
 		n += 3
+	}
+	if len(m.BadLinks) > 0 {
+		for _, e := range m.BadLinks {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4877,6 +4897,40 @@ func (m *BlockserverStatus) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AcceptsPlain = bool(v != 0)
+		case 1110:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BadLinks", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.BadLinks = append(m.BadLinks, &Link{})
+			if err := m.BadLinks[len(m.BadLinks)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -142,8 +142,12 @@ func (x *Gateway) GetConsoleListenerUrl() string {
 
 type GatewaysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A gateway describes itself here, and gets an empty response.
-	Report        *Gateway `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	// A gateway describes itself here, and gets no list.
+	Report *Gateway `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	// With a report: the gateway's links to blockservers that do not work, by address.
+	BadLinks []*Link `protobuf:"bytes,1110,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	// With a report: the gateway runs by itself, and is to be missed if it vanishes.
+	IsSeparate    bool `protobuf:"varint,1111,opt,name=is_separate,json=isSeparate,proto3" json:"is_separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,10 +189,28 @@ func (x *GatewaysRequest) GetReport() *Gateway {
 	return nil
 }
 
+func (x *GatewaysRequest) GetBadLinks() []*Link {
+	if x != nil {
+		return x.BadLinks
+	}
+	return nil
+}
+
+func (x *GatewaysRequest) GetIsSeparate() bool {
+	if x != nil {
+		return x.IsSeparate
+	}
+	return false
+}
+
 type GatewaysAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those that have reported lately. Gateways of earlier releases never do.
-	Gateways      []*Gateway `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	Gateways []*Gateway `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	// To a separate gateway: the cluster has no record of it, so it is to write one.
+	WantsRecord bool `protobuf:"varint,1110,opt,name=wants_record,json=wantsRecord,proto3" json:"wants_record,omitempty"`
+	// To a separate gateway: it has taken the place of the gateway with this id, whose record it is to delete.
+	Replaces      string `protobuf:"bytes,1111,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,11 +252,25 @@ func (x *GatewaysAnswer) GetGateways() []*Gateway {
 	return nil
 }
 
+func (x *GatewaysAnswer) GetWantsRecord() bool {
+	if x != nil {
+		return x.WantsRecord
+	}
+	return false
+}
+
+func (x *GatewaysAnswer) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
 var File_wire_gateway_proto protoreflect.FileDescriptor
 
 const file_wire_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire_gateway.proto\x12\tashlar.v1\"\xc0\x02\n" +
+	"\x12wire_gateway.proto\x12\tashlar.v1\x1a\x0fwire_link.proto\"\xc0\x02\n" +
 	"\aGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06s3_url\x18\x02 \x01(\tR\x05s3Url\x12\x1f\n" +
@@ -246,11 +282,16 @@ const file_wire_gateway_proto_rawDesc = "" +
 	"\rallows_public\x18\x06 \x01(\bR\fallowsPublic\x12$\n" +
 	"\x0ehas_public_url\x18\a \x01(\bR\fhasPublicUrl\x12(\n" +
 	"\x10has_cors_origins\x18\b \x01(\bR\x0ehasCorsOrigins\x120\n" +
-	"\x14console_listener_url\x18\t \x01(\tR\x12consoleListenerUrl\"=\n" +
+	"\x14console_listener_url\x18\t \x01(\tR\x12consoleListenerUrl\"\x8e\x01\n" +
 	"\x0fGatewaysRequest\x12*\n" +
-	"\x06report\x18\x01 \x01(\v2\x12.ashlar.v1.GatewayR\x06report\"@\n" +
+	"\x06report\x18\x01 \x01(\v2\x12.ashlar.v1.GatewayR\x06report\x12-\n" +
+	"\tbad_links\x18\xd6\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12 \n" +
+	"\vis_separate\x18\xd7\b \x01(\bR\n" +
+	"isSeparate\"\x81\x01\n" +
 	"\x0eGatewaysAnswer\x12.\n" +
-	"\bgateways\x18\x01 \x03(\v2\x12.ashlar.v1.GatewayR\bgatewaysB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\bgateways\x18\x01 \x03(\v2\x12.ashlar.v1.GatewayR\bgateways\x12\"\n" +
+	"\fwants_record\x18\xd6\b \x01(\bR\vwantsRecord\x12\x1b\n" +
+	"\breplaces\x18\xd7\b \x01(\tR\breplacesB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_gateway_proto_rawDescOnce sync.Once
@@ -269,15 +310,17 @@ var file_wire_gateway_proto_goTypes = []any{
 	(*Gateway)(nil),         // 0: ashlar.v1.Gateway
 	(*GatewaysRequest)(nil), // 1: ashlar.v1.GatewaysRequest
 	(*GatewaysAnswer)(nil),  // 2: ashlar.v1.GatewaysAnswer
+	(*Link)(nil),            // 3: ashlar.v1.Link
 }
 var file_wire_gateway_proto_depIdxs = []int32{
 	0, // 0: ashlar.v1.GatewaysRequest.report:type_name -> ashlar.v1.Gateway
-	0, // 1: ashlar.v1.GatewaysAnswer.gateways:type_name -> ashlar.v1.Gateway
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: ashlar.v1.GatewaysRequest.bad_links:type_name -> ashlar.v1.Link
+	0, // 2: ashlar.v1.GatewaysAnswer.gateways:type_name -> ashlar.v1.Gateway
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_wire_gateway_proto_init() }
@@ -285,6 +328,7 @@ func file_wire_gateway_proto_init() {
 	if File_wire_gateway_proto != nil {
 		return
 	}
+	file_wire_link_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
