@@ -130,6 +130,8 @@ type Client struct {
 	buffers *blocks.Buffers
 	cache   *blocks.Cache
 	stats   counters
+	// nodePaths has the paths of nodes.
+	nodePaths *relay.Paths
 	// maxInline is the size of the largest object that the cluster stores in metadata.
 	maxInline int
 	// level is a feature level that the cluster has reached.
@@ -234,6 +236,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.probes = rpc.NewClient(wire)
 	wire.Relays = relay.NewPaths(c.findBlockRelays, cfg.Logger)
 	context.AfterFunc(c.life, wire.Relays.Close)
+	c.nodePaths = wire.Relays
 	c.nodes = rpc.NewClient(wire)
 	c.fleet = blocks.NewFleet(blocks.Config{
 		Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, DiskBytes: cfg.MemoryBudget, CapacityChanged: c.resizeBudgets,

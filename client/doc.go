@@ -54,8 +54,8 @@
 //     and [Client.RemoveFeedReader].
 //   - Single blocks and their repair: [Client.PutBlock], [Client.GetBlock], [Client.StatBlock], [Client.ReadBlock],
 //     [Client.ReadFrames], [Client.CompressBlock], [Client.RepairBlock], [Client.MendBlock] and [Client.ProbeNode].
-//   - Messages of the protocol: [Client.Ask], [Client.Status], and the functions whose names end in FromWire. For what an
-//     operator does, use package admin.
+//   - Messages of the protocol: [Client.Ask], [Client.Status], [Client.BadLinks], and the functions whose names end in
+//     FromWire. For what an operator does, use package admin.
 //
 // # How it works
 //

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // ProbeNode sends one health check to the blockserver at an address from Status, and returns the time of its clock, exact
@@ -23,7 +24,9 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
-	probe.Pad(req)
+	if probe.WantsPadding(ctx) {
+		probe.Pad(req)
+	}
 	if err := c.probes.Do(ctx, address, probe.NodePath(ctx), req, resp); err != nil {
 		return time.Time{}, err
 	}
@@ -33,3 +36,7 @@ func (c *Client) ProbeNode(ctx context.Context, address string) (time.Time, erro
 	}
 	return now, nil
 }
+
+// BadLinks returns this client's links to blockservers that are slow or broken, for the report of a gateway. From the first
+// call on, the client probes each link on which a transfer has failed, until it works again.
+func (c *Client) BadLinks() []*pb.Link { return c.nodePaths.BadLinks() }

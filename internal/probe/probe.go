@@ -21,6 +21,11 @@ const (
 	// Header has the padding. A server repeats it in the response to any request.
 	Header = "Ashlar-Padding"
 
+	// Patience is the timeout of a probe that is to tell a slow link, or a starved CPU, from a link that loses large packets.
+	Patience = 10 * time.Second
+	// IdleEvery is the time between two padded checks while nothing is transferred and nothing fails.
+	IdleEvery = 2 * time.Minute
+
 	// maxMessage bounds the headers of a probe, and the body of a refusal.
 	maxMessage = 64 << 10
 )
@@ -45,7 +50,18 @@ func Send(ctx context.Context, conn net.Conn) error {
 	return new(fasthttp.Response).ReadLimitBody(bufio.NewReaderSize(conn, maxMessage), maxMessage)
 }
 
-type readinessKey struct{}
+type (
+	readinessKey struct{}
+	smallKey     struct{}
+)
+
+// WithoutPadding returns a context with which client.Client.ProbeNode sends a small request.
+func WithoutPadding(ctx context.Context) context.Context {
+	return context.WithValue(ctx, smallKey{}, true)
+}
+
+// WantsPadding reports whether ctx does not come from [WithoutPadding].
+func WantsPadding(ctx context.Context) bool { return ctx.Value(smallKey{}) == nil }
 
 // ForReadiness returns a context with which client.Client.ProbeNode calls the readiness check of a blockserver instead of
 // its liveness check. Neither wakes a disk.

@@ -1,6 +1,7 @@
 // Package relay chooses the path to each server: direct, or through a metaserver that relays the bytes
 // (protocol/rpc/tunnel.go). Calls that fail or take long start a check in the background, so a dead server delays no call
-// more than it would without relays.
+// more than it would without relays. If that check finds no working path, the link is followed until it works again, and
+// servers report it to the leader (follow.go).
 package relay
 
 import (
@@ -42,7 +43,8 @@ type Paths struct {
 	end    context.CancelFunc
 	checks chan struct{}
 	// of has the *Destination of each address.
-	of sync.Map
+	of       sync.Map
+	followed followedLinks
 }
 
 // NewPaths returns Paths with direct paths. find returns the client addresses of the metaservers that may relay to addr.
@@ -131,8 +133,19 @@ func (d *Destination) startCheck(probe Probe, pause time.Duration) {
 	isFirst := d.Checked.CompareAndSwap(last, &now)
 	go func() {
 		defer func() { <-d.paths.checks }()
-		if isFirst {
-			d.SetPath(d.ChoosePath(probe))
+		if !isFirst {
+			return
+		}
+		var works atomic.Bool
+		d.SetPath(d.ChoosePath(func(ctx context.Context, addr, via string, timeout time.Duration) error {
+			err := probe(ctx, addr, via, timeout)
+			if err == nil {
+				works.Store(true)
+			}
+			return err
+		}))
+		if !works.Load() {
+			d.follow(probe)
 		}
 	}()
 }
