@@ -45,9 +45,14 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 // hideReasons removes the reasons why servers are unreachable, which can name folders and certificates.
 func hideReasons(s *pb.ClusterStatus) {
 	for _, n := range s.GetNodes() {
-		n.WhySilent, n.WhySlow, n.InventoryProblem = "", "", ""
+		hideReasonsOf(n)
 	}
 	for _, m := range s.GetMembers() {
 		m.WhySilent = ""
 	}
+}
+
+func hideReasonsOf(n *pb.BlockNode) {
+	n.WhySilent, n.WhySlow, n.InventoryProblem = "", "", ""
+	n.Silence, n.BadLinks = pb.Link_NONE, nil
 }

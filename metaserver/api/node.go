@@ -117,6 +117,6 @@ func (a *API) addObservations(nodes []*pb.BlockNode) {
 	for _, n := range nodes {
 		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
 		seen.Describe(n)
-		n.WhySilent, n.WhySlow, n.InventoryProblem = "", "", ""
+		hideReasonsOf(n)
 	}
 }

@@ -2,21 +2,18 @@ package dispatch
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/links"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// pingFailures is how many pings in a row must fail before a node counts as unreachable,
-// since a single packet may be lost.
-const pingFailures = 2
 
 // ping is one ping to one node.
 type ping struct {
@@ -56,8 +53,11 @@ type Sighting struct {
 	// Since is when Reachable last changed. If it never did, Since is when the node was
 	// first asked, and zero before that.
 	Since time.Time
-	// Why is the reason that the node is unreachable (WhySilent).
-	Why string
+	// Silence and Why are the reason that the node is unreachable, as a code and as a sentence (WhySilent).
+	Silence pb.Link_Reason
+	Why     string
+	// badLinks are its links to nodes that the leader reaches. They are never modified.
+	badLinks []*pb.Link
 	// Known means that the node has reported Used and Free, in bytes, and Full. Full means
 	// that none of its working disks takes new blocks.
 	Known      bool
@@ -147,7 +147,8 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	if n.SilentSinceUnixMs = 0; !s.Reachable && !s.Since.IsZero() {
 		n.SilentSinceUnixMs = s.Since.UnixMilli()
 	}
-	n.WhySilent, n.SharedDisks = s.Why, uint32(s.SharedDisks)
+	n.Silence, n.WhySilent, n.BadLinks = s.Silence, s.Why, s.badLinks
+	n.SharedDisks = uint32(s.SharedDisks)
 	n.Slow, n.WhySlow = s.avoided, s.whySlow
 	if s.Known {
 		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, !s.LacksPieces
@@ -168,24 +169,28 @@ func checkDisks(st *pb.BlockserverStatus) error {
 	if len(st.GetDisks()) == 0 {
 		return nil
 	}
-	return protocol.Errorf(protocol.Disk, advice.SilenceDisk+"%s; `ashlar disk list` shows all", st.GetDisks()[0].GetFailure())
+	return advice.WithReason(pb.Link_NO_DISK,
+		protocol.Errorf(protocol.Disk, advice.SilenceDisk+"%s; `ashlar disk list` shows all", st.GetDisks()[0].GetFailure()))
 }
 
 // sight is the observed health of all nodes. Its zero value is empty.
 type sight struct {
 	mu   sync.Mutex
 	seen map[protocol.NodeID]*seen
+	// stored is when a ping last showed that a node had stored a block.
+	stored time.Time
 }
 
 type seen struct {
 	Sighting
-	failed int // the number of failures in a row
-	open   bool
-	// pings counts the pings so far, and address is where the last one went.
+	link links.Row
+	open bool
+	// pings counts the pings so far. address and asked say where and when the last one went. A removed node gets none.
 	pings   int
 	address string
-	// stalls is set while large packets are known to be lost.
-	stalls bool
+	asked   time.Time
+	// isLate is set if the node is unreachable, but has passed a probe with a long timeout. isTimed is set while one runs.
+	isLate, isTimed bool
 }
 
 func (s *sight) sightingOf(n protocol.NodeID) Sighting {
@@ -216,9 +221,13 @@ func (s *sight) beginPing(n protocol.NodeID, address string, now time.Time) (pro
 	}
 	at := s.seen[n]
 	at.open = true
-	at.address = address
+	at.address, at.asked = address, now
 	at.pings++
-	return at.pings%probeEvery == 0 || at.failed > 0
+	every := idleProbeEvery
+	if now.Sub(s.stored) < probe.IdleEvery {
+		every = probeEvery
+	}
+	return at.pings%every == probeEvery%every || !at.link.IsSteady()
 }
 
 // endPing records a response, or that none came. It returns whether the node is reachable
@@ -229,24 +238,34 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	at := s.seen[n]
 	at.open = false
 	before := at.Reachable
+	at.badLinks = nil
 	if err == nil {
-		at.failed = 0
+		acks, wasKnown := at.Acks, at.Known
 		at.update(st)
+		if wasKnown && at.Acks != acks {
+			s.stored = now
+		}
 		at.samples.add(at.Disks, now)
 		at.intake.add(at.Disks, now)
-	} else {
-		at.failed = min(at.failed+1, pingFailures)
-	}
-	if at.Reachable = at.failed < pingFailures; at.Reachable != before {
-		at.Since = now
+		at.badLinks = s.resolveLinks(st.GetBadLinks(), now)
 	}
 	// After a stalled probe, the ping needs a new connection, and its handshake stalls too.
-	at.stalls = errors.Is(err, advice.ErrStalled) || at.stalls && advice.IsStall(err)
-	if at.stalls {
+	if at.link.Reason == pb.Link_STALLED && advice.IsStall(err) {
 		err = advice.ErrStalled
 	}
-	if at.Why = ""; !at.Reachable {
-		at.Why = WhySilent(err)
+	at.link = at.link.Record(advice.ReasonOf(err))
+	at.Reachable = at.link.State() != pb.Link_BROKEN
+	if at.Reachable != before {
+		at.Since = now
+	}
+	at.isLate = at.isLate && at.hasTimedOut()
+	switch {
+	case at.Reachable:
+		at.Silence, at.Why = pb.Link_NONE, ""
+	case at.isLate:
+		at.Silence, at.Why = pb.Link_LATE, advice.SilenceLate
+	default:
+		at.Silence, at.Why = at.link.Reason, WhySilent(err)
 	}
 	return before != at.Reachable, at.Reachable
 }
@@ -320,8 +339,8 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 		return
 	}
 	if n := protocol.NodeID(st.GetNode()); err == nil && st.GetRegistered() && n != p.node {
-		err = protocol.Errorf(protocol.NotFound,
-			"node %s responds at the address of node %s; "+advice.SilenceReplaced, n, p.node)
+		err = advice.WithReason(pb.Link_REPLACED,
+			protocol.Errorf(protocol.NotFound, "node %s responds at the address of node %s; "+advice.SilenceReplaced, n, p.node))
 	}
 	if err == nil {
 		err = checkDisks(st)
@@ -340,12 +359,11 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 	}
 	changed, reachable := l.sight.endPing(p.node, st, err, l.cfg.Now())
 	l.metrics.unreachable.Set(float64(l.sight.countUnreachable()))
-	if !changed {
-		return
-	}
-	if reachable {
+	switch {
+	case changed && reachable:
 		l.cfg.Logger.Info("blockserver responds to pings again", "node", p.node, "address", p.address)
-	} else {
+	case changed:
 		l.cfg.Logger.Warn("blockserver does not respond to pings", "node", p.node, "address", p.address, "error", err)
 	}
+	l.checkLateness(ctx, p)
 }

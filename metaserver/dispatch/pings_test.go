@@ -15,6 +15,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+// pingFailures is how many pings in a row must fail before a node counts as unreachable.
+const pingFailures = 2
+
 func TestPlanPings(t *testing.T) {
 	nodes := []*pb.BlockNode{
 		{Node: 1, Address: "a:1", State: pb.NodeState_NODE_STATE_UP},

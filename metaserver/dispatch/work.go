@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -16,8 +17,10 @@ import (
 // source of a copy may be at fault, or a disk may be slow. So each ping of a suspect also tries what a copy needs, without
 // touching a disk. If that keeps failing, the node counts as unreachable.
 const (
-	// Every probeEvery-th ping is followed by a large probe, so that an idle cluster finds a broken link too.
-	probeEvery = 5
+	// Every probeEvery-th ping is followed by a large probe while blocks are being stored, and every idleProbeEvery-th
+	// otherwise. After a failed ping or order, each is.
+	probeEvery     = 5
+	idleProbeEvery = int(probe.IdleEvery / DefaultPingEvery)
 	// suspectFor is how long the checks of a suspect may fail. It outlasts an election and the registration of a node.
 	suspectFor = 10 * time.Second
 	// probeTimeout exceeds that of a dial, so that a connection that is never made does not look like a stall.
@@ -51,7 +54,8 @@ func (l *leading) noteFailedOrders(n protocol.NodeID, ans *pb.OrdersAnswer, err 
 
 // checkWork returns an error if a node that has responded to p cannot take copies.
 func (l *leading) checkWork(ctx context.Context, p ping) error {
-	if p.probes {
+	known, isSuspect := l.suspects.Load(p.node)
+	if p.probes || isSuspect {
 		switch err := l.probe(ctx, p.address, ""); {
 		case advice.IsStall(err):
 			return advice.ErrStalled
@@ -59,7 +63,6 @@ func (l *leading) checkWork(ctx context.Context, p ping) error {
 			return err
 		}
 	}
-	known, isSuspect := l.suspects.Load(p.node)
 	if !isSuspect {
 		return nil
 	}
@@ -76,8 +79,8 @@ func (l *leading) checkWork(ctx context.Context, p ping) error {
 	case s.failing.IsZero():
 		l.suspects.CompareAndSwap(p.node, s, suspicion{failing: time.Now()})
 	case time.Since(s.failing) >= suspectFor:
-		return protocol.Errorf(protocol.PreconditionFailed,
-			advice.SilenceNoCopies+"%s; check its log, and the firewall and the MTU of its machine", protocol.AsError(err).Detail)
+		return advice.WithReason(pb.Link_NO_COPIES, protocol.Errorf(protocol.PreconditionFailed,
+			advice.SilenceNoCopies+"%s; check its log, and the firewall and the MTU of its machine", protocol.AsError(err).Detail))
 	}
 	return nil
 }
@@ -128,7 +131,7 @@ func (s *sight) findOnOtherHosts(addr string, most int) (found []string) {
 	defer s.mu.Unlock()
 	taken := map[string]bool{hostport.Host(addr): true}
 	for _, at := range s.seen {
-		isWitness := at.failed == 0 && at.supportedLevel >= probesPeersLevel
+		isWitness := !at.link.HasFailed() && at.supportedLevel >= probesPeersLevel
 		if host := hostport.Host(at.address); isWitness && !taken[host] && len(found) < most {
 			taken[host] = true
 			found = append(found, at.address)
