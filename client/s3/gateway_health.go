@@ -108,7 +108,7 @@ func (q *request) checkHealth() error {
 func (q *request) checkCluster(path string) error {
 	ctx, cancel := context.WithTimeout(q.ctx(), healthTimeout)
 	defer cancel()
-	status, err := q.gateway.prober.awaitStatus(ctx, q.gateway.client)
+	status, err := q.gateway.prober.awaitStatus(ctx, q.gateway.client, &q.gateway.selfCheck)
 	if err != nil {
 		return err
 	}
@@ -141,11 +141,11 @@ type statusProbe struct {
 }
 
 // awaitStatus returns the status of the cluster, or fails when ctx is done. c is nil while there is no client.
-func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
+func (p *prober) awaitStatus(ctx context.Context, c *client.Client, check *selfCheck) (*pb.ClusterStatus, error) {
 	if c == nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
 	}
-	shared := p.join(c)
+	shared := p.join(c, check)
 	select {
 	case <-shared.done:
 		if shared.err != nil {
@@ -159,7 +159,7 @@ func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.Cluster
 }
 
 // join returns the running probe, or starts one.
-func (p *prober) join(c *client.Client) *statusProbe {
+func (p *prober) join(c *client.Client, check *selfCheck) *statusProbe {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running != nil {
@@ -170,9 +170,17 @@ func (p *prober) join(c *client.Client) *statusProbe {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 		defer cancel()
-		// A small request would also pass a link that loses large packets.
-		padded := &pb.ClusterStatusRequest{Padding: make([]byte, probe.Size)}
-		started.err = c.Ask(ctx, protocol.PathClusterStatus, padded, started.status)
+		q := &pb.ClusterStatusRequest{}
+		if check.needsPadding(&check.paddedStatus) {
+			// A small request would also pass a link that loses large packets.
+			q.Padding = make([]byte, probe.Size)
+		}
+		started.err = c.Ask(ctx, protocol.PathClusterStatus, q, started.status)
+		if started.err != nil {
+			check.paddedStatus.Store(nil)
+		} else if q.Padding != nil {
+			check.paddedStatus.Store(new(time.Now()))
+		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.running = nil

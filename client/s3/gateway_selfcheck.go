@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/probe"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -40,6 +41,10 @@ type selfCheck struct {
 	signed atomic.Pointer[time.Time]
 	// passed is when half of the machines of a survey had last responded.
 	passed atomic.Pointer[time.Time]
+	// served is when a request of a client last ended, exact to a second.
+	served atomic.Pointer[time.Time]
+	// paddedSurvey and paddedStatus are when a padded check of that kind last passed.
+	paddedSurvey, paddedStatus atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// newest may still run, and finished does not.
@@ -67,7 +72,16 @@ func (g *Gateway) probeNode(ctx context.Context, address string) (time.Duration,
 	return theirs.Sub(g.cfg.Now()), err
 }
 
+// needsPadding reports whether a check is to carry large packets. Only an idle gateway whose last padded check has passed
+// sends small ones for a while.
+func (c *selfCheck) needsPadding(passed *atomic.Pointer[time.Time]) bool {
+	return isWithin(c.served.Load(), probe.IdleEvery) || !isWithin(passed.Load(), probe.IdleEvery)
+}
+
 func (c *selfCheck) noteRequest(s *Served) {
+	if s.Operation != healthOperation && !isWithin(c.served.Load(), time.Second) {
+		c.served.Store(new(time.Now()))
+	}
 	switch {
 	case s.Code == "RequestTimeTooSkewed" && !isWithin(c.signed.Load(), signedMemory):
 		c.skewed.Store(new(time.Now()))
@@ -80,12 +94,12 @@ func (c *selfCheck) noteRequest(s *Served) {
 func isWithin(t *time.Time, age time.Duration) bool { return t != nil && time.Since(*t) < age }
 
 // findFault returns an error unless this gateway has evidence that it can serve what the cluster can.
-func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, probe probeFunc) error {
+func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, send probeFunc) error {
 	machines := chooseMachines(status)
 	if len(machines) == 0 {
 		return nil
 	}
-	newest := c.joinSurvey(machines, probe)
+	newest := c.joinSurvey(machines, send)
 	if !isWithin(c.passed.Load(), passMemory) {
 		select {
 		case <-newest.passed:
@@ -135,7 +149,7 @@ func (c *selfCheck) awaitSurvey(s *survey) *survey {
 }
 
 // joinSurvey returns the newest survey, and starts one if that is due.
-func (c *selfCheck) joinSurvey(machines map[string][]string, probe probeFunc) *survey {
+func (c *selfCheck) joinSurvey(machines map[string][]string, send probeFunc) *survey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.newest != c.finished || c.newest.isOf(machines) && time.Since(c.newest.began) < surveyEvery {
@@ -144,7 +158,7 @@ func (c *selfCheck) joinSurvey(machines map[string][]string, probe probeFunc) *s
 	s := &survey{machines: machines, began: time.Now(), done: make(chan struct{}), passed: make(chan struct{})}
 	c.newest = s
 	go func() {
-		c.runSurvey(s, probe)
+		c.runSurvey(s, send)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.finished = s
@@ -157,12 +171,18 @@ func (s *survey) isOf(machines map[string][]string) bool {
 	return s != nil && maps.EqualFunc(s.machines, machines, slices.Equal)
 }
 
-func (c *selfCheck) runSurvey(s *survey, probe probeFunc) {
+func (c *selfCheck) runSurvey(s *survey, send probeFunc) {
 	var mu sync.Mutex
 	var probes sync.WaitGroup
+	ctx, isPadded := context.Background(), c.needsPadding(&c.paddedSurvey)
+	if isPadded {
+		c.paddedSurvey.Store(nil)
+	} else {
+		ctx = probe.WithoutPadding(ctx)
+	}
 	for _, addresses := range s.machines {
 		probes.Go(func() {
-			ahead, err := probeAny(addresses, probe)
+			ahead, err := probeAny(ctx, addresses, send)
 			if err != nil {
 				return
 			}
@@ -175,6 +195,9 @@ func (c *selfCheck) runSurvey(s *survey, probe probeFunc) {
 			}
 			if s.sameTime+s.otherTime == (len(s.machines)+1)/2 {
 				c.passed.Store(new(time.Now()))
+				if isPadded {
+					c.paddedSurvey.Store(new(time.Now()))
+				}
 				close(s.passed)
 			}
 		})
@@ -182,10 +205,10 @@ func (c *selfCheck) runSurvey(s *survey, probe probeFunc) {
 	probes.Wait()
 }
 
-func probeAny(addresses []string, probe probeFunc) (ahead time.Duration, err error) {
+func probeAny(ctx context.Context, addresses []string, send probeFunc) (ahead time.Duration, err error) {
 	for _, address := range addresses {
-		ctx, cancel := context.WithTimeout(context.Background(), surveyTimeout)
-		ahead, err = probe(ctx, address)
+		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+		ahead, err = send(ctx, address)
 		cancel()
 		if err == nil {
 			break
