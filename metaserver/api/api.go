@@ -95,6 +95,8 @@ type Config struct {
 	// Observed returns what the leader's pings have shown about a blockserver. nil means
 	// that all respond.
 	Observed func(protocol.NodeID) dispatch.Sighting
+	// ResolveLinks is [dispatch.Dispatcher.ResolveLinks]. If it is nil, gateways are not judged.
+	ResolveLinks func([]*pb.Link) []*pb.Link
 	// AskNode, if it is set, asks the blockserver at addr for its status, within dispatch.DefaultPingTimeout.
 	AskNode func(ctx context.Context, addr string) (*pb.BlockserverStatus, error)
 	// HasSent, if it is set, reports whether this server waits for a blockserver's response to the request with this id.
@@ -194,6 +196,7 @@ type API struct {
 	// registeredAt is when a blockserver has last registered through this server.
 	registeredAt  atomic.Pointer[time.Time]
 	gateways      gatewayList
+	gatewayWatch  gatewayWatch
 	refusedParity refusedParity
 	load          load.Collector
 	garbage       garbageWait

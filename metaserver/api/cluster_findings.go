@@ -106,6 +106,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 			return nil, err
 		}
 	}
+	if facts.Gateways, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, group, a.listGatewayFacts); err != nil {
+		return nil, err
+	}
 	facts.RefusedJoins = a.joins.list(a.cfg.Now())
 	cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{},
 		func(r state.Reader, _ struct{}) (*record.Cluster, error) { return state.ClusterRow(r) })

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -22,6 +23,8 @@ const (
 	// maxGatewayReport bounds the size of a gateway's announcement, in bytes.
 	maxGateways      = 256
 	maxGatewayReport = 4000
+	// maxLinkSize is enough for a link to the longest address.
+	maxLinkSize = 400
 )
 
 // gatewayList holds the endpoints that running gateways report. Only URLs and advice depend on it, so it is not
@@ -65,13 +68,23 @@ func (a *API) listGateways(ctx context.Context, q *pb.GatewaysRequest) (*pb.Gate
 	case report.SizeVT() > maxGatewayReport:
 		return nil, protocol.Errorf(protocol.TooLarge, "the report of a gateway must have at most %d bytes, not %d; shorten --website-exclude",
 			maxGatewayReport, report.SizeVT())
+	case q.SizeVT() > maxGatewayReport+relay.MaxBadLinks*maxLinkSize:
+		return nil, protocol.Errorf(protocol.TooLarge, "a gateway may report at most %d links of %d bytes", relay.MaxBadLinks, maxLinkSize)
 	}
+	group := a.cfg.Group()
 	// Only the leader keeps the gateway list. A linearizable read makes followers redirect the request to the leader.
-	return readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, report, func(_ state.Reader, report *pb.Gateway) (*pb.GatewaysAnswer, error) {
+	return readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, report, func(r state.Reader, report *pb.Gateway) (*pb.GatewaysAnswer, error) {
 		if report == nil {
 			return &pb.GatewaysAnswer{Gateways: a.gateways.list(time.Now())}, nil
 		}
-		return &pb.GatewaysAnswer{}, a.gateways.add(&sender, report, time.Now())
+		if err := a.gateways.add(&sender, report, time.Now()); err != nil {
+			return nil, err
+		}
+		records, err := listGatewayRecords(r)
+		if err != nil {
+			return nil, err
+		}
+		return a.gatewayWatch.add(q, records, group, time.Now()), nil
 	})
 }
 

@@ -1,9 +1,12 @@
 package findings
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -12,7 +15,7 @@ func (j *judge) linkSymptoms() {
 	j.link(j.find(advice.OnlyReads, advice.NoLeader), advice.MetaserverSilent, advice.NoSpareMetaserver, advice.BlocksAtRisk)
 	j.link(j.find(advice.MetadataFull), advice.MetaserverFull)
 	if j.leads {
-		j.judgeSilentMachines()
+		j.judgeSilentPlaces()
 	}
 	// With `ashlar server`, a disk that fails takes its metaserver with it.
 	for _, n := range j.silentNodes() {
@@ -46,44 +49,66 @@ func (j *judge) linkSymptoms() {
 		}
 	}
 	j.link(j.find(advice.TooFewBlockservers), advice.BlocksAtRisk)
+	j.link(j.find(advice.BlockserverUnreachable), advice.BlocksAtRisk, advice.StripesDegraded)
 }
 
-// judgeSilentMachines adds a finding for each machine that has several servers, all of them silent.
-func (j *judge) judgeSilentMachines() {
-	var hosts []string
+// judgeSilentPlaces adds a finding for each zone of several machines, and each other machine with several servers, in which
+// all servers are silent.
+func (j *judge) judgeSilentPlaces() {
 	silent, isUp := map[string][]silentServer{}, map[string]bool{}
 	note := func(host string, isSilent bool, s silentServer) {
 		if !isSilent || s.hasResponded() {
 			isUp[host] = true
 		} else if j.findAbout(s.subject, advice.MetaserverSilent, advice.BlockserverSilent) != nil {
-			hosts, silent[host] = append(hosts, host), append(silent[host], s)
+			silent[host] = append(silent[host], s)
 		}
 	}
 	for _, m := range j.Status.GetMembers() {
 		note(hostOfMember(m), m.GetSilent(), j.describeSilentMember(m))
 	}
+	hostsOf := map[string][]string{}
 	for _, n := range j.nodes {
-		note(j.hostOf(n.GetNode()), !n.GetNode().GetReachable(), j.describeSilentNode(n))
+		b := n.GetNode()
+		note(j.hostOf(b), !b.GetReachable(), j.describeSilentNode(n))
+		hostsOf[b.GetZone()] = append(hostsOf[b.GetZone()], j.hostOf(b))
 	}
-	slices.Sort(hosts)
-	for _, host := range slices.Compact(hosts) {
-		servers := silent[host]
-		if isUp[host] || len(servers) < 2 {
+	for _, zone := range slices.Sorted(maps.Keys(hostsOf)) {
+		hosts := slices.Compact(slices.Sorted(slices.Values(hostsOf[zone])))
+		hasSurvivor := slices.ContainsFunc(hosts, func(host string) bool { return isUp[host] })
+		hosts = slices.DeleteFunc(hosts, func(host string) bool { return silent[host] == nil })
+		if zone == "" || hasSurvivor || len(hosts) < 2 {
 			continue
 		}
-		var r remedy
-		for _, s := range servers {
-			r.merge(j.chooseRemedy(s))
+		var servers []silentServer
+		for _, host := range hosts {
+			servers = append(servers, silent[host]...)
+			delete(silent, host)
 		}
-		what, evidence := j.describeSilence(servers[0])
-		f := advice.MachineSilent.New("machine "+host, "machine "+host+" "+what, r.all()...)
-		f.Evidence = evidence
-		isOnHost := func(g *pb.Finding) bool {
-			return slices.ContainsFunc(servers, func(s silentServer) bool { return s.subject == g.GetSubject() })
-		}
-		j.linkIf(f, isOnHost)
-		j.out = slices.Insert(j.out, slices.IndexFunc(j.out, isOnHost), f)
+		name := fmt.Sprintf("zone %s, with the machines %s,", protocol.Quote(zone), listSome(hosts))
+		shared := advice.Read("check what the machines of zone " + protocol.Quote(zone) + " share: power, switch and uplink")
+		j.addSilentPlace(advice.ZoneSilent, "zone "+zone, name, servers, shared)
 	}
+	for _, host := range slices.Sorted(maps.Keys(silent)) {
+		if !isUp[host] && len(silent[host]) > 1 {
+			j.addSilentPlace(advice.MachineSilent, "machine "+host, "machine "+host, silent[host])
+		}
+	}
+}
+
+// addSilentPlace makes the findings of the servers the symptoms of a new one.
+func (j *judge) addSilentPlace(kind *advice.Kind, subject, name string, servers []silentServer, first ...advice.Step) {
+	r := remedy{likely: first}
+	isHere := map[string]bool{}
+	for _, s := range servers {
+		r.merge(j.chooseRemedy(s))
+		isHere[s.subject] = true
+	}
+	what, evidence := j.describeSilence(servers[0])
+	f := kind.New(subject, name+" "+what, r.all()...)
+	f.Evidence = evidence
+	isSymptom := func(g *pb.Finding) bool { return isHere[g.GetSubject()] }
+	j.linkIf(f, isSymptom)
+	j.out = slices.Insert(j.out, slices.IndexFunc(j.out, isSymptom), f)
 }
 
 func isAbout(subject string) func(*pb.Finding) bool {

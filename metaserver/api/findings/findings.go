@@ -57,6 +57,8 @@ type Facts struct {
 	// DiskPaths has the last known folder of each node with a single disk, and FailedDisks the disks that do not work.
 	DiskPaths   map[uint32]string
 	FailedDisks map[uint32][]*pb.DiskStatus
+	// Gateways are the gateways that report to the leader, and those that it misses.
+	Gateways []Gateway
 	// ReadOnly says why the store serves only reads, or is empty.
 	ReadOnly string
 	// AutoLayout says that the leader adds joining nodes to the layout by itself.
@@ -199,6 +201,8 @@ func List(f Facts) []*pb.Finding {
 	j.judgeUnreadable()
 	j.judgeWrites()
 	j.judgeNodes()
+	j.judgeTransfers()
+	j.judgeMissingGateways()
 	j.judgeCopies()
 	j.judgeStripes()
 	j.judgeCrowdedStripes()

@@ -192,7 +192,7 @@ func (j *judge) countUp() (up int) {
 func (j *judge) addSilent(n *pb.NodeInfo) {
 	s := j.describeSilentNode(n)
 	what, evidence := j.describeSilence(s)
-	if n.GetAway() && j.hasPlaceForAllBuckets() {
+	if n.GetAway() && j.hasPlaceForAllBuckets() && len(j.listNodeLinks(pb.Link_BROKEN)) == 0 {
 		what += "; its blocks are re-replicated"
 	}
 	f := j.add(advice.BlockserverSilent, nodeSubject(n.GetNode()), j.chooseRemedy(s).all(), "%s %s", nodeName(n.GetNode()), what)

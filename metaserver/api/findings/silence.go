@@ -17,8 +17,9 @@ type silentServer struct {
 	name, subject, address string
 	// machine is empty unless `ashlar server` runs it. path is the folder of its disk, if that is known.
 	machine, path string
-	// reason is why_silent.
-	reason      string
+	// code chooses the steps. why is only quoted.
+	code        pb.Link_Reason
+	why         string
 	sinceUnixMs int64
 	// replacement applies if it does not return.
 	replacement steps
@@ -28,14 +29,14 @@ func (j *judge) describeSilentNode(n *pb.NodeInfo) silentServer {
 	b := n.GetNode()
 	return silentServer{
 		name: names([]*pb.NodeInfo{n}), subject: nodeSubject(b), address: b.GetAddress(), machine: j.machineOf(b), path: j.DiskPaths[b.GetNode()],
-		reason: b.GetWhySilent(), sinceUnixMs: b.GetSilentSinceUnixMs(), replacement: j.replaceNode(n),
+		code: advice.SilenceOf(b), why: b.GetWhySilent(), sinceUnixMs: b.GetSilentSinceUnixMs(), replacement: j.replaceNode(n),
 	}
 }
 
 func (j *judge) describeSilentMember(m *pb.MetaMember) silentServer {
 	return silentServer{
 		name: "metaserver " + shortID(m.GetId()), subject: memberSubject(m), address: m.GetRaftAddress(), machine: m.GetMachine(),
-		reason: m.GetWhySilent(), sinceUnixMs: m.GetSilentSinceUnixMs(), replacement: j.replaceMember(m),
+		code: advice.SilenceOf(m), why: m.GetWhySilent(), sinceUnixMs: m.GetSilentSinceUnixMs(), replacement: j.replaceMember(m),
 	}
 }
 
@@ -60,7 +61,7 @@ func (j *judge) findRunningMachines() map[string]bool {
 		}
 	}
 	for _, n := range j.nodes {
-		if b := n.GetNode(); b.GetReachable() || strings.HasPrefix(b.GetWhySilent(), advice.SilenceDisk) {
+		if b := n.GetNode(); b.GetReachable() || advice.SilenceOf(b) == pb.Link_NO_DISK {
 			running[j.machineOf(b)] = true
 		}
 	}
@@ -69,7 +70,7 @@ func (j *judge) findRunningMachines() map[string]bool {
 }
 
 // hasResponded reports whether the reason comes from a response, and not from the network.
-func (s silentServer) hasResponded() bool { return !advice.BlamesNetwork(s.reason) }
+func (s silentServer) hasResponded() bool { return !advice.IsUnanswered(s.code) }
 
 // describeSilence returns the predicate of the finding's sentence, and its evidence.
 func (j *judge) describeSilence(s silentServer) (what string, evidence []string) {
@@ -77,15 +78,17 @@ func (j *judge) describeSilence(s silentServer) (what string, evidence []string)
 	if s.sinceUnixMs != 0 {
 		what = "has not responded for " + text.Age(j.Now.Sub(time.UnixMilli(s.sinceUnixMs)))
 	}
-	why, next, _ := strings.Cut(s.reason, "; ")
+	why, _, _ := strings.Cut(s.why, "; ")
 	switch {
-	case next == advice.SilenceReplaced:
+	case s.code == pb.Link_REPLACED:
 		return what + ": another server has taken its address, as after a start on a wrong or empty folder", []string{why}
-	case strings.HasPrefix(why, advice.SilenceNoCopies):
+	case s.code == pb.Link_NO_COPIES:
 		return strings.TrimPrefix(why, "it "), nil
+	case s.code == pb.Link_LATE:
+		what = "responds too slowly to be used"
 	case s.hasResponded():
 		return what + ": " + why, nil
-	case s.reason == advice.SilenceStalled:
+	case s.code == pb.Link_STALLED:
 		what = "cannot be used, because its link loses large packets"
 	}
 	if why != "" {
@@ -125,23 +128,25 @@ func (j *judge) chooseRemedy(s silentServer) remedy {
 	disk := "mount or reconnect " + cmp.Or(s.path, "the disk of "+s.name) + " on " + host + ", and see that it is writable"
 	link := "see that the network and the firewall let the other servers reach " + target
 	r := remedy{replacement: s.replacement}
-	switch why, next, _ := strings.Cut(s.reason, "; "); {
-	case strings.HasPrefix(why, advice.SilenceDisk):
+	switch {
+	case s.code == pb.Link_NO_DISK:
 		r.likely = steps{advice.CheckDisk(disk, s.path).On(host)}
-	case next == advice.SilenceReplaced:
+	case s.code == pb.Link_REPLACED:
 		folder := cmp.Or(s.path, "its former folder")
 		r.likely = steps{advice.Read("on " + host + ", see that " + folder + " is mounted and spelled correctly in the server's settings, and restart it").On(host)}
+	case s.code == pb.Link_LATE:
+		r.likely, r.replacement = steps{checkLoad(host)}, nil
 	case s.hasResponded():
+		why, next, _ := strings.Cut(s.why, "; ")
 		r.likely = steps{advice.Read(s.name + ": " + why + "; " + cmp.Or(next, "its log says more")).On(host)}
 		r.replacement = nil // It runs, and has its disk.
-	case s.reason == advice.SilenceStalled:
-		mtu := "give " + host + " and its switch port the same MTU as the other machines, and check its link for packet loss"
-		r.likely, r.replacement = steps{advice.OpenLink(mtu, s.address).On(host)}, nil
-	case s.reason == advice.SilenceUnresolved:
-		r.likely = steps{advice.FixDNS("make the name "+hostport.Host(s.address)+" resolve on all machines", s.address)}
+	case s.code == pb.Link_STALLED:
+		r.likely, r.replacement = steps{matchMTU(host, s.address)}, nil
+	case s.code == pb.Link_UNRESOLVED:
+		r.likely = steps{resolveName(s.address)}
 		// The name of a container exists only while it runs.
 		r.possible = steps{advice.StartServer("if it is stopped or has a new name, " + start).On(host)}
-	case j.running[s.machine] && s.reason == advice.SilenceTimeout:
+	case j.running[s.machine] && s.code == pb.Link_TIMEOUT:
 		// Only that machine can tell a blocked port from a disk that hangs.
 		r.likely = steps{advice.OpenLink(link, s.address).On(host)}
 		r.possible, r.replacement = steps{advice.Show("if they do, look for a disk that hangs, on "+host, "doctor").On(host)}, nil
@@ -153,6 +158,19 @@ func (j *judge) chooseRemedy(s silentServer) remedy {
 		r.possible = steps{advice.OpenLink("if it runs, "+link, s.address).On(host)}
 	}
 	return r
+}
+
+func checkLoad(host string) advice.Step {
+	return advice.Read("look at the CPU load of " + host + ", and at the bandwidth, the load and the packet loss of its links").On(host)
+}
+
+func matchMTU(host, address string) advice.Step {
+	mtu := "give " + host + " and its switch port the same MTU as the other machines, and check its link for packet loss"
+	return advice.OpenLink(mtu, address).On(host)
+}
+
+func resolveName(address string) advice.Step {
+	return advice.FixDNS("make the name "+hostport.Host(address)+" resolve on all machines", address)
 }
 
 // reviveNodes returns the remedy for several blockservers.
@@ -176,7 +194,8 @@ func (j *judge) reviveMember(m *pb.MetaMember) remedy {
 	r := j.chooseRemedy(j.describeSilentMember(m))
 	_, isFull := j.WithoutRoom[m.GetId()]
 	// A metaserver whose disk hangs does not respond either, and a restart would hang too.
-	mayHang := m.GetWhySilent() == "" || m.GetWhySilent() == advice.SilenceTimeout
+	code := advice.SilenceOf(m)
+	mayHang := code == pb.Link_OTHER || code == pb.Link_TIMEOUT
 	switch host := hostOfMember(m); {
 	case isFull:
 		r.likely = append(steps{freeMetadataSpace(m)}, r.likely...)

@@ -25,17 +25,21 @@ const maxNamed = 5
 // names lists blockservers by their numbers.
 func names(nodes []*pb.NodeInfo) string {
 	var numbers []string
-	for _, n := range nodes[:min(len(nodes), maxNamed)] {
+	for _, n := range nodes {
 		numbers = append(numbers, numberOf(n.GetNode()))
 	}
-	list := "blockserver " + numbers[0]
-	if len(numbers) > 1 {
-		list = "blockservers " + strings.Join(numbers, ", ")
+	if len(numbers) == 1 {
+		return "blockserver " + numbers[0]
 	}
-	if more := len(nodes) - len(numbers); more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
+	return "blockservers " + listSome(numbers)
+}
+
+// listSome joins the first maxNamed words, and counts the others.
+func listSome(words []string) string {
+	if more := len(words) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(words[:maxNamed], ", "), more)
 	}
-	return list
+	return strings.Join(words, ", ")
 }
 
 func doNotRespond(n int) string {

@@ -45,6 +45,8 @@ type gatewayPlace struct {
 	address, flag string
 	// machine is nil unless the gateway runs as part of `ashlar server`, or joins with a token.
 	machine *gatewayMachine
+	// isSeparate means `ashlar s3`.
+	isSeparate bool
 }
 
 // gatewayMachine describes the machine of a gateway that may ask the cluster's CA for a certificate. Such a gateway always
@@ -67,8 +69,11 @@ type gatewayMachine struct {
 type Gateway struct {
 	cfg                 gateway.Config
 	listener            net.Listener
+	isSeparate          bool
 	noIssuedCertificate bool
 	httpsHosts          []string
+	// host is that of the gatewayMachine, or "".
+	host string
 	// url is the URL derived from the listener's address.
 	url string
 	// publicURL, websiteURL and consoleURL are what the operator has named, or "".
@@ -80,14 +85,14 @@ type Gateway struct {
 
 // OpenGateway opens the ports and the access log of a gateway that runs by itself. address is that of --listen.
 func OpenGateway(address string, cfg GatewayConfig) (*Gateway, error) {
-	return openGatewayAt(gatewayPlace{address: address, flag: "listen"}, cfg)
+	return openGatewayAt(gatewayPlace{address: address, flag: "listen", isSeparate: true}, cfg)
 }
 
 // OpenJoiningGateway is OpenGateway for a gateway that joins with a token. It keeps its HTTPS certificate in dir.
 func OpenJoiningGateway(address, dir string, cfg GatewayConfig) (*Gateway, error) {
 	// Another host needs another token, and the address of a name may change at each start.
 	machine := &gatewayMachine{namedHostsOnly: true, certificateFile: filepath.Join(dir, "https.pem")}
-	g, err := openGatewayAt(gatewayPlace{address: address, flag: "listen", machine: machine}, cfg)
+	g, err := openGatewayAt(gatewayPlace{address: address, flag: "listen", machine: machine, isSeparate: true}, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +114,7 @@ func (g *Gateway) IssuedHosts() []string {
 
 func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 	g := &Gateway{cfg: gateway.Config{S3: cfg.S3, Limits: cfg.Limits, AllowHTTP: cfg.AllowHTTP, AllowLocalHTTP: place.machine != nil}}
+	g.isSeparate = place.isSeparate
 	g.noIssuedCertificate, g.httpsHosts = cfg.NoIssuedCertificate, cfg.HTTPSHosts
 	g.publicURL, g.websiteURL, g.cfg.InProcess = cfg.URL, cfg.WebsiteURL, &gateway.InProcess{}
 	// With AllowHTTP, or with a gatewayMachine, accept forwarding headers only from trusted proxies. In other
@@ -118,7 +124,7 @@ func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
 		g.cfg.Certificate = cfg.Certificate
 	}
 	if place.machine != nil {
-		g.cfg.Metrics = place.machine.metrics
+		g.cfg.Metrics, g.host = place.machine.metrics, place.machine.host
 	}
 	err := g.listen(place)
 	if err == nil {

@@ -1,0 +1,37 @@
+// Package gatewayrecord is the format in which a cluster remembers the gateways that should be running. A record is an
+// empty object in protocol.GatewayBucket, so it needs no feature level, and outlasts elections and power cuts. A gateway
+// writes its record when the leader asks for one, and deletes it when it is stopped.
+package gatewayrecord
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+)
+
+// Prefix and the id of a gateway are the name of its record.
+const Prefix = "gateway/"
+
+var validID = regexp.MustCompile(`^\w[\w.-]{0,254}/[\w.:%\[\]-]{1,80}$`)
+
+// ID returns the id of the gateway that listens at this address. It has the first usable one of the names of its machine.
+func ID(address string, hosts ...string) string {
+	for _, host := range hosts {
+		if id := host + "/" + address; IsID(id) {
+			return id
+		}
+	}
+	return "unnamed/" + address
+}
+
+// IsID reports whether id has the form that [ID] returns. Such an id is safe to print, and is never taken for a flag.
+func IsID(id string) bool { return validID.MatchString(id) }
+
+// Host returns the IP address in an id if other machines can use it, and otherwise the host name.
+func Host(id string) string {
+	hostname, address, _ := strings.Cut(id, "/")
+	if at, err := netip.ParseAddrPort(address); err == nil && at.Addr().IsGlobalUnicast() {
+		return at.Addr().String()
+	}
+	return hostname
+}

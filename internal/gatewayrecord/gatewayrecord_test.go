@@ -1,0 +1,16 @@
+package gatewayrecord
+
+import "testing"
+
+func TestID(t *testing.T) {
+	for _, c := range []struct{ address, name, id, host string }{
+		{"10.0.0.7:7480", "edge", "edge/10.0.0.7:7480", "10.0.0.7"},
+		{"[::]:7480", "s3-5d8f-x2", "s3-5d8f-x2/[::]:7480", "s3-5d8f-x2"},
+		{"127.0.0.1:7480", "--flag", "unnamed/127.0.0.1:7480", "unnamed"},
+		{"[fe80::1%eth0]:7480", "a\x1b[2J", "unnamed/[fe80::1%eth0]:7480", "unnamed"},
+	} {
+		if id := ID(c.address, "", c.name); id != c.id || !IsID(id) || Host(id) != c.host {
+			t.Errorf("%+v: got %q on %q", c, id, Host(id))
+		}
+	}
+}

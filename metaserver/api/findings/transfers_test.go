@@ -1,0 +1,110 @@
+package findings
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// threeRacks has separate roles: the blockservers 1 to 6 on the machines h1 to h6, two in each zone.
+func threeRacks() Facts {
+	f := healthyFacts()
+	f.Nodes = nil
+	for i := range uint32(6) {
+		n := reachableNode(i + 1)
+		n.Node.Zone, n.Node.Address = fmt.Sprint("rack", i/2+1), fmt.Sprint("h", i+1, ":7420")
+		f.Nodes = append(f.Nodes, n)
+	}
+	return f
+}
+
+func linksTo(reason pb.Link_Reason, nodes ...uint32) (links []*pb.Link) {
+	state := pb.Link_BROKEN
+	if reason == pb.Link_LATE {
+		state = pb.Link_SLOW
+	}
+	for _, n := range nodes {
+		links = append(links, &pb.Link{Node: n, Address: fmt.Sprint("h", n, ":7420"), State: state, Reason: reason})
+	}
+	return links
+}
+
+func TestLinksZonesAndGateways(t *testing.T) {
+	const gateway = "edge/10.0.0.7:7480"
+	for name, c := range map[string]struct {
+		spoil func(*Facts)
+		// says must be in the first finding or its steps, and omits in no finding.
+		outline, says, omits string
+	}{
+		"a dead rack": {func(f *Facts) {
+			silence(f, 3, 4)
+			f.Status.AtRiskBlocks = 9
+			f.Status.Members[2].Silent, f.Status.Members[2].ClientAddress = true, "h3:7400"
+		}, "zone-silent (blockserver-silent) (blockserver-silent) (blocks-at-risk) (no-spare-metaserver) (metaserver-silent)",
+			`zone "rack2", with the machines h3, h4, does not respond`, "machine h3"},
+		"dead machines in two racks": {func(f *Facts) { silence(f, 2, 3) }, "blockserver-silent blockserver-silent", "h2", "zone"},
+		"a rack with a running machine": {func(f *Facts) {
+			silence(f, 3, 4)
+			f.Nodes[3].Node.Silence = pb.Link_NO_DISK
+		}, "blockserver-silent blockserver-silent", "h3", "zone"},
+		"a code with other words": {func(f *Facts) {
+			silence(f, 1)
+			f.Nodes[0].Node.Silence, f.Nodes[0].Node.WhySilent = pb.Link_STALLED, "reworded"
+		}, "blockserver-silent", "same MTU", "start"},
+		"a starved CPU": {func(f *Facts) {
+			silence(f, 1)
+			f.Nodes[0].Node.Silence, f.Nodes[0].Node.WhySilent = pb.Link_LATE, advice.SilenceLate
+		}, "blockserver-silent", "CPU load of h1", "firewall"},
+		"one broken link": {func(f *Facts) {
+			f.Nodes[0].Node.BadLinks, f.Status.AtRiskBlocks = linksTo(pb.Link_TIMEOUT, 3), 9
+		}, "blockserver-unreachable (blocks-at-risk)", "from h1 to h3", "MTU"},
+		"one machine that no other reaches": {func(f *Facts) {
+			for _, n := range f.Nodes[1:] {
+				n.Node.BadLinks = linksTo(pb.Link_STALLED, 1)
+			}
+		}, "blockserver-unreachable", "between h1 and the machines h2, h3, h4, h5, h6", "give h2"},
+		"no repair succeeds": {func(f *Facts) {
+			silence(f, 6)
+			f.Nodes[5].Away = true
+			f.Nodes[0].Node.BadLinks, f.Nodes[2].Node.BadLinks = linksTo(pb.Link_TIMEOUT, 3), linksTo(pb.Link_TIMEOUT, 1)
+		}, "blockserver-silent blockserver-unreachable", "h6", "re-replicated"},
+		"a link to a silent node": {func(f *Facts) {
+			silence(f, 3)
+			f.Nodes[0].Node.BadLinks = linksTo(pb.Link_TIMEOUT, 3)
+		}, "blockserver-silent", "h3", "h1"},
+		"a slow link": {func(f *Facts) { f.Nodes[0].Node.BadLinks = linksTo(pb.Link_LATE, 3) }, "transfers-slow", "from h1 to h3", "firewall"},
+		"a gateway that cannot store": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: gateway, BadLinks: linksTo(pb.Link_TIMEOUT, 1, 2, 3, 4, 5)}}
+		}, "gateway-cut-off", "between 10.0.0.7 and the machines h1", "repairs"},
+		"a gateway that can": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: gateway, BadLinks: linksTo(pb.Link_TIMEOUT, 1)}}
+		}, "blockserver-unreachable", "from 10.0.0.7 to h1", "cannot store"},
+		"the only gateway is dead": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: gateway, Missed: time.Hour}}
+		}, "gateway-silent", "no other gateway reports", "blockserver"},
+		"one of two is dead": {func(f *Facts) {
+			f.Gateways = []Gateway{{ID: "other/x:1"}, {ID: gateway, Missed: time.Hour}}
+		}, "gateway-silent", "`ashlar s3 forget " + gateway + "`", "other"},
+	} {
+		f := threeRacks()
+		c.spoil(&f)
+		found := List(f)
+		if got := outline(found); got != c.outline {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.outline)
+			continue
+		}
+		for i, one := range found {
+			checkSteps(t, one)
+			words := one.What + "; " + one.Next
+			lacksWords := i == 0 && !strings.Contains(words, c.says)
+			if lacksWords || strings.Contains(words, c.omits) {
+				t.Errorf("%s: %s", name, words)
+			}
+		}
+		t.Logf("%s: %s; %s", name, found[0].What, found[0].Next)
+	}
+}
