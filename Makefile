@@ -153,7 +153,8 @@ s3-tests: ## Ceph's S3 tests against the gateway; SUITE is a clone of github.com
 	$(FULL) -timeout 60m -run TestSuite ./integration/s3suite -suite=$(abspath $(SUITE)) -python=$(BIN)/s3-tests
 
 mutants: ## leave out one rule at a time; the simulation and the scenarios have to notice each
-	$(GO) test $(MUTANTS) -vet=all -count=1 -timeout 2h -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver
+	$(GO) test $(MUTANTS) -vet=all -count=1 -timeout 2h -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./metaserver/replica ./blockserver \
+		./metaserver/internal/succession
 	$(GO) test $(MUTANTS) -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
 
 torture: ## real processes under faults for MINUTES (10): first each fault, then two at once; what fails is kept in KEEP

@@ -13,7 +13,8 @@ var PureRooms = []string{
 	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/links",
 	"internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
-	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/gc", "metaserver/internal/suffrage",
+	"metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/gc", "metaserver/internal/succession",
+	"metaserver/internal/suffrage",
 }
 
 // pureStd are the packages of the standard library that pure code may use, because they

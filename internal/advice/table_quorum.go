@@ -37,6 +37,11 @@ var (
 		cause:  "A metaserver does not respond: it is stopped, its link fails, or its disk does.",
 		remedy: "Remove the cause that the finding names. Replace the server only if it will not return.",
 	})
+	MetaserverUnreachable = define(Kind{
+		code: "metaserver-unreachable", severity: warning, topic: topicMetadata, page: "operate/monitor.md",
+		cause:  "Two voters cannot connect to each other, although both respond. Without a third, they may elect no leader.",
+		remedy: "Check the firewalls, the MTU and DNS on the links that the finding names. Stop no metaserver until then.",
+	})
 	MachineSilent = define(Kind{
 		code: "machine-silent", severity: warning, topic: topicServer, page: "recover/machine.md",
 		cause:  "The leader can use none of the servers of a machine.",

@@ -19,7 +19,7 @@ var (
 	})
 	TransfersSlow = define(Kind{
 		code: "transfers-slow", severity: note, topic: topicServer,
-		cause:  "A link to a blockserver works, but a probe of 10 KiB takes more than three seconds.",
+		cause:  "A link between two servers works, but a probe of 10 KiB takes seconds.",
 		remedy: "Look at the bandwidth and the load of the link, and at the CPU load at its ends.",
 	})
 	ZoneSilent = define(Kind{

@@ -48,7 +48,7 @@ func hideReasons(s *pb.ClusterStatus) {
 		hideReasonsOf(n)
 	}
 	for _, m := range s.GetMembers() {
-		m.WhySilent = ""
+		m.WhySilent, m.Silence, m.BadLinks = "", pb.Link_NONE, nil
 	}
 }
 

@@ -212,6 +212,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeRefusedZones()
 	j.judgeQuorum()
 	j.judgeMembers()
+	j.judgeMemberLinks()
 	j.judgeCatchingUp()
 	j.judgeMetadataSize()
 	j.judgeSyncs()

@@ -3,9 +3,12 @@ package findings
 import (
 	"cmp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -83,6 +86,46 @@ func (j *judge) judgeMembers() {
 		f := j.add(advice.MetaserverSilent, memberSubject(m), j.reviveMember(m).all(), "metaserver %s (%s) %s", shortID(m.GetId()), m.GetClientAddress(), what)
 		f.Evidence = evidence
 	}
+}
+
+// linkSettling is how long a link must be bad before it is a finding. A member that has just returned is known to some
+// seconds earlier than to others.
+const linkSettling = 10 * time.Second
+
+// listMemberLinks returns the links in this state between members that respond.
+func (j *judge) listMemberLinks(state pb.Link_State) (bad []badLink) {
+	responding := slices.DeleteFunc(slices.Clone(j.Status.GetMembers()), (*pb.MetaMember).GetSilent)
+	for _, from := range responding {
+		for _, l := range from.GetBadLinks() {
+			at := slices.IndexFunc(responding, func(m *pb.MetaMember) bool { return m.GetId() == l.GetMember() })
+			if at >= 0 && l.GetState() == state && j.Now.Sub(time.UnixMilli(l.GetSinceUnixMs())) >= linkSettling {
+				observer, peer := "metaserver "+shortID(from.GetId()), "metaserver "+shortID(l.GetMember())
+				bad = append(bad, badLink{l, observer, peer, hostOfMember(from), hostOfMember(responding[at])})
+			}
+		}
+	}
+	return bad
+}
+
+// judgeMemberLinks reports the broken links between voters, and the voters without which the others then elect nobody.
+func (j *judge) judgeMemberLinks() {
+	broken := j.listMemberLinks(pb.Link_BROKEN)
+	if len(broken) == 0 {
+		return
+	}
+	voters := slices.DeleteFunc(slices.Clone(j.Status.GetMembers()), func(m *pb.MetaMember) bool { return !m.GetVoter() })
+	responding := slices.DeleteFunc(slices.Clone(voters), (*pb.MetaMember).GetSilent)
+	var needed []string
+	for i, m := range responding {
+		if others := slices.Delete(slices.Clone(responding), i, i+1); links.CountElectors(others, links.IsBroken) <= len(voters)/2 {
+			needed = append(needed, hostOfMember(m))
+		}
+	}
+	what := "metaservers that run cannot connect %s"
+	if len(needed) > 0 {
+		what += "; the quorum may end if the metaserver on " + strings.Join(slices.Compact(slices.Sorted(slices.Values(needed))), " or ") + " stops"
+	}
+	j.addLinks(advice.MetaserverUnreachable, broken, what)
 }
 
 func hostOfMember(m *pb.MetaMember) string {

@@ -51,11 +51,11 @@ func (j *judge) judgeMissingGateways() {
 	j.add(advice.GatewaySilent, "", either(start, steps{forget}), "%s", what)
 }
 
-// badLink is a row of the table of links, from a blockserver or a gateway to a blockserver.
+// badLink is a row of the table of links.
 type badLink struct {
 	*pb.Link
-	// observer names the server that reports it. from and to are hosts.
-	observer, from, to string
+	// observer names the server that reports it, and peer the other one. from and to are their hosts.
+	observer, peer, from, to string
 }
 
 // resolve returns the links in this state.
@@ -63,7 +63,7 @@ func (j *judge) resolve(observer, host string, reported []*pb.Link, state pb.Lin
 	for _, l := range reported {
 		at := slices.IndexFunc(j.nodes, func(n *pb.NodeInfo) bool { return n.GetNode().GetNode() == l.GetNode() })
 		if at >= 0 && l.GetState() == state && j.nodes[at].GetNode().GetReachable() {
-			links = append(links, badLink{l, observer, host, j.hostOf(j.nodes[at].GetNode())})
+			links = append(links, badLink{l, observer, fmt.Sprint("blockserver ", l.GetNode()), host, j.hostOf(j.nodes[at].GetNode())})
 		}
 	}
 	return links
@@ -81,6 +81,7 @@ func (j *judge) listNodeLinks(state pb.Link_State) (links []badLink) {
 // judgeTransfers reports the links on which blocks do not pass, or pass slowly, although the leader reaches their ends.
 func (j *judge) judgeTransfers() {
 	broken, slow := j.listNodeLinks(pb.Link_BROKEN), j.listNodeLinks(pb.Link_SLOW)
+	slow = append(slow, j.listMemberLinks(pb.Link_SLOW)...)
 	failsRepairs := len(broken) > 0
 	var cutOff []string
 	var ofCutOff []badLink
@@ -123,7 +124,7 @@ func (j *judge) addLinks(kind *advice.Kind, links []badLink, what string) {
 	var evidence []string
 	for _, l := range links[:min(len(links), maxNamed)] {
 		why, _, _ := strings.Cut(cmp.Or(advice.Explain(l.GetReason()), "connections fail"), "; ")
-		evidence = append(evidence, fmt.Sprintf("from %s to blockserver %d (%s): %s", l.observer, l.GetNode(), l.GetAddress(), why))
+		evidence = append(evidence, fmt.Sprintf("from %s to %s (%s): %s", l.observer, l.peer, l.GetAddress(), why))
 		r.merge(remedy{likely: mendLink(l, common)})
 	}
 	f := j.add(kind, "", r.all(), "%s", strings.Replace(what, "%s", where, 1))
