@@ -11,6 +11,6 @@
 // that nothing acknowledged is lost.
 //
 // The tests need root and the programs of `.ci/tools full`. The replacement of all nodes, the daily operation, a
-// rollout beside a pod that is down, failed disks, the Ingress and declared buckets are in the full tier, and the others
-// in the release tier.
+// rollout beside a pod that is down, the deletion of all pods, failed disks, the Ingress and declared buckets are in the
+// full tier, and the others in the release tier.
 package kubernetes

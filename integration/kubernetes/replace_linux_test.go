@@ -31,7 +31,7 @@ func TestReplaceAllNodes(t *testing.T) {
 		s.replaceAll(1, func() {
 			s.expectFilling(2)
 			t.Log("all pods restart at once")
-			s.follow("--grace-period")
+			s.follow("--grace-period 30")
 			s.expectFilling(2)
 			s.expectEvictionToWait(1, s.pod(2))
 			setRepair("resume")

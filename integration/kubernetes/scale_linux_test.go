@@ -62,7 +62,9 @@ func TestScaleWithoutHooks(t *testing.T) {
 		// One of the two pods may keep the quorum until the first pod stops too.
 		s.run(change + "1")
 		s.awaitOutput("kubectl get pods --selector apps.kubernetes.io/pod-index --output name | wc -l", "^[12]$")
-		s.run("kubectl delete pod store-ashlar-0; kubectl wait --for delete pod/store-ashlar-1 pod/store-ashlar-2 --timeout 1h")
+		// With its whole grace period, the first pod would wait as long as in TestScaleToZero.
+		s.run("kubectl cordon node1; kubectl delete pod store-ashlar-0 --grace-period 10")
+		s.run("kubectl wait --for delete pod/store-ashlar-1 pod/store-ashlar-2 --timeout 1h; kubectl uncordon node1")
 		s.awaitOutput(s.ashlar("doctor || true"), "quorum")
 		s.run(change + "3")
 		s.awaitWell()

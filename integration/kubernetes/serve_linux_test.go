@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// lasting is longer than the three probes after which a pod is not ready, and than the stop of a whole cluster.
+// lasting is longer than the three probes after which a pod is not ready, and than the wait of a pod that is alone.
 const lasting = 30 * time.Second
 
 func TestARolloutWaitsForAPodThatIsDown(t *testing.T) {

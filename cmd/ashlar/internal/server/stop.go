@@ -2,10 +2,10 @@ package server
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,37 +14,15 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 )
 
-// An orchestrator may stop a machine although the cluster needs it: Kubernetes restarts a pod while another one is down,
-// and evicts one while another gets its copies. So with Config.StopWait, a signalled server keeps serving until the other
-// machines pass their check for redundancy. It asks them and not the leader, because only they know their own disks.
-//
-// A server that finds no obstacle announces that it leaves, and then asks again. So of two servers that try at once, at
-// least one sees the announcement of the other, and withdraws its own.
-
-// The values of gateway.StoppingHeader.
-const phaseWaiting, phaseLeaving = "waiting", "leaving"
-
-const (
-	// neighborTimeout bounds the health check of another machine, and neighborPause is the least time between two rounds.
-	neighborTimeout, neighborPause = 5 * time.Second, time.Second
-	// aloneTimeout ends the wait if all other machines are down or stopping, because then the whole cluster is being stopped.
-	aloneTimeout = 20 * time.Second
-)
-
-// neighbor is what another machine has responded to the check for redundancy.
-type neighbor struct {
-	host, stopPhase         string
-	responds, hasRedundancy bool
-}
-
-func (n neighbor) keepsRunning() bool { return n.responds && n.stopPhase == "" }
+// neighborTimeout bounds the health check of another machine, and neighborPause is the least time between two rounds.
+const neighborTimeout, neighborPause = 5 * time.Second, time.Second
 
 func (s *runningServer) readStopPhase() string {
 	phase, _ := s.stopPhase.Load().(string)
 	return phase
 }
 
-// delayStop returns a context that ends after ctx, as soon as this machine may stop.
+// delayStop returns a context that ends after ctx, as soon as this machine may stop (stop_rule.go).
 func (s *runningServer) delayStop(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.cfg.StopWait <= 0 {
 		return context.WithCancel(ctx)
@@ -61,24 +39,33 @@ func (s *runningServer) delayStop(ctx context.Context) (context.Context, context
 }
 
 func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machine) {
-	deadline, lastRunning, logged := time.Now().Add(s.cfg.StopWait), time.Now(), ""
+	facts := stopFacts{
+		limit:         s.cfg.StopWait,
+		isDispensable: func() bool { return m.IsDispensable(ctx) },
+		isNeededNow:   func() bool { return m.IsNeededNow(ctx) },
+	}
 	_, port, _ := net.SplitHostPort(s.s3Address()) // With an invalid address, the server has ended already.
+	last, logged := time.Now(), ""
 	for {
-		others := askNeighbors(ctx, m.ListOtherHosts(), port)
-		if slices.ContainsFunc(others, neighbor.keepsRunning) {
-			lastRunning = time.Now()
-		}
-		why := findStopObstacle(others, m.CheckRedundancy(ctx) == nil, func() bool { return m.IsDispensable(ctx) })
-		switch {
-		case why == "" && s.readStopPhase() != phaseLeaving:
+		others, now := askNeighbors(ctx, m.ListOtherHosts(), port), time.Now()
+		facts.observe(others, now.Sub(last))
+		last = now
+		facts.hasRedundancy, facts.hasAnnounced = m.CheckRedundancy(ctx) == nil, s.readStopPhase() == phaseLeaving
+		step, why := facts.decide()
+		switch step {
+		case announceStop:
 			s.stopPhase.Store(phaseLeaving)
 			continue
-		case why == "" || time.Since(lastRunning) > aloneTimeout:
+		case stopSafely:
 			return
-		case time.Now().After(deadline):
+		case stopWithCluster:
+			s.logger.Warn("no other machine keeps running or has returned, so this server stops too", "why", why)
+			return
+		case stopAtLimit:
 			s.logger.Error("--stop-wait is over, so this server stops although the cluster may need it", "why", why)
 			return
-		case why != logged:
+		}
+		if why != logged {
 			s.logger.Warn("this server delays its stop and keeps serving; `ashlar doctor` says what the other machine needs", "why", why)
 			logged = why
 		}
@@ -88,27 +75,6 @@ func (s *runningServer) awaitOtherMachines(ctx context.Context, m *machine.Machi
 			return
 		}
 	}
-}
-
-// findStopObstacle returns why this machine must not stop now, or "". If it lacks its own redundancy too, mayStop decides.
-// Otherwise two machines with failed disks could not be restarted to replace them.
-func findStopObstacle(others []neighbor, hasRedundancy bool, mayStop func() bool) string {
-	for _, n := range others {
-		switch {
-		case !n.responds:
-			return n.host + " does not respond"
-		case n.stopPhase == phaseLeaving:
-			return n.host + " stops first"
-		}
-	}
-	lacking := slices.IndexFunc(others, func(n neighbor) bool { return !n.hasRedundancy })
-	if lacking < 0 {
-		return ""
-	}
-	if !hasRedundancy && mayStop() {
-		return ""
-	}
-	return others[lacking].host + " lacks a disk, its copies or its vote, or cannot serve"
 }
 
 func askNeighbors(ctx context.Context, hosts []string, port string) []neighbor {
@@ -133,8 +99,14 @@ func askNeighbor(ctx context.Context, host, port string) neighbor {
 	// The default transport would follow HTTP_PROXY.
 	r, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(q)
 	if err != nil {
-		return neighbor{host: host}
+		return neighbor{host: host, isUnresolved: isResolverFailure(err)}
 	}
 	_ = r.Body.Close()
 	return neighbor{host: host, responds: true, hasRedundancy: r.StatusCode == http.StatusOK, stopPhase: r.Header.Get(gateway.StoppingHeader)}
+}
+
+// isResolverFailure reports whether DNS has failed to say if a name exists.
+func isResolverFailure(err error) bool {
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && !failure.IsNotFound
 }

@@ -34,7 +34,11 @@ func TestStopObstacles(t *testing.T) {
 				stopPhase: map[byte]string{'.': phaseWaiting, '>': phaseLeaving}[word[len(word)-1]],
 			})
 		}
-		got := findStopObstacle(others, c.hasRedundancy, func() bool { return c.mayStop })
+		facts := stopFacts{
+			others: others, hasRedundancy: c.hasRedundancy,
+			isDispensable: func() bool { return c.mayStop }, isNeededNow: func() bool { return false },
+		}
+		got := facts.findObstacle()
 		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}
