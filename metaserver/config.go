@@ -147,6 +147,8 @@ type Config struct {
 	// Beside, if it is set, is called when the server has started, and runs as long as the
 	// server. It must return soon after ctx is done.
 	Beside func(ctx context.Context, s *Server)
+	// SharedDisk, if it is set, describes the disk that this server shares with a node. It must not block.
+	SharedDisk func() *pb.SharedDisk
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// Timing holds the intervals and timeouts of the leader's background work.

@@ -71,7 +71,7 @@ func (s *Server) wire() {
 		ports.IssueLike, ports.Revive = s.authority.IssueLike, s.authority.Revive
 	}
 	s.api = api.New(api.Config{
-		Authority: own, Joins: &s.joins, HasSent: s.nodes.hasSent,
+		Authority: own, Joins: &s.joins, HasSent: s.nodes.hasSent, SharedDisk: s.askSharedDisk,
 		AskNode: func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) {
 			return askStatus(ctx, s.pinger, addr)
 		},

@@ -118,6 +118,8 @@ type Config struct {
 	// Clock asks the server at addr for its time, accurate to a second. A metaserver also returns the id of its disk
 	// (see Device). If Clock is nil, clock skew is not checked.
 	Clock func(ctx context.Context, role Role, addr string) (now time.Time, device uint64, err error)
+	// SharedDisk returns the disk of the metaserver id at addr, which may be this one; nil if that does not respond. It may be nil.
+	SharedDisk func(ctx context.Context, id, addr string) *pb.SharedDisk
 	// Repairs returns what the metaserver id at addr, which may be this one, has repaired in its folder. It may be nil.
 	Repairs func(ctx context.Context, id, addr string) []*pb.MetadataRepair
 	// Release asks the metaserver at addr which release it runs. If it is nil, releases are not compared.

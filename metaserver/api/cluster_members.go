@@ -45,6 +45,7 @@ func (a *API) memberList(ctx context.Context, q *pb.MemberListRequest) (*pb.Memb
 		}
 	}
 	group.describeMembers(ans.Members)
+	a.addSharedDisks(ctx, q, ans.Members)
 	return ans, nil
 }
 

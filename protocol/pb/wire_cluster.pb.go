@@ -71,7 +71,7 @@ func (x AccessFlags_Value) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccessFlags_Value.Descriptor instead.
 func (AccessFlags_Value) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{5, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type Upgrade_State int32
@@ -130,7 +130,7 @@ func (x Upgrade_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Upgrade_State.Descriptor instead.
 func (Upgrade_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type LossOutcome_Data int32
@@ -181,7 +181,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type Finding_Severity int32
@@ -235,7 +235,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -781,7 +781,9 @@ type MetaMember struct {
 	// As in BlockNode.
 	Silence Link_Reason `protobuf:"varint,1100,opt,name=silence,proto3,enum=ashlar.v1.Link_Reason" json:"silence,omitempty"`
 	// Its links to other members that do not work, by its own word.
-	BadLinks      []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	BadLinks []*Link `protobuf:"bytes,1101,rep,name=bad_links,json=badLinks,proto3" json:"bad_links,omitempty"`
+	// By its own word, if MemberListRequest.with_disks asks for it. Absent if it has not responded.
+	Disk          *SharedDisk `protobuf:"bytes,1130,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -914,6 +916,67 @@ func (x *MetaMember) GetBadLinks() []*Link {
 	return nil
 }
 
+func (x *MetaMember) GetDisk() *SharedDisk {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+// SharedDisk is the disk of a metaserver of `ashlar server`. The metaserver leaves the group with the node on its disk.
+type SharedDisk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The node was removed, but the machine cannot do without the metaserver now.
+	IsKept        bool `protobuf:"varint,2,opt,name=is_kept,json=isKept,proto3" json:"is_kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedDisk) Reset() {
+	*x = SharedDisk{}
+	mi := &file_wire_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedDisk) ProtoMessage() {}
+
+func (x *SharedDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedDisk.ProtoReflect.Descriptor instead.
+func (*SharedDisk) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SharedDisk) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *SharedDisk) GetIsKept() bool {
+	if x != nil {
+		return x.IsKept
+	}
+	return false
+}
+
 type ClusterStatus struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Cluster           []byte                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -997,7 +1060,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_wire_cluster_proto_msgTypes[3]
+	mi := &file_wire_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1072,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[3]
+	mi := &file_wire_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1085,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{3}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ClusterStatus) GetCluster() []byte {
@@ -1353,7 +1416,7 @@ type AccessRules struct {
 
 func (x *AccessRules) Reset() {
 	*x = AccessRules{}
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1428,7 @@ func (x *AccessRules) String() string {
 func (*AccessRules) ProtoMessage() {}
 
 func (x *AccessRules) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[4]
+	mi := &file_wire_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1441,7 @@ func (x *AccessRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRules.ProtoReflect.Descriptor instead.
 func (*AccessRules) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{4}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AccessRules) GetKeysRequired() bool {
@@ -1408,7 +1471,7 @@ type AccessFlags struct {
 
 func (x *AccessFlags) Reset() {
 	*x = AccessFlags{}
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1483,7 @@ func (x *AccessFlags) String() string {
 func (*AccessFlags) ProtoMessage() {}
 
 func (x *AccessFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[5]
+	mi := &file_wire_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1496,7 @@ func (x *AccessFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessFlags.ProtoReflect.Descriptor instead.
 func (*AccessFlags) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{5}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AccessFlags) GetRequireKeys() AccessFlags_Value {
@@ -1473,7 +1536,7 @@ type Upgrade struct {
 
 func (x *Upgrade) Reset() {
 	*x = Upgrade{}
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1548,7 @@ func (x *Upgrade) String() string {
 func (*Upgrade) ProtoMessage() {}
 
 func (x *Upgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[6]
+	mi := &file_wire_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1561,7 @@ func (x *Upgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upgrade.ProtoReflect.Descriptor instead.
 func (*Upgrade) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{6}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Upgrade) GetState() Upgrade_State {
@@ -1551,7 +1614,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1626,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[7]
+	mi := &file_wire_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1639,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{7}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -1653,7 +1716,7 @@ type ClusterSetAnswer struct {
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1728,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[8]
+	mi := &file_wire_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1741,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{8}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -1751,7 +1814,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1826,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[9]
+	mi := &file_wire_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1839,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{9}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -1815,15 +1878,17 @@ func (x *RedundancySettings) GetQuorumZones() uint32 {
 }
 
 type MemberListRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Level         Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Level Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	// Fill in MetaMember.disk. With LEVEL_STALE, the metaserver does that only for itself.
+	WithDisks     bool `protobuf:"varint,1130,opt,name=with_disks,json=withDisks,proto3" json:"with_disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1900,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[10]
+	mi := &file_wire_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1913,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{10}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -1856,6 +1921,13 @@ func (x *MemberListRequest) GetLevel() Level {
 		return x.Level
 	}
 	return Level_LEVEL_LINEARIZABLE
+}
+
+func (x *MemberListRequest) GetWithDisks() bool {
+	if x != nil {
+		return x.WithDisks
+	}
+	return false
 }
 
 type MemberListAnswer struct {
@@ -1880,7 +1952,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +1964,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[11]
+	mi := &file_wire_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +1977,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{11}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -1972,7 +2044,7 @@ type MetadataRepair struct {
 
 func (x *MetadataRepair) Reset() {
 	*x = MetadataRepair{}
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2056,7 @@ func (x *MetadataRepair) String() string {
 func (*MetadataRepair) ProtoMessage() {}
 
 func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[12]
+	mi := &file_wire_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2069,7 @@ func (x *MetadataRepair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataRepair.ProtoReflect.Descriptor instead.
 func (*MetadataRepair) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{12}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MetadataRepair) GetUnixMs() int64 {
@@ -2041,7 +2113,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2125,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[13]
+	mi := &file_wire_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2138,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{13}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -2096,7 +2168,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2180,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[14]
+	mi := &file_wire_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2193,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{14}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -2156,7 +2228,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2240,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[15]
+	mi := &file_wire_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2253,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{15}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -2202,7 +2274,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2286,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[16]
+	mi := &file_wire_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2299,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{16}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -2254,7 +2326,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2338,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[17]
+	mi := &file_wire_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2351,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{17}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -2311,7 +2383,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2395,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[18]
+	mi := &file_wire_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2408,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{18}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -2427,7 +2499,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2511,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2524,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2575,7 +2647,7 @@ type ShrunkBucket struct {
 
 func (x *ShrunkBucket) Reset() {
 	*x = ShrunkBucket{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2659,7 @@ func (x *ShrunkBucket) String() string {
 func (*ShrunkBucket) ProtoMessage() {}
 
 func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2672,7 @@ func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShrunkBucket.ProtoReflect.Descriptor instead.
 func (*ShrunkBucket) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShrunkBucket) GetBucket() string {
@@ -2651,7 +2723,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2735,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2748,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2707,7 +2779,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2791,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2804,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2774,7 +2846,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2858,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2871,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Survival) GetText() string {
@@ -2850,7 +2922,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +2934,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2875,7 +2947,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2922,7 +2994,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3006,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3019,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -3039,7 +3111,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3123,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3136,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Step) GetAction() string {
@@ -3218,7 +3290,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
 	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\x12\"\n" +
-	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\xef\x03\n" +
+	"\fborn_stripes\x18\xd4\x02 \x01(\x04R\vbornStripes\"\x9b\x04\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -3238,7 +3310,12 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x121\n" +
 	"\asilence\x18\xcc\b \x01(\x0e2\x16.ashlar.v1.Link.ReasonR\asilence\x12-\n" +
-	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\"\x9d\x0f\n" +
+	"\tbad_links\x18\xcd\b \x03(\v2\x0f.ashlar.v1.LinkR\bbadLinks\x12*\n" +
+	"\x04disk\x18\xea\b \x01(\v2\x15.ashlar.v1.SharedDiskR\x04disk\"9\n" +
+	"\n" +
+	"SharedDisk\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\rR\x04node\x12\x17\n" +
+	"\ais_kept\x18\x02 \x01(\bR\x06isKept\"\x9d\x0f\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -3351,9 +3428,11 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0fauto_redundancy\x18\x03 \x01(\bR\x0eautoRedundancy\x12\x1f\n" +
 	"\vauto_quorum\x18\x04 \x01(\bR\n" +
 	"autoQuorum\x12!\n" +
-	"\fquorum_zones\x18\x05 \x01(\rR\vquorumZones\";\n" +
+	"\fquorum_zones\x18\x05 \x01(\rR\vquorumZones\"[\n" +
 	"\x11MemberListRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xb3\x02\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x1e\n" +
+	"\n" +
+	"with_disks\x18\xea\b \x01(\bR\twithDisks\"\xb3\x02\n" +
 	"\x10MemberListAnswer\x12/\n" +
 	"\amembers\x18\x01 \x03(\v2\x15.ashlar.v1.MetaMemberR\amembers\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3487,7 +3566,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_wire_cluster_proto_goTypes = []any{
 	(AccessFlags_Value)(0),        // 0: ashlar.v1.AccessFlags.Value
 	(Upgrade_State)(0),            // 1: ashlar.v1.Upgrade.State
@@ -3496,96 +3575,98 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*ClusterStatusRequest)(nil),  // 4: ashlar.v1.ClusterStatusRequest
 	(*Counters)(nil),              // 5: ashlar.v1.Counters
 	(*MetaMember)(nil),            // 6: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),         // 7: ashlar.v1.ClusterStatus
-	(*AccessRules)(nil),           // 8: ashlar.v1.AccessRules
-	(*AccessFlags)(nil),           // 9: ashlar.v1.AccessFlags
-	(*Upgrade)(nil),               // 10: ashlar.v1.Upgrade
-	(*ClusterSetRequest)(nil),     // 11: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),      // 12: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),    // 13: ashlar.v1.RedundancySettings
-	(*MemberListRequest)(nil),     // 14: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),      // 15: ashlar.v1.MemberListAnswer
-	(*MetadataRepair)(nil),        // 16: ashlar.v1.MetadataRepair
-	(*MemberRemoveRequest)(nil),   // 17: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),    // 18: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil), // 19: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),  // 20: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),       // 21: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),        // 22: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 23: ashlar.v1.LastExport
-	(*ShrunkBucket)(nil),          // 24: ashlar.v1.ShrunkBucket
-	(*FreeSpace)(nil),             // 25: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 26: ashlar.v1.Fit
-	(*Survival)(nil),              // 27: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 28: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 29: ashlar.v1.Finding
-	(*Step)(nil),                  // 30: ashlar.v1.Step
-	(Level)(0),                    // 31: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 32: ashlar.v1.FolderEncryption
-	(Link_Reason)(0),              // 33: ashlar.v1.Link.Reason
-	(*Link)(nil),                  // 34: ashlar.v1.Link
-	(*Version)(nil),               // 35: ashlar.v1.Version
-	(*BlockNode)(nil),             // 36: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 37: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 38: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 39: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 40: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 41: ashlar.v1.WrongParity
+	(*SharedDisk)(nil),            // 7: ashlar.v1.SharedDisk
+	(*ClusterStatus)(nil),         // 8: ashlar.v1.ClusterStatus
+	(*AccessRules)(nil),           // 9: ashlar.v1.AccessRules
+	(*AccessFlags)(nil),           // 10: ashlar.v1.AccessFlags
+	(*Upgrade)(nil),               // 11: ashlar.v1.Upgrade
+	(*ClusterSetRequest)(nil),     // 12: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),      // 13: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),    // 14: ashlar.v1.RedundancySettings
+	(*MemberListRequest)(nil),     // 15: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),      // 16: ashlar.v1.MemberListAnswer
+	(*MetadataRepair)(nil),        // 17: ashlar.v1.MetadataRepair
+	(*MemberRemoveRequest)(nil),   // 18: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),    // 19: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil), // 20: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),  // 21: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),       // 22: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),        // 23: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 24: ashlar.v1.LastExport
+	(*ShrunkBucket)(nil),          // 25: ashlar.v1.ShrunkBucket
+	(*FreeSpace)(nil),             // 26: ashlar.v1.FreeSpace
+	(*Fit)(nil),                   // 27: ashlar.v1.Fit
+	(*Survival)(nil),              // 28: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 29: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 30: ashlar.v1.Finding
+	(*Step)(nil),                  // 31: ashlar.v1.Step
+	(Level)(0),                    // 32: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 33: ashlar.v1.FolderEncryption
+	(Link_Reason)(0),              // 34: ashlar.v1.Link.Reason
+	(*Link)(nil),                  // 35: ashlar.v1.Link
+	(*Version)(nil),               // 36: ashlar.v1.Version
+	(*BlockNode)(nil),             // 37: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 38: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 39: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 40: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 41: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 42: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	31, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	32, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	33, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
-	34, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
-	35, // 4: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	35, // 5: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	35, // 6: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	5,  // 7: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	6,  // 8: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	36, // 9: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	35, // 10: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	37, // 11: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	38, // 12: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	39, // 13: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	40, // 14: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	41, // 15: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
-	10, // 16: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
-	8,  // 17: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
-	0,  // 18: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
-	0,  // 19: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
-	1,  // 20: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	40, // 21: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
-	1,  // 22: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
-	13, // 23: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	13, // 24: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	35, // 25: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	40, // 26: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
-	10, // 27: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	31, // 28: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	6,  // 29: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	16, // 30: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
-	9,  // 31: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	31, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	29, // 33: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	35, // 34: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	27, // 35: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	27, // 36: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	25, // 37: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	23, // 38: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	24, // 39: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	26, // 40: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	28, // 41: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	28, // 42: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	28, // 43: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	28, // 44: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 45: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 46: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	30, // 47: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	32, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	33, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	34, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
+	35, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
+	7,  // 4: ashlar.v1.MetaMember.disk:type_name -> ashlar.v1.SharedDisk
+	36, // 5: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	36, // 6: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	36, // 7: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	5,  // 8: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	6,  // 9: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	37, // 10: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	36, // 11: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	38, // 12: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	39, // 13: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	40, // 14: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	41, // 15: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	42, // 16: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	11, // 17: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
+	9,  // 18: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
+	0,  // 19: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
+	0,  // 20: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
+	1,  // 21: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
+	41, // 22: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	1,  // 23: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
+	14, // 24: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	14, // 25: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	36, // 26: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	41, // 27: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	11, // 28: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
+	32, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	6,  // 30: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	17, // 31: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
+	10, // 32: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
+	32, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	30, // 34: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	36, // 35: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	28, // 36: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	28, // 37: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	26, // 38: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	24, // 39: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	25, // 40: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	27, // 41: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	29, // 42: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	29, // 43: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	29, // 44: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	29, // 45: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 46: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 47: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	31, // 48: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3599,15 +3680,15 @@ func file_wire_cluster_proto_init() {
 	file_wire_lock_proto_init()
 	file_wire_node_proto_init()
 	file_wire_stripe_proto_init()
-	file_wire_cluster_proto_msgTypes[3].OneofWrappers = []any{}
-	file_wire_cluster_proto_msgTypes[6].OneofWrappers = []any{}
+	file_wire_cluster_proto_msgTypes[4].OneofWrappers = []any{}
+	file_wire_cluster_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

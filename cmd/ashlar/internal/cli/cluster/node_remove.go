@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -40,6 +41,9 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 			return err
 		}
 		defer noteRedundancy()
+		if err := awaitVoteOfDisk(ctx, a, n); err != nil {
+			return err
+		}
 		return printRemoved(ctx, a, c, n, before.Copies)
 	})
 	cmd.Long = "remove takes a node out of the cluster permanently. The cluster never accepts this node again. The\n" +
@@ -48,6 +52,7 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"would remain for the copies of a block. If it does not respond, wait until its blocks are re-replicated\n" +
 		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
 		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
+		"With `ashlar server`, it returns when the metaserver on the node's disk has left the Raft group too.\n\n" +
 		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +
 		"removed when it has died, if the other one has every block.\n\n" +
 		"--machine removes all nodes and metaservers of lost machines of `ashlar server`. It is refused if they\n" +
@@ -60,6 +65,21 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "remove it even if blocks are left with too few copies, or none")
 	return cmd
+}
+
+// awaitVoteOfDisk returns when the quorum no longer needs the disk of a removed node, or says that it still does.
+func awaitVoteOfDisk(ctx context.Context, a *app.App, node uint32) error {
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	kept, err := giveup.AwaitRelease(ctx, c, node)
+	if kept != "" {
+		a.Screen.Notef("the cluster still uses metaserver %s on the disk of node %d; keep that disk until `ashlar member list` no longer shows it",
+			report.ShortID(kept), node)
+	}
+	return err
 }
 
 // printRemoved prints a removed node, the number of copies it held, and the repair work that remains.

@@ -110,7 +110,12 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 		isMember := func(n *pb.BlockNode) bool {
 			return n.GetNode() == e.Node && n.GetState() != pb.NodeState_NODE_STATE_REMOVED
 		}
-		return e.Node == 0 || e.Replaced || slices.ContainsFunc(status.GetNodes(), isMember) || !m.mayRelease(e, status)
+		isAbsent := e.Node != 0 && !e.Replaced && !slices.ContainsFunc(status.GetNodes(), isMember)
+		isKept := isAbsent && !m.mayRelease(e, status)
+		if d := m.disks.Find(e.ID); d != nil {
+			m.rolesOf(d).isKept.Store(isKept)
+		}
+		return !isAbsent || isKept
 	})
 	if len(absent) == 0 {
 		return false, nil
@@ -135,6 +140,15 @@ func (m *Machine) releaseRemoved(ctx context.Context, status *pb.ClusterStatus) 
 	m.log.Info("the node of a disk was removed, so the disk is no longer used; an empty one in its folder takes its place",
 		"disk", e.ID, "node", e.Node, "folder", e.Path)
 	return true, nil
+}
+
+// describeSharedDisk lets `ashlar node remove` wait for releaseRemoved.
+func (m *Machine) describeSharedDisk(d *disks.Disk) *pb.SharedDisk {
+	e := disks.FindEntry(m.disks.Record().Disks, d.ID)
+	if e == nil {
+		return &pb.SharedDisk{}
+	}
+	return &pb.SharedDisk{Node: e.Node, IsKept: m.rolesOf(d).isKept.Load()}
 }
 
 // mayRelease reports whether the machine can do without the disk of a removed node.

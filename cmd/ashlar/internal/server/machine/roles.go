@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -408,6 +409,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
 	}
+	cfg.SharedDisk = func() *pb.SharedDisk { return m.describeSharedDisk(d) }
 	if every := cfg.BackupEvery; every > 0 {
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
 	}

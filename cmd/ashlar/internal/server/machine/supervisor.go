@@ -45,6 +45,8 @@ type diskRoles struct {
 	blockserver, metaserver supervisor
 	// hadNode means that a node has run on the disk in this process, or was renewed (rejoin.go).
 	hadNode atomic.Bool
+	// isKept means that the disk's node was removed, and the machine cannot release the disk now (release.go).
+	isKept atomic.Bool
 	// awayWhenFull is the id of the disk's metaserver if that is away for lack of space, or was when it left the Raft
 	// group. Machine.mu guards it.
 	awayWhenFull string
