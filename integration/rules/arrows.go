@@ -57,7 +57,7 @@ var rooms = []room{
 	{program + "encryptcluster", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
-	{program + "giveup", withSDK(program + "server/verdict")},
+	{program + "giveup", withSDK()},
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minioimport", withSDK(program + "apply")},
@@ -75,7 +75,7 @@ var rooms = []room{
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"encryptcluster", program+"giveup",
 			program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair",
 			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers",
-			program+"server/recovery", program+"server/verdict"),
+			program+"server/recovery"),
 	},
 	{
 		program + "server/installation",
@@ -84,8 +84,7 @@ var rooms = []room{
 	},
 	{
 		program + "server/repair",
-		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports",
-			program+"server/verdict"),
+		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
 	{program + "server/monitor", withSDK("metaserver/replica", program+"server/aside", program+"server/diagnosis", program+"server/disks", program+"server/installation")},
@@ -97,7 +96,7 @@ var rooms = []room{
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},
 	{program + "server/control", []string{"protocol"}},
-	{program + "server/diagnosis", withSDK(program+"server/aside", program+"server/verdict")},
+	{program + "server/diagnosis", withSDK(program + "server/aside")},
 	{program + "server/gateway", withSDK()},
 	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
@@ -106,9 +105,8 @@ var rooms = []room{
 	{
 		program + "server/recovery",
 		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
-			program+"server/disks", program+"server/ports", program+"server/repair", program+"server/verdict"),
+			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server/verdict", []string{"protocol"}},
 	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.

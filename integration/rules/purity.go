@@ -9,7 +9,7 @@ import (
 
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
-	"cmd/ashlar/internal/server/verdict", "internal/exportaccess",
+	"internal/verdict", "internal/exportaccess",
 	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/links",
 	"internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",

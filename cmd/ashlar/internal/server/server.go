@@ -8,7 +8,7 @@
 //   - machine runs the roles of one machine.
 //   - disks keeps its disks, and ports lays out its ports.
 //   - repair examines and repairs the disks while no role runs.
-//   - verdict decides what can be given up, and recovery gathers the facts for that.
+//   - recovery gathers the facts for internal/verdict, which decides what can be given up.
 //   - monitor describes a running machine, and installation a stopped one.
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 

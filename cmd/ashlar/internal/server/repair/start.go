@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
 	"github.com/ashlar/ashlar/internal/metadamage"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol"
 )
 

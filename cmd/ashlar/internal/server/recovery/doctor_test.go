@@ -1,4 +1,4 @@
-package verdict_test
+package recovery_test
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )

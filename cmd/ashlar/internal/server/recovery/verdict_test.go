@@ -1,10 +1,10 @@
-package verdict_test
+package recovery_test
 
 import (
 	"slices"
 	"testing"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
+	"github.com/ashlar/ashlar/internal/verdict"
 )
 
 func changesAnything(v verdict.Verdict) bool {

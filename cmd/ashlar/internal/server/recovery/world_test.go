@@ -1,11 +1,11 @@
-package verdict_test
+package recovery_test
 
 import (
 	"fmt"
 	"iter"
 	"slices"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/verdict"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol"
 )
 
