@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -73,19 +74,26 @@ func (s *Server) checkLastCopies(ctx context.Context, disk protocol.ID) error {
 // read, because a missing disk may hold its last copy. It returns Unavailable if the leader
 // does not know yet which nodes respond.
 func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
-	lost := status.GetUnreadableBlocks()
+	lost, facts := status.GetUnreadableBlocks(), verdict.Facts{HasLeader: true}
 	switch {
 	case !hasAskedNodes(status):
+	case status.GetAtRiskAtMost():
+		facts.Cost = &verdict.Cost{Unconfirmed: lost}
+	default:
+		facts.Cost = &verdict.Cost{Unreachable: lost}
+	}
+	switch v := verdict.Judge(facts, verdict.Request{Purpose: verdict.ToGiveUp}); {
+	case v.Action == verdict.Remove:
+		return nil
+	case v.Reason == verdict.Uncounted:
 		return protocol.Errorf(protocol.Unavailable,
 			"the metaservers do not know yet which nodes respond, so disk %s may hold the last copy of a block; try again in a moment", disk)
-	case lost > 0 && status.GetAtRiskAtMost():
+	case v.Reason == verdict.Unconfirmed:
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"up to %d blocks have no reachable copy, and they are still being counted; try again in a moment", lost)
-	case lost > 0:
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"%d blocks have no reachable copy, and disk %s may hold the last one: start the nodes and disks that still work first; --accept-loss forgets it anyway", lost, disk)
 	}
-	return nil
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"%d blocks have no reachable copy, and disk %s may hold the last one: start the nodes and disks that still work first; --accept-loss forgets it anyway", lost, disk)
 }
 
 // isLossCounted reports whether the leader has learned which disks the node's current incarnation is missing. Until

@@ -91,6 +91,11 @@ type Config struct {
 	// lost, and changes nothing, unless nothing is lost: the server was one of two voters. The recovery is done once. To do it again, the server must
 	// first be started without this setting.
 	RecoverFromSurvivor, AcceptLoss bool
+	// FindReadableBackup returns a backup after a version that these blockservers can read in full. RecoverFromSurvivor is
+	// then refused. If it is nil, a newer backup only needs AcceptLoss.
+	FindReadableBackup func(
+		ctx context.Context, cluster protocol.ID, addresses []string, certificate *trust.Source, after protocol.Version,
+	) (protocol.Manifest, bool)
 	// RecoverAgain repeats RecoverFromSurvivor even if the previous start already recovered, because the majority has
 	// been lost again.
 	RecoverAgain bool

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -23,21 +24,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// A recovery is lossless if the surviving metaserver has every committed entry. A voter in a group of at most two
-// voters does, because every majority includes it. That holds only if the last configuration in its log was the
-// group's:
+// This file collects the facts of a recovery, and explains the verdict. Package verdict has the rules.
 //
-//   - The group may have discarded that Raft configuration and reverted to an earlier one with more voters
-//     (replica.Survivor.MayBeUndone).
-//   - The other voter may have promoted a non-voter. The two can commit that alone, so the
-//     non-voter then has a configuration that the survivor lacks. All non-voters are asked.
-//   - A voter on another machine may have demoted the surviving metaserver (package suffrage). That voter can commit
-//     the demotion and all later entries alone.
-//   - The data folder may be an old copy, or belong to a removed member. The Raft log cannot show that, so the
-//     blockservers are asked for the highest metadata version that they have seen. `ashlar server` also records
-//     outside its disks how far the log has come.
-//
-// Every ordinary start of a single metaserver also relies on the metadata versions that blockservers have seen. Garbage
+// Only the versions that blockservers have seen show an older copy of a folder, here as at any ordinary start. Garbage
 // collection therefore continues after a lossless recovery, but only if all blockservers are reachable except the one
 // on the lost disk. When that one returns, its version is checked too (startGeneration in package state).
 
@@ -71,6 +60,9 @@ type loss struct {
 	// silentNodes are the numbers of the unreachable blockservers, and cost has the objects that need them.
 	silentNodes []uint32
 	cost        damage.Count
+	// backup is on the blockservers, and newer than the survivor unless it is zero.
+	backup             protocol.Manifest
+	isBackupUnreadable bool
 }
 
 // A follower still reports its leader for a moment after the leader has stopped. It notices within forgetLeaderWithin.
@@ -155,19 +147,66 @@ func (l *loss) askBlockservers(ctx context.Context, cfg Config, cluster protocol
 	l.highest = max(l.highest, min(l.met.Generation, protocol.MaxMetGeneration))
 }
 
-// refuseRecovery returns why the recovery is refused: it is not needed, or the operator has
-// not accepted the loss.
+// findNewerBackup asks the blockservers that have responded.
+func (l *loss) findNewerBackup(ctx context.Context, cfg Config, nodes []*record.Node) {
+	isSilent := func(node uint32, _ string) bool { return slices.Contains(l.silentNodes, node) }
+	newest, _ := askNewestBackups(ctx, l.survivor.Cluster, cfg.trust, nodes, isSilent)
+	if !l.survivor.Version.Less(newest.Version) {
+		return
+	}
+	l.backup, l.isBackupUnreadable = newest, true
+	if cfg.FindReadableBackup == nil {
+		return
+	}
+	var addresses []string
+	for i, n := range nodes {
+		if state.IsMember(n) && !isSilent(uint32(i+1), "") {
+			addresses = append(addresses, n.GetAddress())
+		}
+	}
+	if readable, ok := cfg.FindReadableBackup(ctx, l.survivor.Cluster, addresses, cfg.trust, l.survivor.Version); ok {
+		l.backup, l.isBackupUnreadable = readable, false
+	}
+}
+
+// judge asks for the verdict on a recovery.
+func (l *loss) judge(accepted bool) verdict.Verdict {
+	s := l.survivor
+	own := verdict.Metaserver{
+		ID: s.ID, State: verdict.Intact, MayBeUndone: s.MayBeUndone, IsBehindWitness: l.isBehindMachine,
+		Position: verdict.Position{Version: s.Version, Term: s.Term, Index: s.Index},
+	}
+	for _, m := range s.Members {
+		if m.Voter {
+			own.Voters = append(own.Voters, m.ID)
+		}
+	}
+	facts := verdict.Facts{
+		Disks: []verdict.Disk{{State: verdict.Works, Meta: &own}}, HasLeader: l.refuseIfRunning() != nil, IsOtherVoterAhead: l.ahead != "",
+		HasVoterElsewhere: len(l.votingMachines) > 1, HasUnconfirmedNonVoter: l.findUnconfirmed() != nil,
+		Seen: l.met, Backup: &verdict.Backup{Version: l.backup.Version, IsUnreadable: l.isBackupUnreadable},
+	}
+	return verdict.Judge(facts, verdict.Request{Purpose: verdict.ToRecover, AcceptLoss: accepted, ReplaceRunning: l.replaces})
+}
+
+// refuseRecovery returns why the recovery is refused, or nil.
 func (l *loss) refuseRecovery(accepted bool) error {
-	switch err := l.refuseIfRunning(); {
-	case err != nil && !l.replaces:
-		return err
-	case l.ahead != "" && !l.replaces:
+	v := l.judge(accepted)
+	switch {
+	case v.Action == verdict.BeginGroup:
+		return nil
+	case v.Reason == verdict.Responds:
+		return l.refuseIfRunning()
+	case v.Reason == verdict.OtherIsAhead:
 		return protocol.Errorf(protocol.InvalidArgument,
 			"nothing was done: the metaserver at %s has acknowledged writes that this one lacks; run the recovery there", l.ahead)
-	case !accepted && l.whyNotLossless() != "":
-		return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --accept-loss, because %s.\n\n%s", l.whyNotLossless(), l)
+	case v.Reason == verdict.BackupIsNewer:
+		return protocol.Errorf(protocol.PreconditionFailed,
+			"nothing was done: this metaserver is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
+				"If no other metaserver can be brought back, restore that with `ashlar rebuild` (docs/recover/restore.md)",
+			l.survivor.Version, l.backup.Version, l.backup.Time.UTC().Format(time.DateTime))
 	}
-	return nil
+	return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --accept-loss, because %s.\n\n%s", l.explainGap(v.Gap), l)
 }
 
 // refuseIfRunning returns PreconditionFailed if the cluster has a leader, or can elect one.
@@ -199,33 +238,44 @@ func (l *loss) isVoter(id string) bool {
 	return slices.ContainsFunc(l.survivor.Members, func(m replica.Member) bool { return m.ID == id && m.Voter })
 }
 
-// whyNotLossless says why the survivor may lack committed entries; "" if it has them all.
-func (l *loss) whyNotLossless() string {
-	switch s := l.survivor; {
-	case l.replaces && l.refuseIfRunning() != nil:
-		return "the cluster is still running"
-	case !l.isVoter(s.ID):
-		return "this metaserver had no vote, so the group did not wait for it"
-	case s.Voters() > 2 || s.MayBeUndone:
-		return "the other voters could commit without this one"
-	case len(l.votingMachines) > 1:
-		return "the voter on the other machine may have demoted this one to a non-voter, and continued alone"
-	case s.Version.Less(l.met):
-		return "a blockserver has seen a later version than this folder has"
-	case l.isBehindMachine:
-		return "this machine has seen a later log entry than this folder has, so it may be an older copy (if you have the current disk, mount it)"
-	}
+// findUnconfirmed returns a non-voter that may have got a vote, or nil.
+func (l *loss) findUnconfirmed() *replica.Member {
 	for _, m := range l.survivor.Members {
 		if !m.Voter && !l.unpromoted[m.ID] {
-			return fmt.Sprintf("the non-voter at %s does not confirm that it never got a vote (if it is stopped, start it and try again)", m.RaftAddress)
+			return &m
 		}
 	}
-	return ""
+	return nil
 }
+
+// explainGap says why the survivor may lack committed entries.
+func (l *loss) explainGap(gap verdict.Gap) string {
+	switch gap {
+	case verdict.GroupRuns:
+		return "the cluster is still running"
+	case verdict.HadNoVote:
+		return "this metaserver had no vote, so the group did not wait for it"
+	case verdict.OthersCouldCommit:
+		return "the other voters could commit without this one"
+	case verdict.MayBeDemoted:
+		return "the voter on the other machine may have demoted this one to a non-voter, and continued alone"
+	case verdict.BlockserverSawMore:
+		return "a blockserver has seen a later version than this folder has"
+	case verdict.WitnessSawMore:
+		return "this machine has seen a later log entry than this folder has, so it may be an older copy (if you have the current disk, mount it)"
+	case verdict.OtherMayBePromoted:
+		return fmt.Sprintf("the non-voter at %s does not confirm that it never got a vote (if it is stopped, start it and try again)",
+			l.findUnconfirmed().RaftAddress)
+	}
+	return "the blockservers have a newer backup"
+}
+
+// isLossless reports whether the survivor has every committed entry.
+func (l *loss) isLossless() bool { return l.judge(false).Action == verdict.BeginGroup }
 
 // mayCollectGarbage reports whether garbage collection may go on without an operator.
 func (l *loss) mayCollectGarbage() bool {
-	return l.whyNotLossless() == "" && l.silent <= min(1, l.heard)
+	return l.isLossless() && l.silent <= min(1, l.heard)
 }
 
 // left lists the admin addresses of the other metaservers that still respond.
@@ -246,6 +296,9 @@ func (l *loss) String() string {
 		fmt.Fprintf(b, "The loss extends at least to version %s, which a blockserver has seen; its full extent is unknown.\n", l.met)
 	default:
 		b.WriteString("The extent of the loss is unknown.\n")
+	}
+	if s.Version.Less(l.backup.Version) {
+		fmt.Fprintf(b, "The blockservers know a newer backup, of version %s, which this recovery does not use. What only that backup has is lost.\n", l.backup.Version)
 	}
 	if l.silent > 0 {
 		fmt.Fprintf(b, "Of the blockservers, %d do not respond; they may have seen later versions.\n", l.silent)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -31,10 +32,17 @@ func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, zo
 	if err != nil {
 		return newest, nil, err
 	}
+	newest, silent = askNewestBackups(ctx, s.Cluster(), s.cfg.trust, nodes, skip)
+	return newest, silent, nil
+}
+
+func askNewestBackups(
+	ctx context.Context, cluster protocol.ID, certificate *trust.Source, nodes []*record.Node, skip func(node uint32, zone string) bool,
+) (newest protocol.Manifest, silent []uint32) {
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	c := rpc.NewClient(rpc.ClientConfig{
-		Cluster: s.Cluster(), MaxConnsPerHost: 1, MaxAnswer: protocol.MaxManifest, Timeout: manifestTimeout, Trust: s.cfg.trust, Servers: trust.Block,
+		Cluster: cluster, MaxConnsPerHost: 1, MaxAnswer: protocol.MaxManifest, Timeout: manifestTimeout, Trust: certificate, Servers: trust.Block,
 	})
 	defer c.Close()
 	var mu sync.Mutex
@@ -60,7 +68,7 @@ func (s *Server) FindNewestBackup(ctx context.Context, skip func(node uint32, zo
 	}
 	_ = asking.Wait()
 	slices.Sort(silent)
-	return newest, silent, nil
+	return newest, silent
 }
 
 // refuseNewerBackup fails if a blockserver has a backup that is newer than this metadata. It returns the nodes that

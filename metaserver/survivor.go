@@ -69,7 +69,7 @@ func (id identity) beginRecovery(ctx context.Context, cfg Config, own ports) (id
 	}
 	next.Generation = l.highest + 1 + rand.Uint32N(mostSkipped)
 	next.Lossless = l.mayCollectGarbage()
-	if l.whyNotLossless() == "" {
+	if l.isLossless() {
 		cfg.Logger.Info("recovers from this metaserver, which has every committed entry",
 			"version", l.survivor.Version, "generation", next.Generation, "silent_blockservers", l.silent)
 	} else {
@@ -112,6 +112,9 @@ func (id identity) buildSuccessor(ctx context.Context, cfg Config, own ports) (l
 	}
 	if w := rc.Witness; w != nil {
 		l.isBehindMachine = w.IsAheadOf(readonly.Position{Generation: l.survivor.Version.Generation, Index: l.survivor.Index})
+	}
+	if !cfg.RecoverAgain { // that caller has looked already
+		l.findNewerBackup(ctx, cfg, nodes)
 	}
 	l.askMetaservers(ctx, cfg, own.admin, metaservers)
 	l.replaces = cfg.ReplaceRunningCluster

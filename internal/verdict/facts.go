@@ -28,6 +28,10 @@ type Facts struct {
 	HasLeader bool
 	// IsNamedAlive means that a server which the request names responds to the leader, from another machine.
 	IsNamedAlive bool
+	// The metaserver that begins a new group asks the other members for these. HasVoterElsewhere means that the voters are
+	// on several machines of `ashlar server`. HasUnconfirmedNonVoter means that a non-voter does not confirm that it never
+	// got a vote. IsOtherVoterAhead means that a voter on another machine has entries which this one lacks.
+	HasVoterElsewhere, HasUnconfirmedNonVoter, IsOtherVoterAhead bool
 
 	// Seen is the highest version that a blockserver is known to have seen.
 	Seen protocol.Version

@@ -144,36 +144,20 @@ func (l loss) judgeNewGroup(v Verdict, source *Metaserver) Verdict {
 	case slices.ContainsFunc(l.listAwaited(), l.isVoter):
 		return v.refuse(AwaitsDisk) // it may have entries that the source lacks
 	}
-	if !l.hasAllEntries(source) {
-		v.Risks |= MayLoseChanges
-	}
-	isEndKnown := source.HasLogEnd && !source.Version.IsZero()
-	if !isEndKnown || source.IsBehindWitness || l.IsOutdated(source.Version) {
-		v.Risks |= MayBeOlderCopy
-	}
-	switch {
-	case l.HasLeader: // a cluster that is replaced while it runs has more than any backup
-	case l.Backup == nil:
-		return v.refuse(Uncounted)
-	case !source.Version.Less(l.Backup.Version):
-	case l.Backup.IsUnreadable:
-		v.Risks |= SkipsBackup
-	default:
-		return v.refuse(BackupIsNewer)
-	}
-	return l.judgeCost(v, BeginGroup)
-}
-
-// hasAllEntries reports whether every majority included source. That holds for one of at most two voters, unless the
-// other one is on another machine, where it may have demoted this one.
-func (l loss) hasAllEntries(source *Metaserver) bool {
-	voters := l.ListVoters()
 	isElsewhere := func(id string) bool {
 		return !l.hasDisk(func(d Disk) bool { return d.Meta != nil && d.Meta.ID == id })
 	}
-	isOneOfTwo := len(voters) <= 2 && l.isVoter(source.ID) && !source.MayBeUndone
-	isAlone := len(l.Machines) == 0 && !l.HasLeader && !slices.ContainsFunc(voters, isElsewhere)
-	return isOneOfTwo && isAlone
+	if len(l.Machines) > 0 || slices.ContainsFunc(l.ListVoters(), isElsewhere) {
+		l.HasVoterElsewhere = true
+	}
+	if !source.HasLogEnd || source.Version.IsZero() {
+		v.Risks |= MayBeOlderCopy
+	}
+	v, why := l.judgeSource(v, source)
+	if why != 0 {
+		return v.refuse(why)
+	}
+	return l.judgeCost(v, BeginGroup)
 }
 
 // judgeStart is for a start whose named disks and machines are not known to take the quorum.

@@ -125,8 +125,7 @@ func (f Facts) findCompleteLog() *Metaserver {
 			withEnd++
 		}
 	}
-	// A committed entry is in the logs of a quorum, and so in one of any more than the rest.
-	meetsEveryQuorum := withEnd > len(newest.Voters)-quorumOf(newest.Voters)
+	meetsEveryQuorum := KeepsAllEntries(len(newest.Voters), len(newest.Voters)-withEnd, withEnd)
 	hasAllLogs := withEnd == len(f.listRead()) && !f.mayHaveMetadataElsewhere()
 	isGroupCertain := !newest.MayBeUndone || hasAllLogs
 	if !meetsEveryQuorum || !isGroupCertain {

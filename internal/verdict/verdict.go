@@ -1,12 +1,13 @@
 // Package verdict decides what a cluster can give up, and at what cost. The start of a server, `--lost`,
-// `ashlar disk forget`, `ashlar node remove --machine`, `ashlar rebuild` and `ashlar doctor` all ask [Judge].
+// `ashlar disk forget`, `ashlar node remove --machine`, `--recover-from-survivor`, `ashlar rebuild` and `ashlar doctor`
+// all ask [Judge]. `ashlar status` predicts a loss of metadata with the same rule, [KeepsAllEntries].
 //
 // A caller collects [Facts], names what is lost in a [Request], and carries out the [Verdict]. Some facts are costly,
 // such as the count of damaged objects. A caller may ask without them, read them from the metaserver in Verdict.Source,
 // and ask again.
 //
-// The package is pure. The metaserver that begins a new Raft group checks once more, with what the other servers tell
-// it at that moment (metaserver/loss.go).
+// The package is pure. The metaserver that begins a new Raft group asks once more, with what the other servers tell
+// it at that moment (ToRecover).
 //
 // Invariants, by name:
 //   - No loss without consent: a verdict that changes anything has no risk, unless the request accepts the loss.
@@ -39,6 +40,9 @@ const (
 	ToRepair
 	// ToRebuild rebuilds the metadata of a stopped server, for an operator.
 	ToRebuild
+	// ToRecover begins a new Raft group from the only disk in Facts, without all other members. Facts.HasLeader then also
+	// means that the old group can elect a leader, or runs elsewhere.
+	ToRecover
 )
 
 // Verdict is the answer to a request.
@@ -52,6 +56,8 @@ type Verdict struct {
 	Source string
 	// NeedsNewGroup means that the quorum is lost with what the request names. It is also set in a refusal.
 	NeedsNewGroup bool
+	// Gap is the first reason why changes may be missing, or 0. It is set only for ToRecover.
+	Gap Gap
 }
 
 // Action is what the caller does next.
@@ -102,6 +108,8 @@ const (
 	MetadataIsMissing
 	// SecondCluster means that a missing disk may have founded a cluster already.
 	SecondCluster
+	// OtherIsAhead means that the new group must begin from another voter.
+	OtherIsAhead
 )
 
 // Risks is a set of things that may be lost.
@@ -135,6 +143,8 @@ func Judge(f Facts, q Request) Verdict {
 		return judgeRepair(f, q)
 	case ToRebuild:
 		return judgeRebuild(f, q)
+	case ToRecover:
+		return judgeRecovery(f, q)
 	}
 	return judgeLoss(f, q)
 }

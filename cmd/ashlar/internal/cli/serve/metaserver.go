@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -153,6 +154,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 			}
 		}
 	}
+	m.cfg.FindReadableBackup = recovery.FindReadableBackup
 	if m.recoveryKey != "" {
 		m.cfg.RecoveryKey = func(ctx context.Context) (string, error) { return cmdutil.ReadRecoveryKey(ctx, a, m.recoveryKey) }
 	}

@@ -69,17 +69,42 @@ func (s Site) openOtherNodes(ctx context.Context, c cost) (open blockservers, si
 
 // openNode returns nil unless n responds.
 func (s Site) openNode(ctx context.Context, n *pb.BlockNode, certificate *trust.Source) inventory.Source {
+	return openInCluster(ctx, s.Disks.Record().Cluster, func(ctx context.Context) (inventory.Source, error) {
+		return inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
+	})
+}
+
+// openInCluster returns nil unless open succeeds in time, with a blockserver of cluster.
+func openInCluster(ctx context.Context, cluster protocol.ID, open func(context.Context) (inventory.Source, error)) inventory.Source {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	source, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
+	source, err := open(ctx)
 	if err != nil {
 		return nil
 	}
-	if source.Cluster() != s.Disks.Record().Cluster {
+	if source.Cluster() != cluster {
 		_ = source.Close() // it was only asked for its status
 		return nil
 	}
 	return source
+}
+
+// FindReadableBackup is metaserver.Config.FindReadableBackup.
+func FindReadableBackup(
+	ctx context.Context, cluster protocol.ID, addresses []string, certificate *trust.Source, after protocol.Version,
+) (protocol.Manifest, bool) {
+	var open blockservers
+	defer func() { open.close() }()
+	for _, address := range addresses {
+		source := openInCluster(ctx, cluster, func(ctx context.Context) (inventory.Source, error) {
+			return inventory.OpenServer(ctx, address, certificate)
+		})
+		if source != nil {
+			open = append(open, source)
+		}
+	}
+	found, isUnreadable := open.findNewerBackup(ctx, after)
+	return found, after.Less(found.Version) && !isUnreadable
 }
 
 // openOwnNodes opens the folders of this machine's blockservers. It leaves out those that cannot be read.
