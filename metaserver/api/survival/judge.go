@@ -3,6 +3,7 @@ package survival
 import (
 	"slices"
 
+	rules "github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -129,7 +130,7 @@ func (j *judge) judgeMetadata(l loss) (data pb.LossOutcome_Data, hasLeader bool)
 	switch {
 	case left == 0:
 		return lost, false
-	case votersLost >= majority || votersLeft == 0:
+	case !rules.KeepsAllEntries(voters, votersLost, votersLeft):
 		return allButNewest, false
 	}
 	return kept, votersLeft >= majority
