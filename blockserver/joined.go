@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ashlar/ashlar/blockserver/internal/folders"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -180,7 +180,7 @@ func useCertificateFile[T any](s *Server, path string, use func() (T, error)) (T
 	if len(s.cfg.Data) == 1 {
 		return use()
 	}
-	return hung.Call(s.certificateGuards.Of(path), folders.HungAfter, use)
+	return hung.Call(s.certificateGuards.Of(path), diskwatch.HungAfter, use)
 }
 
 // lacksCertificateCopy reports whether a disk has no certificate, as a new one. It may outlive all others.

@@ -216,7 +216,7 @@ func (s *Store) chooseDisk(why purpose, size int64) (*disk, error) {
 			failed = err
 			continue
 		}
-		if d.latency.delay() > 0 {
+		if d.watcher.Delay() > 0 {
 			room = 0 // only if no other disk takes the block
 		}
 		offers, most = append(offers, offer{d, room}), max(most, room)

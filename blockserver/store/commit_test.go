@@ -155,7 +155,7 @@ func TestMetIsDurableWithTheCount(t *testing.T) {
 	if seen, acks := s.HighestSeen(), s.Disks()[0].Acks; seen != v || acks != 1 {
 		t.Errorf("after a crash the disk counts %d at %s", acks, seen)
 	}
-	again := &disk{fs: fs, marker: d.marker, log: d.log}
+	again := &disk{fs: fs, marker: d.marker, log: d.log, watcher: d.watcher}
 	again.marker.Disk[0]++
 	if _, err := openAcks(again); protocol.KindOf(err) != protocol.Corrupt {
 		t.Errorf("another disk's count: %v", err)

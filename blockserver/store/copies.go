@@ -108,7 +108,7 @@ func (c *copyOf) rank() protocol.Version {
 // openBlock opens h's file and reads its header. If the file does not exist,
 // durable.IsAbsent is true for the error. Other errors are Corrupt, Unsupported or Disk.
 func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.Header, error) {
-	defer d.latency.endRead(d.latency.begin(), 0)
+	defer d.watcher.EndRead(d.watcher.Begin(), 0)
 	open := d.fs.Open
 	if update {
 		open = d.fs.OpenUpdate

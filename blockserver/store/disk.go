@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -55,7 +56,7 @@ type disk struct {
 	// journal is nil on a disk that works without one.
 	journal *journal
 	fresh   fresh
-	latency latency
+	watcher *diskwatch.Watcher
 
 	// keys unlock the disk. folder and names are nil if it is unencrypted (encryption.go).
 	keys   atrest.Keys
@@ -166,6 +167,7 @@ func (d *disk) wrapError(verb string, err error) error {
 func (d *disk) markFailed(verb string, err error) error {
 	failure := protocol.Errorf(protocol.Disk, "%s failed and is not used until the blockserver opens it again: %s: %w", d.path, verb, err)
 	if d.failure.CompareAndSwap(nil, failure) {
+		d.watcher.SetFailed(true)
 		d.log.Error("disk failed", "path", d.path, "verb", verb, "err", err)
 		select {
 		case d.failed <- struct{}{}:
@@ -195,8 +197,8 @@ func (d *disk) state() DiskState {
 	}
 	d.mu.Unlock()
 	st.FoundBad, st.Key, st.RecoveryKey = d.foundBad.Load(), d.key(), d.recoveryKeyName()
-	st.Failure, st.Retired, st.Slow = d.checkUsable(), d.retired.Load(), d.latency.delay()
-	st.Operations, st.OperationsUs = uint64(d.latency.ended.Load()), d.latency.spentUs.Load()
+	st.Failure, st.Retired, st.Slow = d.checkUsable(), d.retired.Load(), d.watcher.Delay()
+	st.Operations, st.OperationsUs = d.watcher.CountEnded()
 	space, err := d.space()
 	if err != nil && st.Failure == nil {
 		st.Failure = err

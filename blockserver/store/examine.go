@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,7 +35,7 @@ type Repair struct {
 // Examine reads the small files of a node's only disk, and changes nothing. A lost marker can be replaced if the caller
 // knows the node's cluster and identity; otherwise these are zero.
 func Examine(path string, keys atrest.Keys, cluster, identity protocol.ID) (c Condition, err error) {
-	d := &disk{path: path, keys: keys, log: slog.New(slog.DiscardHandler)}
+	d := &disk{path: path, keys: keys, watcher: new(diskwatch.Watcher), log: slog.New(slog.DiscardHandler)}
 	if err := d.openFolder(); err != nil {
 		return c, err
 	}

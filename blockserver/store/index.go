@@ -101,7 +101,7 @@ func (b *Block) AppendStoredPart(dst []byte, from, to int, charge func(n int) (f
 
 // appendAt appends size bytes of a block file to dst. A file that is too short is Corrupt.
 func (d *disk) appendAt(dst []byte, file io.ReaderAt, offset, size int) ([]byte, error) {
-	defer d.latency.endRead(d.latency.begin(), size)
+	defer d.watcher.EndRead(d.watcher.Begin(), size)
 	dst = slices.Grow(dst, size)
 	if _, err := file.ReadAt(dst[len(dst):][:size], int64(offset)); err != nil {
 		return dst, d.wrapReadError(err)

@@ -1,10 +1,12 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -43,9 +45,11 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 		return err
 	}
 	for _, dir := range cfg.Dirs {
+		watcher := cmp.Or(dir.Watcher, new(diskwatch.Watcher))
+		watcher.SetFailed(false)
 		s.disks = append(s.disks, &disk{
 			log: s.log, path: dir.Path, fs: dir.FS, openFS: cfg.OpenFolder, capacity: dir.Capacity, marks: s.marks, failed: s.failed,
-			keys: cfg.Keys, quarantined: map[protocol.Hash]badCopy{},
+			keys: cfg.Keys, watcher: watcher, quarantined: map[protocol.Hash]badCopy{},
 		})
 	}
 	if err := s.runOnEachDisk((*disk).openAndLock); err != nil {
@@ -119,6 +123,9 @@ func (d *disk) openFolder() error {
 	real, err := open(d.path)
 	if err == nil {
 		d.fs, d.ownsFS = real, true
+	}
+	if watched, ok := d.fs.(interface{ Watcher() *diskwatch.Watcher }); ok {
+		d.watcher = watched.Watcher()
 	}
 	return err
 }

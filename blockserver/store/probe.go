@@ -24,6 +24,11 @@ func (s *Store) Probe(ctx context.Context, disk int) error {
 	if !d.doubted.Swap(false) {
 		return err
 	}
+	return d.syncAcks(ctx)
+}
+
+// syncAcks rewrites the disk's acknowledgement count, which tests a write.
+func (d *disk) syncAcks(ctx context.Context) error {
 	j, err := d.committer.submitWithContext(ctx, false)
 	if err != nil {
 		return err

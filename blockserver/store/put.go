@@ -291,7 +291,7 @@ func (d *disk) syncDir(dir string) error {
 // records that it exists. The returned commit job yields the write acknowledgement. After an error no file has the
 // block's name, or the disk has failed.
 func (d *disk) writeBlockFile(p encodedBlock, head blockfile.Header) (*job, error) {
-	defer d.latency.endSync(d.latency.begin(), len(p.stored))
+	defer d.watcher.EndSync(d.watcher.Begin(), len(p.stored))
 	tmp, header := d.newTmpName(), head.Encode()
 	prefix := append(header[:], p.index...)
 	change := entry{
@@ -418,7 +418,7 @@ func (t *tmpFile) finish() error {
 			// listings.
 			t.file.ForgetCache(blockfile.HeaderSize)
 		}
-	} else if t.disk.latency.countRunning() > 1 {
+	} else if t.disk.watcher.CountRunning() > 1 {
 		// On a busy disk, dirty data would pile up until the next sync of the whole file system, which would then delay
 		// other syncs. A lone put starts no writeback, because the journal's flush would have to seek to the file too.
 		t.file.BeginWriting()

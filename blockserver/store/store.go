@@ -69,6 +69,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/bufferpool"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -119,6 +120,8 @@ type Dir struct {
 	FS durable.FS
 	// Capacity bounds the bytes of all block files; 0 means that only the file system does.
 	Capacity uint64
+	// Watcher is shared with the other users of the disk in this process. It may be nil.
+	Watcher *diskwatch.Watcher
 }
 
 // Store has the blocks of one node. All methods are safe for concurrent use.

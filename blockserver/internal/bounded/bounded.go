@@ -2,8 +2,8 @@
 // of its disks, and a system call cannot be interrupted. So an [FS] runs each call on a goroutine of its own, which the
 // caller can leave behind.
 //
-// A busy disk may take long for one call. So a late call only starts a probe, which reads a small file from the device.
-// If that does not return either, the disk hangs: all calls that wait, and all later ones, fail with [ErrHung]. The store
+// A busy disk may take long for one call. So a late call only makes the disk's watcher probe it, by reading a small file
+// from the device. If the watcher finds it hung, all calls that wait, and all later ones, fail with [ErrHung]. The store
 // treats that like any failed device.
 //
 // Invariants, by name:
@@ -23,13 +23,17 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
 )
 
 // Waits are counted in ticks, so that the time in which the process was suspended does not count.
 const (
-	// probeTicks is how long a probe may take, and callTicks how long any other call may.
-	probeTicks, callTicks = 10, 60
+	tick = time.Second
+	// A call is late after lateTicks. The opening may take openTicks, and any other call callTicks.
+	lateTicks, openTicks, callTicks = 2, int(diskwatch.HungAfter / tick), 120
+	// confirmTicks is how often in a row the watcher must say that the disk hangs. After a suspension, it only seems so.
+	confirmTicks = 2
 	// unlimited is for the sync of a whole file system, which may have minutes of writes to do.
 	unlimited = math.MaxInt
 	// pieceSize is the most bytes that one call reads or writes. Up to smallSize, they need no pooled buffer.
@@ -41,25 +45,33 @@ var ErrHung = fmt.Errorf("%w (%w)", hung.ErrNoResponse, syscall.ETIMEDOUT)
 
 // FS is a durable.FS whose calls return even if the disk hangs.
 type FS struct {
-	inner durable.FS
-	tick  time.Duration
-	probe func(durable.FS)
+	inner   durable.FS
+	watcher diskwatch.Watcher
 
 	// running counts the calls that have not returned, including those that were left behind.
-	running   atomic.Int64
-	isProbing atomic.Bool
+	running atomic.Int64
 	// hasHung is closed by giveUp.
 	hasHung chan struct{}
 	giveUp  func()
 }
 
-// Open calls open, and wraps its result. The disk hangs if open or probe takes longer than timeout.
-func Open(open func() (durable.FS, error), probe func(durable.FS), timeout time.Duration) (f *FS, err error) {
-	f = &FS{tick: timeout / probeTicks, probe: probe, hasHung: make(chan struct{})}
+// Open calls open, and wraps its result. The disk hangs if open or probe takes longer than diskwatch.HungAfter.
+func Open(open func() (durable.FS, error), probe func(durable.FS)) (f *FS, err error) {
+	f = &FS{hasHung: make(chan struct{})}
 	f.giveUp = sync.OnceFunc(func() { close(f.hasHung) })
-	f.inner, err = call(f, probeTicks, open)
+	f.inner, err = call(f, openTicks, open)
+	f.watcher.SetProbe(func() {
+		f.running.Add(1)
+		defer f.running.Add(-1)
+		if !f.isHung() {
+			probe(f.inner)
+		}
+	})
 	return f, err
 }
+
+// Watcher returns the watcher of the disk, which the store shares.
+func (f *FS) Watcher() *diskwatch.Watcher { return &f.watcher }
 
 // IsStuck reports whether the disk has hung, and some call has still not returned.
 func (f *FS) IsStuck() bool { return f.isHung() && f.running.Load() > 0 }
@@ -92,9 +104,9 @@ func call[T any](f *FS, maxTicks int, fn func() (T, error)) (none T, err error) 
 			}
 		}
 	}()
-	ticker := time.NewTicker(f.tick)
+	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	for range maxTicks {
+	for ticks, hungTicks := 1, 0; ticks <= maxTicks && hungTicks < confirmTicks; ticks++ {
 		select {
 		case r := <-results:
 			return r.Value, r.Err
@@ -102,8 +114,13 @@ func call[T any](f *FS, maxTicks int, fn func() (T, error)) (none T, err error) 
 			return none, ErrHung
 		case <-ticker.C:
 		}
-		if maxTicks > probeTicks {
-			f.startProbe()
+		if f.watcher.State() == diskwatch.Hung {
+			hungTicks++
+		} else {
+			hungTicks = 0
+		}
+		if ticks%lateTicks == 0 {
+			f.watcher.Suspect()
 		}
 	}
 	f.giveUp()
@@ -113,19 +130,6 @@ func call[T any](f *FS, maxTicks int, fn func() (T, error)) (none T, err error) 
 func (f *FS) do(maxTicks int, fn func() error) error {
 	_, err := call(f, maxTicks, func() (struct{}, error) { return struct{}{}, fn() })
 	return err
-}
-
-func (f *FS) startProbe() {
-	if !f.isProbing.CompareAndSwap(false, true) {
-		return
-	}
-	go func() {
-		defer f.isProbing.Store(false)
-		_ = f.do(probeTicks, func() error {
-			f.probe(f.inner)
-			return nil
-		})
-	}()
 }
 
 // close closes c even after the disk has hung, so that it can be unmounted when it responds again.
@@ -151,7 +155,7 @@ func (l lock) Close() error {
 		return l.fs.close(l.inner)
 	}
 	if !l.fs.IsStuck() {
-		return new(hung.Guard).Do(l.fs.tick, l.inner.Close) // the disk may be opened again at once
+		return new(hung.Guard).Do(lateTicks*tick, l.inner.Close) // the disk may be opened again at once
 	}
 	go l.closeWhenQuiet()
 	return nil
@@ -159,7 +163,7 @@ func (l lock) Close() error {
 
 func (l lock) closeWhenQuiet() {
 	for l.fs.IsStuck() {
-		time.Sleep(l.fs.tick / probeTicks)
+		time.Sleep(tick / 5)
 	}
 	_ = l.inner.Close()
 }

@@ -61,7 +61,7 @@ func openStalling(t *testing.T, doesProbeHang bool) (*FS, *stalling) {
 			disk.wait()
 		}
 	}
-	return must(Open(func() (durable.FS, error) { return disk, nil }, probe, timeout)), disk
+	return must(Open(func() (durable.FS, error) { return disk, nil }, probe)), disk
 }
 
 func TestFilesOfAllSizesReadBack(t *testing.T) {

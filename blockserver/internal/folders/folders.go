@@ -26,14 +26,13 @@ import (
 	"github.com/ashlar/ashlar/blockserver/internal/bounded"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
-	// HungAfter is when a disk without a response counts as failed. It is longer than a disk takes to spin up.
-	HungAfter = 20 * time.Second
 	// lookEvery is the pause between two looks at the folders that do not work.
 	lookEvery = time.Second
 	// firstPause and lastPause bound the pause between two tries of one mounted disk.
@@ -150,7 +149,7 @@ func (s *Set) checkReplacement(f *folder, seen sight) error {
 	case !seen.isEmpty:
 		return fmt.Errorf("%s is not empty; mount an empty disk in the place of the forgotten one", f.path)
 	}
-	return f.guard.Do(HungAfter, func() error { return errors.Join(probeWrite(f.path), s.cfg.RootKey.CheckApart(f.path)) })
+	return f.guard.Do(diskwatch.HungAfter, func() error { return errors.Join(probeWrite(f.path), s.cfg.RootKey.CheckApart(f.path)) })
 }
 
 // listDirs returns the folders of the groups, in the order of the configuration.
@@ -184,7 +183,7 @@ func (s *Set) Open(path string) (durable.FS, error) {
 		return opened, err
 	}
 	probe := func(disk durable.FS) { _, _ = store.ReadDiskID(disk) }
-	opened, err := bounded.Open(open, probe, HungAfter)
+	opened, err := bounded.Open(open, probe)
 	if err != nil {
 		return nil, err
 	}

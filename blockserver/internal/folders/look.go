@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/internal/bounded"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/systemfile"
@@ -85,7 +86,7 @@ func (s *Set) lookAt(folders []*folder) []sight {
 	for i, f := range folders {
 		former := s.findEntry(func(e entry) bool { return e.Path == f.path }).Place
 		looking.Go(func() {
-			seen, err := hung.Call(f.guard, HungAfter, func() (sight, error) { return look(f.path, former) })
+			seen, err := hung.Call(f.guard, diskwatch.HungAfter, func() (sight, error) { return look(f.path, former) })
 			if err != nil {
 				seen.err = fmt.Errorf("%s: %w", f.path, err)
 			}
@@ -119,7 +120,7 @@ func look(path string, former mount.Place) (seen sight, err error) {
 var storeFolders = []string{"data", "tmp", "quarantine"}
 
 func (f *folder) checkWritable() error {
-	err := f.guard.Do(HungAfter, func() error { return probeWrite(f.path) })
+	err := f.guard.Do(diskwatch.HungAfter, func() error { return probeWrite(f.path) })
 	if err == nil || durable.IsFull(err) { // a full disk serves reads and deletes
 		return nil
 	}

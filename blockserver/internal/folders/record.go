@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
@@ -107,7 +108,7 @@ func (s *Set) NoteOpened(open *store.Store) {
 		s.mu.Lock()
 		f.why = ""
 		s.mu.Unlock()
-		place, err := hung.Call(f.guard, HungAfter, func() (mount.Place, error) { return mount.PlaceOf(f.path) })
+		place, err := hung.Call(f.guard, diskwatch.HungAfter, func() (mount.Place, error) { return mount.PlaceOf(f.path) })
 		if err == nil {
 			present = append(present, entry{Disk: d.ID, Path: f.path, Place: place})
 		}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/internal/atrest"
-	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -31,9 +31,9 @@ type Disk struct {
 	// found is the folder of a late disk, as it was when the disk was locked.
 	found Folder
 
-	// Reads and Writes run the machine's own I/O on the disk, and Checks runs the periodic checks of its roles. Their
-	// callers can give up on a disk that hangs (hung.go).
-	Reads, Writes, Checks hung.Guard
+	// Watcher has the disk's state, and is shared with its blockserver. Its Reads and Writes run the machine's own I/O on
+	// the disk, and Checks runs the periodic checks of its roles (hung.go).
+	diskwatch.Watcher
 
 	// IsLiveCopy means that the folder was copied from under a running server (origin.go).
 	IsLiveCopy atomic.Bool
@@ -89,7 +89,8 @@ func (d *Disk) endUse() {
 // Check returns an error unless the disk is still mounted at its folder, and locked. Its reads are served from the page
 // cache, so an idle disk can spin down.
 func (d *Disk) Check() error {
-	err := d.checkMarker()
+	found, err := d.checkMarker()
+	d.SetMount(found)
 	if err != nil {
 		d.release() // an open file would prevent unmounting
 		return err
@@ -97,19 +98,19 @@ func (d *Disk) Check() error {
 	return d.acquire()
 }
 
-func (d *Disk) checkMarker() error {
+func (d *Disk) checkMarker() (diskwatch.State, error) {
 	m, err := readMarker(d.File(MarkerFile))
 	switch {
 	case d.IsReplaced():
-		return errReplaced
+		return diskwatch.Absent, errReplaced
 	case errors.Is(err, fs.ErrNotExist):
-		return protocol.Errorf(protocol.Disk, "%s has no %s any more: the disk was unmounted or emptied", d.Path, MarkerFile)
+		return diskwatch.Absent, protocol.Errorf(protocol.Disk, "%s has no %s any more: the disk was unmounted or emptied", d.Path, MarkerFile)
 	case err != nil:
-		return err
+		return diskwatch.Failed, err
 	case m.Disk != d.ID:
-		return protocol.Errorf(protocol.Disk, "%s is another disk now; mount the original one", d.Path)
+		return diskwatch.Absent, protocol.Errorf(protocol.Disk, "%s is another disk now; mount the original one", d.Path)
 	}
-	return nil
+	return diskwatch.Works, nil
 }
 
 // IsWritable reports whether the disk is mounted at its folder, and not read-only.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/securerandom"
@@ -16,7 +17,7 @@ import (
 )
 
 // formatTimeout is how long a running machine waits for a new disk, which may have to spin up.
-const formatTimeout = 2 * HungAfter
+const formatTimeout = 2 * diskwatch.HungAfter
 
 // addDisk turns an empty folder into a disk, while the machine starts.
 func (s *Set) addDisk(f Folder) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
@@ -22,9 +23,6 @@ const (
 	// noTimeout is the limit of a call that no other disk can serve.
 	noTimeout time.Duration = math.MaxInt64
 )
-
-// HungAfter is when a disk without a response counts as failed. It is longer than a disk takes to spin up.
-const HungAfter = 20 * time.Second
 
 // ReadEach calls read for each disk, in parallel. Once a call has succeeded, it does not wait for disks that hang.
 func ReadEach[T any](disks []*Disk, read func(*Disk) (T, error)) []hung.Result[T] {
@@ -61,14 +59,14 @@ func (d *Disk) write(limit time.Duration, fn func() error) error {
 	return d.Writes.Do(limit, func() error { return d.Use(fn) })
 }
 
-// Stalled returns how long the disk has left an operation of the machine without a response.
-func (d *Disk) Stalled() time.Duration { return max(d.Reads.Busy(), d.Writes.Busy(), d.Checks.Busy()) }
+// Hangs reports whether the disk counts as hung.
+func (d *Disk) Hangs() bool { return d.State() == diskwatch.Hung }
 
 // Responds reports whether no operation has waited for the disk for as long as Timeout.
 func (d *Disk) Responds() bool { return d.Stalled() < Timeout }
 
-// FindFailure returns the error of check. A hung disk has not failed: its roles could not close their files, and they
-// continue by themselves when it responds.
+// FindFailure returns the error of check. A hung disk does not end its roles: they could not close their files, and
+// they continue by themselves when it responds.
 func (d *Disk) FindFailure(check func() error) error {
 	err := d.Checks.Do(Timeout, check)
 	if IsHung(err) {
@@ -94,9 +92,8 @@ func AwaitAtMost(limit time.Duration, fn func()) bool {
 	return err == nil
 }
 
-// Probe makes RefreshMarker write to the disk. The page cache may serve all reads of a disk that hangs, but periodic
-// writes would keep an idle one from spinning down. So a disk is probed only if one of its roles stalls.
-func (d *Disk) Probe() { d.revision.Store(0) }
+// requestProbe is the probe of the disk's watcher. It makes RefreshMarker write to the disk, in the order of the records.
+func (d *Disk) requestProbe() { d.revision.Store(0) }
 
 // Touch reaches the device past the page cache. It changes only the folder's access time.
 func (d *Disk) Touch() error {
@@ -116,5 +113,5 @@ func (s *Set) ListResponding() (paths []string) {
 // AllHang reports whether no data disk responds. It does no I/O.
 func (s *Set) AllHang() bool {
 	data := s.DataDisks()
-	return len(data) > 0 && !slices.ContainsFunc(data, func(d *Disk) bool { return d.Stalled() <= HungAfter })
+	return len(data) > 0 && !slices.ContainsFunc(data, func(d *Disk) bool { return !d.Hangs() })
 }

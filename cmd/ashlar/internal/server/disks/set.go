@@ -94,7 +94,12 @@ func (s *Set) All() []*Disk {
 	return nil
 }
 
-func (s *Set) setList(list []*Disk) { s.list.Store(&list) }
+func (s *Set) setList(list []*Disk) {
+	for _, d := range list {
+		d.SetProbe(d.requestProbe)
+	}
+	s.list.Store(&list)
+}
 
 // useDisk adds d to the disks in use.
 func (s *Set) useDisk(d *Disk) {

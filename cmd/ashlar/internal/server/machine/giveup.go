@@ -77,7 +77,7 @@ func (m *Machine) readRequest(q giveup.Request) (verdict.Request, error) {
 		return r, refuse("name either disks or machines")
 	case slices.Contains(q.Machines, known.Name):
 		return r, refuse("nothing was done: %s is this machine; stop its server, and run the command on another one", known.Name)
-	case !slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return d.Stalled() <= disks.HungAfter }) && len(m.disks.All()) > 0:
+	case !slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return !d.Hangs() }) && len(m.disks.All()) > 0:
 		return r, protocol.Errorf(protocol.Unavailable, "nothing was done: all disks of this machine hang; disconnect the failed ones, and try again")
 	}
 	for _, name := range q.Disks {
@@ -106,7 +106,11 @@ func errWorks(e disks.Entry) error {
 // hasFailed reports whether a disk is missing, hangs, is read-only, or lacks one of its roles.
 func (m *Machine) hasFailed(e disks.Entry) bool {
 	d := m.disks.Find(e.ID)
-	if d == nil || e.Meta.ID != "" && !m.hasMetaserver(d) || d.FindFailure(func() error { return d.Use(func() error { return nil }) }) != nil {
+	if d == nil {
+		return true
+	}
+	lacksMetaserver := e.Meta.ID != "" && !m.hasMetaserver(d)
+	if lacksMetaserver || d.FindFailure(func() error { return d.Use(func() error { return nil }) }) != nil || !d.State().IsUsable() {
 		return true
 	}
 	m.mu.Lock()
@@ -193,7 +197,7 @@ func (m *Machine) giveUpDisks(ctx context.Context, r verdict.Request) (giveup.Re
 func (m *Machine) servesBlocks(d *disks.Disk) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.blocks[d] != nil && m.troubles[part{d.ID, roleBlock}] == nil && d.Stalled() <= disks.HungAfter
+	return m.blocks[d] != nil && m.troubles[part{d.ID, roleBlock}] == nil && !d.Hangs()
 }
 
 // removeVotes takes the metaservers of disks out of the Raft group before they are stopped, because the quorum for that

@@ -442,7 +442,7 @@ func (m *Machine) keepLogin(ctx context.Context) error {
 		s := m.blocks[d]
 		m.mu.Unlock()
 		switch {
-		case s == nil || s.Node() == 0 || d.Stalled() > disks.HungAfter:
+		case s == nil || s.Node() == 0 || d.Hangs():
 		case d.ID == named && saved.ShouldRenew(time.Now()):
 			return m.renewLogin(ctx)
 		case d.ID == named:

@@ -193,7 +193,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disks.Disk) error {
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
-		if err := d.FindFailure(func() error { probeIfStalled(d, s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
+		if err := d.FindFailure(s.DiskFailure); err != nil || s.Node() == 0 {
 			return err
 		}
 		m.rolesOf(d).hadNode.Store(true)
@@ -214,7 +214,7 @@ func (m *Machine) gatewayMetrics(d *disks.Disk) prometheus.Gatherer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := m.disks.All()
-	if first := slices.IndexFunc(all, func(d *disks.Disk) bool { return m.blocks[d] != nil && d.Stalled() < disks.HungAfter }); first < 0 || all[first] != d {
+	if first := slices.IndexFunc(all, func(d *disks.Disk) bool { return m.blocks[d] != nil && !d.Hangs() }); first < 0 || all[first] != d {
 		return nil
 	}
 	return m.cfg.GatewayMetrics
@@ -249,7 +249,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 			NoMetaserver:  m.disks.UsesMetadataDisks() && slices.Index(m.disks.DataDisks(), d) != 0,
 			ReadOnly:      m.runsReadOnly(d, roleBlock),
 			MayLackBlocks: d.IsLiveCopy.Load(),
-			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity}},
+			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity, Watcher: &d.Watcher}},
 			MaxMemory:     m.cfg.NodeMemory,
 			SharedMemory:  m.cfg.BlockMemory,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },

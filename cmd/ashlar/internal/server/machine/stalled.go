@@ -3,7 +3,6 @@ package machine
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -13,7 +12,7 @@ func (m *Machine) noteResponse(d *disks.Disk) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := part{disk: d.ID}
-	switch hangs := d.Stalled() > disks.HungAfter && !d.IsReplaced(); {
+	switch hangs := d.Hangs() && !d.IsReplaced(); {
 	case hangs && m.troubles[p] == nil:
 		m.troubles[p] = disks.NewHungError(d.Path)
 		m.log.Error("a disk hangs; it is used again when it responds", "disk", d.ID, "error", m.troubles[p])
@@ -29,17 +28,12 @@ func (m *Machine) isFailing(d *disks.Disk) bool {
 	return m.troubleOf(d.ID) != nil
 }
 
-func probeIfStalled(d *disks.Disk, s *blockserver.Server) {
-	if slices.ContainsFunc(s.Status().GetDisks(), func(one *pb.DiskStatus) bool { return int64(one.GetSlowMs()) > disks.HungAfter.Milliseconds() }) {
-		d.Probe()
-	}
-}
-
+// probeSilentDisks covers the disks that only a metaserver uses.
 func (m *Machine) probeSilentDisks(members []*pb.MetaMember) {
 	for _, d := range m.disks.All() {
 		id := m.disks.Entry(d).Meta.ID
 		if slices.ContainsFunc(members, func(x *pb.MetaMember) bool { return x.GetId() == id && (x.GetSilent() || x.GetAway()) }) {
-			d.Probe()
+			d.Suspect()
 		}
 	}
 }
