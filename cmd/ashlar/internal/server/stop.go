@@ -90,6 +90,10 @@ func askNeighbors(ctx context.Context, hosts []string, port string) []neighbor {
 }
 
 func askNeighbor(ctx context.Context, host, port string) neighbor {
+	// The timeout of a request would not say whether DNS or the machine is silent.
+	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
+		return neighbor{host: host, isUnresolved: isResolverFailure(err)}
+	}
 	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, port)+"/minio/health/ready", nil)
 	if err != nil {
 		return neighbor{host: host}
@@ -99,7 +103,7 @@ func askNeighbor(ctx context.Context, host, port string) neighbor {
 	// The default transport would follow HTTP_PROXY.
 	r, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(q)
 	if err != nil {
-		return neighbor{host: host, isUnresolved: isResolverFailure(err)}
+		return neighbor{host: host}
 	}
 	_ = r.Body.Close()
 	return neighbor{host: host, responds: true, hasRedundancy: r.StatusCode == http.StatusOK, stopPhase: r.Header.Get(gateway.StoppingHeader)}
