@@ -68,7 +68,7 @@ func isPureImport(imported string) bool {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
 			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/links",
-	"internal/pbversion", "internal/text",
+			"internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}

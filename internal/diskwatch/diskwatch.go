@@ -70,7 +70,9 @@ func (w *Watcher) State() State {
 }
 
 // Stalled returns how long the disk has left a small call without a response.
-func (w *Watcher) Stalled() time.Duration { return max(w.Reads.Busy(), w.Writes.Busy(), w.Checks.Busy()) }
+func (w *Watcher) Stalled() time.Duration {
+	return max(w.Reads.Busy(), w.Writes.Busy(), w.Checks.Busy())
+}
 
 // SetProbe says how Suspect reaches the device. The page cache may serve all other reads of a disk that hangs.
 func (w *Watcher) SetProbe(probe func()) { w.probe.Store(&probe) }
