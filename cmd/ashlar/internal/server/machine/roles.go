@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -192,7 +193,7 @@ func (m *Machine) runBlockserverOnce(ctx context.Context, d *disks.Disk) error {
 		if s.Node() == 0 && m.hasOtherCA(d) {
 			return errOtherCA
 		}
-		if err := d.FindFailure(func() error { probeIfStalled(d, s); return s.DiskFailure() }); err != nil || s.Node() == 0 {
+		if err := d.FindFailure(s.DiskFailure); err != nil || s.Node() == 0 {
 			return err
 		}
 		m.rolesOf(d).hadNode.Store(true)
@@ -213,7 +214,7 @@ func (m *Machine) gatewayMetrics(d *disks.Disk) prometheus.Gatherer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := m.disks.All()
-	if first := slices.IndexFunc(all, func(d *disks.Disk) bool { return m.blocks[d] != nil && d.Stalled() < disks.HungAfter }); first < 0 || all[first] != d {
+	if first := slices.IndexFunc(all, func(d *disks.Disk) bool { return m.blocks[d] != nil && !d.Hangs() }); first < 0 || all[first] != d {
 		return nil
 	}
 	return m.cfg.GatewayMetrics
@@ -248,7 +249,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 			NoMetaserver:  m.disks.UsesMetadataDisks() && slices.Index(m.disks.DataDisks(), d) != 0,
 			ReadOnly:      m.runsReadOnly(d, roleBlock),
 			MayLackBlocks: d.IsLiveCopy.Load(),
-			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity}},
+			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity, Watcher: &d.Watcher}},
 			MaxMemory:     m.cfg.NodeMemory,
 			SharedMemory:  m.cfg.BlockMemory,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
@@ -408,6 +409,7 @@ func (m *Machine) startMetaserver(ctx context.Context, d *disks.Disk, adjust fun
 		OwnAuthority: true, RequireKeys: true, AutoRedundancy: true, AutoQuorum: true, BlockSize: protocol.NewClusterBlockSize,
 		CertificateLifetime: m.cfg.CertificateLifetime, BackupEvery: m.cfg.BackupEvery, Replica: m.replica, Logger: log,
 	}
+	cfg.SharedDisk = func() *pb.SharedDisk { return m.describeSharedDisk(d) }
 	if every := cfg.BackupEvery; every > 0 {
 		cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, every, log) }
 	}
