@@ -66,7 +66,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test $(TAGS) -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist site demo test ci full search release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links operator kubernetes browser sign-in screenshots vuln generate clean
+	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links stops operator kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -115,7 +115,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
-	$(MAKE) partial links operator kubernetes
+	$(MAKE) partial links stops operator kubernetes
 	$(MAKE) soak many
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
@@ -233,6 +233,9 @@ partial: ## half-broken disks, DNS and clocks in every layout; ONLY=3x1/dns-away
 links: ## network faults: LINKS (100) drawn from SEED on, SITES (4) at a time; ONLY=3x1/link-all-both-large/leader names some instead (root)
 	$(RELEASE) -timeout 0 -run TestBadLinks ./integration/partial -links.seed $(SEED) -links.seeds $(LINKS) -links.only '$(ONLY)' \
 		-partial.at-once $(SITES)
+
+stops: ## stop what may stop, while a link is broken: LINKS (100) seeds from SEED on, SITES (4) at a time (root)
+	$(RELEASE) -timeout 0 -run TestPromisesAreKept ./integration/partial -promises.seed $(SEED) -promises.seeds $(LINKS) -partial.at-once $(SITES)
 
 operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \

@@ -212,10 +212,15 @@ func (f LinkFault) listRules(victim *Host, own program, peer *Host) (rules []rul
 	return rules
 }
 
+// listPeers returns the servers whose links to the victim the fault can strike, in the order in which Peer counts them.
+func (f LinkFault) listPeers(s *Site, victim Part) []*Host {
+	own := s.cfg.Layout.findProgram(victim.Role)
+	isSpared := func(h *Host) bool { return len(f.listRules(victim.Host, own, h)) == 0 }
+	return slices.DeleteFunc(without(s.Servers(), victim.Host), isSpared)
+}
+
 func (f LinkFault) strike(s *Site, p Part) (end func() error, err error) {
-	own := s.cfg.Layout.findProgram(p.Role)
-	isSpared := func(h *Host) bool { return len(f.listRules(p.Host, own, h)) == 0 }
-	servers := slices.DeleteFunc(without(s.Servers(), p.Host), isSpared)
+	own, servers := s.cfg.Layout.findProgram(p.Role), f.listPeers(s, p)
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("%+v strikes no link of %v", f, p)
 	}

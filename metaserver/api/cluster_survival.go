@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/gatewayrecord"
 	"github.com/ashlar/ashlar/internal/links"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
@@ -50,7 +51,8 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 	if err != nil {
 		return nil, err
 	}
-	a.cfg.Group().describeMembers(status.GetMembers())
+	group := a.cfg.Group()
+	group.describeMembers(status.GetMembers())
 	c := &survival.Cluster{Quorum: int(status.GetQuorum()), QuorumSpansZones: status.GetQuorumZones() > 1, Tables: tablesInUse(layout, status.GetCounters())}
 	for i, m := range status.GetMembers() {
 		for j, other := range status.GetMembers()[:i] {
@@ -76,7 +78,19 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			Down: !seen.Reachable, Doubtful: n.GetSuspect(),
 		})
 	}
-	return c, nil
+	gateways, err := a.listGatewayFacts(r, group)
+	for _, g := range gateways {
+		var misses []uint32
+		for _, l := range g.BadLinks {
+			if l.GetState() == pb.Link_BROKEN {
+				misses = append(misses, l.GetNode())
+			}
+		}
+		if len(misses) > 0 {
+			c.Gateways = append(c.Gateways, survival.Gateway{Host: gatewayrecord.Host(g.ID), Misses: misses})
+		}
+	}
+	return c, err
 }
 
 func (a *API) deviceOf(member string) uint64 {

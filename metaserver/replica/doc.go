@@ -94,6 +94,8 @@
 //     (replace.go).
 //   - *one process*: a process on a copy of a live member's folder (a clone) takes no part in the group, and neither
 //     does one that has committed an address change together with other clones (duplicate.go).
+//   - *caught up first*: raft is asked to transfer leadership only to a member that has just confirmed that it has caught up
+//     (transfer.go).
 //   - *bounded*: proposals, reads, entries in flight, connections and calls have named
 //     limits (config.go). Only the free space limits a snapshot.
 //

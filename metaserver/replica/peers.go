@@ -225,6 +225,9 @@ func (r *Replica) askPeer(id string, p *peer) {
 	if isHeard {
 		p.Report, p.heardAt, p.missed = report, time.Now(), 0
 	}
+	if err == nil && p.callErr != nil && p.check.HasFailed() {
+		p.checking.began = time.Time{} // The member has returned, and its link must not be reported as broken for long.
+	}
 	if err == nil {
 		p.answered = r.cfg.Now()
 	} else if p.callErr == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -88,17 +87,13 @@ func (j *judge) judgeMembers() {
 	}
 }
 
-// linkSettling is how long a link must be bad before it is a finding. A member that has just returned is known to some
-// seconds earlier than to others.
-const linkSettling = 10 * time.Second
-
 // listMemberLinks returns the links in this state between members that respond.
 func (j *judge) listMemberLinks(state pb.Link_State) (bad []badLink) {
 	responding := slices.DeleteFunc(slices.Clone(j.Status.GetMembers()), (*pb.MetaMember).GetSilent)
 	for _, from := range responding {
 		for _, l := range from.GetBadLinks() {
 			at := slices.IndexFunc(responding, func(m *pb.MetaMember) bool { return m.GetId() == l.GetMember() })
-			if at >= 0 && l.GetState() == state && j.Now.Sub(time.UnixMilli(l.GetSinceUnixMs())) >= linkSettling {
+			if at >= 0 && l.GetState() == state {
 				observer, peer := "metaserver "+shortID(from.GetId()), "metaserver "+shortID(l.GetMember())
 				bad = append(bad, badLink{l, observer, peer, hostOfMember(from), hostOfMember(responding[at])})
 			}

@@ -59,6 +59,16 @@ func TestLinksZonesAndGateways(t *testing.T) {
 			silence(f, 1)
 			f.Nodes[0].Node.Silence, f.Nodes[0].Node.WhySilent = pb.Link_LATE, advice.SilenceLate
 		}, "blockserver-silent", "CPU load of h1", "firewall"},
+		"two followers that cannot reach each other": {func(f *Facts) {
+			for i, m := range f.Status.Members {
+				m.ClientAddress = fmt.Sprint("meta", i+1, ":7400")
+			}
+			f.Status.Members[1].BadLinks = []*pb.Link{{Member: "c", Address: "meta3:7410", State: pb.Link_BROKEN, Reason: pb.Link_TIMEOUT}}
+		}, "metaserver-unreachable", "from meta2 to meta3; the quorum may end if the metaserver on meta1 stops", "MTU"},
+		"a link to a dead metaserver": {func(f *Facts) {
+			f.Status.Members[2].Silent = true
+			f.Status.Members[1].BadLinks = []*pb.Link{{Member: "c", Address: "meta3:7410", State: pb.Link_BROKEN, Reason: pb.Link_REFUSED}}
+		}, "metaserver-silent (no-spare-metaserver)", "does not respond", "cannot connect"},
 		"one broken link": {func(f *Facts) {
 			f.Nodes[0].Node.BadLinks, f.Status.AtRiskBlocks = linksTo(pb.Link_TIMEOUT, 3), 9
 		}, "blockserver-unreachable (blocks-at-risk)", "from h1 to h3", "MTU"},

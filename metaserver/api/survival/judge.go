@@ -103,8 +103,7 @@ func (j *judge) judgeAll(losses []loss) (verdicts []verdict) {
 
 func (j *judge) judgeLoss(l loss) verdict {
 	v := verdict{loss: l, blocks: j.judgeBlocks(l), hasQuorum: j.hasQuorum(l)}
-	v.metadata, v.hasLeader = j.judgeMetadata(l)
-	v.hasLeader = v.hasLeader && j.canElect(l)
+	v.metadata, v.hasLeader = j.judgeMetadata(l), j.canElect(l)
 	return v
 }
 
@@ -131,7 +130,7 @@ func (c *Cluster) isBroken(a, b int) bool {
 // judgeMetadata determines whether the metadata survives the failure l. Raft acknowledges an entry once a majority of
 // voters has it, so no entry is lost unless the failed voters can form such a majority. Other members have the log too,
 // but may lag.
-func (j *judge) judgeMetadata(l loss) (data pb.LossOutcome_Data, hasLeader bool) {
+func (j *judge) judgeMetadata(l loss) pb.LossOutcome_Data {
 	var voters, votersLost, votersLeft, left int
 	for i, m := range j.Metaservers {
 		vote := 0
@@ -148,14 +147,13 @@ func (j *judge) judgeMetadata(l loss) (data pb.LossOutcome_Data, hasLeader bool)
 			left++
 		}
 	}
-	majority := voters/2 + 1
 	switch {
 	case left == 0:
-		return lost, false
+		return lost
 	case !rules.KeepsAllEntries(voters, votersLost, votersLeft):
-		return allButNewest, false
+		return allButNewest
 	}
-	return kept, votersLeft >= majority
+	return kept
 }
 
 // judgeBlocks determines whether the failure l loses data: existing blocks with all their copies on the failed nodes,
@@ -195,12 +193,23 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 	return data
 }
 
-// hasQuorum reports whether the nodes that can still store blocks make a write quorum.
+// hasQuorum reports whether the nodes that can still store blocks make a write quorum, also for each gateway that remains
+// and has one now.
 func (j *judge) hasQuorum(l loss) bool {
+	losesQuorum := func(g Gateway) bool {
+		isOnItsMachine := func(i int) bool { return j.Nodes[i].Host == g.Host || j.Nodes[i].Zone == g.Host }
+		isGone := l.disk == 0 && slices.ContainsFunc(l.nodes, isOnItsMachine)
+		return !isGone && j.reachesQuorum(loss{}, g.Misses) && !j.reachesQuorum(l, g.Misses)
+	}
+	return j.reachesQuorum(l, nil) && !slices.ContainsFunc(j.Gateways, losesQuorum)
+}
+
+func (j *judge) reachesQuorum(l loss, missed []uint32) bool {
 	var zones []string
 	for i, n := range j.Nodes {
 		hasAnotherDisk := l.disk != 0 && slices.ContainsFunc(n.Disks, func(d uint64) bool { return d != 0 && d != l.disk })
-		if n.Down || slices.Contains(l.nodes, i) && !hasAnotherDisk {
+		isLost := slices.Contains(l.nodes, i) && !hasAnotherDisk
+		if n.Down || isLost || slices.Contains(missed, n.ID) {
 			continue
 		}
 		if zones = append(zones, n.Zone); len(zones) >= j.Quorum && (!j.QuorumSpansZones || hasTwo(zones)) {

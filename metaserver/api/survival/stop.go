@@ -31,13 +31,16 @@ func WhyNotStop(c Cluster, id uint32) string {
 	return ""
 }
 
-// nameSilentNodes returns a clause for each node that is down.
+// nameSilentNodes returns a clause for each node that is down, and for each gateway that misses one.
 func (c *Cluster) nameSilentNodes() string {
 	var text strings.Builder
 	for _, n := range c.Nodes {
 		if n.Down {
 			fmt.Fprintf(&text, "; node %d does not respond", n.ID)
 		}
+	}
+	for _, g := range c.Gateways {
+		fmt.Fprintf(&text, "; the gateway on %s cannot reach node %d", g.Host, g.Misses[0])
 	}
 	return text.String()
 }

@@ -31,6 +31,8 @@ type Cluster struct {
 	BrokenLinks [][2]int
 	// Nodes are the blockservers that hold blocks or get new ones.
 	Nodes []Node
+	// Gateways has the gateways that cannot reach some nodes.
+	Gateways []Gateway
 	// Quorum is how many copies a write waits for. With QuorumSpansZones, they are not all in one zone.
 	Quorum           int
 	QuorumSpansZones bool
@@ -66,6 +68,12 @@ type Node struct {
 	Down, Doubtful bool
 }
 
+// Gateway is an S3 gateway. Host is the address or the name of its machine, and Misses has the ids of one or more nodes.
+type Gateway struct {
+	Host   string
+	Misses []uint32
+}
+
 // Table is a placement table. A new block goes to the first Copies nodes of a row that respond.
 type Table struct {
 	Copies int
@@ -89,7 +97,7 @@ func Usually(c Cluster) *pb.Survival {
 		return nil
 	}
 	c.Metaservers, c.Nodes, c.Stored, c.FewestCopies = slices.Clone(c.Metaservers), slices.Clone(c.Nodes), nil, 0
-	c.Striped, c.BrokenLinks = nil, nil
+	c.Striped, c.BrokenLinks, c.Gateways = nil, nil, nil
 	for i := range c.Metaservers {
 		c.Metaservers[i].Down = false
 	}

@@ -180,6 +180,34 @@ func TestWhyNotStop(t *testing.T) {
 	}
 }
 
+func TestBrokenLinksTakeAPromiseAway(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Cluster)
+		// needed has the machines without which the cluster stops, and why is in the refusal to stop the last.
+		needed, why string
+	}{
+		"between two voters":    {func(c *Cluster) { c.BrokenLinks = [][2]int{{0, 1}} }, "c", "metaservers on a and b cannot reach each other"},
+		"of one voter":          {func(c *Cluster) { c.BrokenLinks = [][2]int{{0, 1}, {2, 0}} }, "bc", "no quorum"},
+		"from a gateway":        {func(c *Cluster) { c.Gateways = []Gateway{{"a", []uint32{2}}} }, "c", "gateway on a cannot reach node 2"},
+		"of a useless gateway":  {func(c *Cluster) { c.Gateways = []Gateway{{"a", []uint32{2, 3}}} }, "", ""},
+		"of a separate gateway": {func(c *Cluster) { c.Gateways = []Gateway{{"edge", []uint32{2}}} }, "ac", "too few blockservers"},
+	} {
+		cluster, needed := build("VN VN VN", 3, 2, c.change), ""
+		for _, m := range Now(cluster).GetMachines() {
+			if !m.GetKeepsRunning() {
+				needed += m.GetName()
+			}
+		}
+		why := WhyNotStop(cluster, 3)
+		if needed != c.needed || !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
+			t.Errorf("a link %s: the cluster needs %q, and node 3 may not stop because %q", name, needed, why)
+		}
+		if !Usually(cluster).GetMachine().GetKeepsRunning() {
+			t.Errorf("a link %s changes what the cluster usually survives", name)
+		}
+	}
+}
+
 func TestHostOf(t *testing.T) {
 	for address, want := range map[string]string{"127.0.0.2:1": "localhost", "[::1]:1": "localhost", "Host1:7400": "host1", "10.0.0.1:1": "10.0.0.1"} {
 		if got := HostOf(address); got != want {

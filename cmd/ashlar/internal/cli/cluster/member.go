@@ -183,7 +183,8 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 		Use: "transfer [MEMBER]", Short: "Make another metaserver the leader", Args: cobra.MaximumNArgs(1),
 		Long: "transfer makes another metaserver the leader. MEMBER is its id, the beginning of its id, its machine\n" +
 			"or address; without MEMBER, the metaserver that is most up to date becomes the leader. Use\n" +
-			"transfer before you stop the leader's machine. Requests wait for less than a second.",
+			"transfer before you stop the leader's machine. Requests wait for less than a second. If MEMBER\n" +
+			"does not respond, the leader stays, and the command exits with 4.",
 		Example: "  ashlar member transfer\n  ashlar member transfer 10.0.0.2:7400",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
