@@ -36,10 +36,7 @@ type judge struct {
 // Diagnose returns the causes that the facts show. Their commands are not yet completed for a place.
 func Diagnose(f Facts) Diagnosis {
 	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, explained: map[string]string{}}, blamed: map[string]string{}}
-	switch {
-	case f.Role != "":
-		j.judgeRole()
-	case f.exists() || f.Status == nil:
+	if !f.isClient() || f.Status == nil {
 		j.judgeMachine()
 	}
 	j.judgeService()
@@ -70,10 +67,10 @@ func (j *judge) showsOutage() bool {
 	return j.exists() && !slices.ContainsFunc(j.Disks, j.worksOrHasPeers)
 }
 
-// judgeMachine is the whole diagnosis of `ashlar server`, and of a machine without a server.
+// judgeMachine looks at the server from the inside out, because a cause near it explains the trouble further away.
 func (j *judge) judgeMachine() {
-	// A machine that can read none of its disks does not know its peers.
-	knowsPeers := len(j.Peers) > 0
+	// An `ashlar server` that can read none of its disks does not know its peers.
+	knowsPeers := len(j.Peers) > 0 || j.isSingleRole()
 	for _, m := range j.Status.GetMembers() {
 		if !knowsPeers && m.GetMachine() != j.Name {
 			j.Peers = append(slices.Clip(j.Peers), m.GetClientAddress())
@@ -83,14 +80,11 @@ func (j *judge) judgeMachine() {
 	j.judgeOwnAddress()
 	j.judgeDisks()
 	j.judgeMetadata()
-	j.judgeStoppedServer()
+	j.judgeProcess()
+	j.judgeInbound()
 	j.judgeLinks()
 	j.judgeLeftBehind()
-	if len(j.Causes) == 0 && j.IsRunning && j.Status == nil {
-		j.add(advice.ServerWaits.New(j.subject(), "`ashlar server` runs on this machine and its disks work, but no metaserver responds",
-			advice.Wait("wait if it has just started; its log says what it waits for"),
-			advice.RestartServer("if this lasts, restart the server").Else()))
-	}
+	j.judgeWaiting()
 }
 
 func (j *judge) worksOrHasPeers(d Disk) bool { return !d.IsFaulty() || len(j.Peers) > 0 }
@@ -102,11 +96,13 @@ func (j *judge) add(f *pb.Finding, evidence ...string) {
 
 // subject tells apart the single roles that share a machine.
 func (m Machine) subject() string {
-	if m.Role == "" {
+	if !m.isSingleRole() {
 		return machineSubject(cmp.Or(m.Name, "of this client"))
 	}
 	return strings.TrimSpace(machineSubject(m.Name) + " " + string(m.Role) + " " + m.Address)
 }
+
+func (m Machine) subjectOf(d Disk) string { return m.subject() + " disk " + cmp.Or(d.Path, d.ID) }
 
 func machineSubject(name string) string { return "machine " + name }
 
@@ -120,11 +116,19 @@ func (j *judge) explain(subject string, d Disk) {
 	j.blamed[fmt.Sprint("node ", d.Node)], j.blamed["metaserver "+d.Member] = subject, subject
 }
 
-func (j *judge) explainDisk(d Disk) { j.explain(j.subject()+" disk "+d.Path, d) }
+// explainServer says that a cause of the whole server is why its roles are in trouble.
+func (j *judge) explainServer() {
+	for _, d := range j.Disks {
+		j.explain(j.subject(), d)
+	}
+	if !j.isSingleRole() {
+		j.explainMachine(j.Name)
+	}
+}
 
 func (j *judge) explainMachine(name string) {
 	for _, m := range j.Status.GetMembers() {
-		if m.GetMachine() == name {
+		if j.nameMachineOf(m) == name {
 			j.explain(machineSubject(name), Disk{Member: m.GetId()})
 		}
 	}

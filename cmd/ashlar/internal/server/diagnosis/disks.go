@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -22,22 +23,30 @@ var faults = map[Fault]struct {
 	Denied:          {advice.WrongOwner, "has files that the server may not open"},
 	Hidden:          {advice.NoAccess, "cannot be examined by this user"},
 	DamagedFile:     {advice.FilesDamaged, "has a damaged file"},
-	DamagedMetadata: {advice.FilesDamaged, "has damaged metadata; its blocks are not affected"},
+	DamagedMetadata: {advice.FilesDamaged, "has damaged metadata; no block is affected"},
 }
 
-func (d Disk) name() string {
-	if d.ID == "" {
+func (j *judge) nameDisk(d Disk) string {
+	switch {
+	case d.Path == "":
+		return "disk " + d.ID + " of " + j.command()
+	case j.isSingleRole():
+		return "the disk of " + j.command() + " at " + d.Path
+	case d.ID == "":
 		return "the disk at " + d.Path
 	}
 	return "disk " + d.ID + " (" + d.Path + ")"
 }
 
-func (d Disk) describe() string { return d.name() + " " + faults[d.Fault].what }
+func (j *judge) describeDisk(d Disk) string { return j.nameDisk(d) + " " + faults[d.Fault].what }
 
 func (j *judge) judgeDisks() {
+	if j.IsRemoved && !j.IsRunning {
+		return // It begins anew, on empty folders.
+	}
 	faulty := filter(j.Disks, Disk.IsFaulty)
 	for _, d := range faulty {
-		j.explainDisk(d)
+		j.explain(j.subjectOf(d), d)
 	}
 	dead := filter(faulty, Disk.mayBeDead)
 	// Faults that are easy to mend come first. Mending them may make a replacement safe.
@@ -62,88 +71,132 @@ func (j *judge) judgeDisks() {
 }
 
 func (j *judge) addDisk(d Disk) {
-	what := d.describe()
+	kind, what, steps := faults[d.Fault].kind, j.describeDisk(d), slices.Concat(j.mendDisk(d), j.replaceDisk(d))
 	switch hasVote := j.takesQuorum([]string{d.Member}); {
+	case d.IsSurplus && d.mayBeLost():
+		what += "; it is not among the disks of the node"
+		steps = []advice.Step{insertDisk(d), advice.RestartServer("or leave its folder out of --data, and restart the server").Else()}
+	case d.Fault == DamagedMetadata && j.IsAlone && !j.hasLeader():
+		kind = advice.NeedsRebuild
+		steps = []advice.Step{advice.Read("no other metaserver has it, so keep the folder, and " + restoreFromBlocks).See("docs/recover/restore.md")}
 	case hasVote && j.ServesReads:
 		what += "; the metadata has no quorum without it, so the store serves only reads"
 	case hasVote:
 		what += "; the metadata has no quorum without it, so the store is down"
-	case j.countUnreadable() > 0:
+	case j.countUnreadable() > 0 && j.Role != Metaserver:
 		what += "; " + text.Count(j.countUnreadable(), "block") + " cannot be read"
 	}
-	steps := slices.Concat(j.mendDisk(d), j.replaceDisk(d))
-	j.add(faults[d.Fault].kind.New(j.subject()+" disk "+d.Path, what, steps...), d.Error)
+	// The folders of a trial are deleted with their whole cluster.
+	isClusterGone := j.Status == nil && !j.hasOpenLink()
+	if d.Fault == Missing && !j.IsRunning && isClusterGone && j.Place.Unit == nil && j.Record != "" {
+		steps = append(steps, j.deleteRecord())
+	}
+	j.add(kind.New(j.subjectOf(d), what, steps...), d.Error)
 }
 
 // mendDisk returns the steps that bring a disk back with its data.
 func (j *judge) mendDisk(d Disk) []advice.Step {
-	if d.IsUnnamed {
-		return []advice.Step{advice.Read("mount it, and name its folder beside the others")}
-	}
-	if d.HasSuccessor && j.IsRunning && j.hasLeader() && j.countUnreadable() == 0 {
-		return []advice.Step{advice.Wait("an empty disk has taken its place; it leaves the cluster by itself when its blocks are rebuilt")}
+	disk := "the disk at " + d.Path
+	if j.isSingleRole() {
+		disk = "the disk of " + d.Path // Its folder is usually below the mount point.
 	}
 	var step advice.Step
-	switch d.Fault {
-	case Missing:
-		step = advice.CheckDisk("mount the disk at "+d.Path+", and see that the server's settings name that folder", d.Path)
-	case Hung:
-		step = advice.CheckDisk("check the cable, the power and the kernel's log; "+d.Path+" is used again when it responds", d.Path)
-	case ReadOnly:
-		how := "unmount " + d.Path + ", check its file system, and mount it writable"
-		if j.IsRunning && j.staysOpenForReads(d) {
-			return []advice.Step{
-				advice.StopServer("copy your data off while the store serves reads; then stop the server"),
-				advice.CheckDisk(how, d.Path), advice.StartServer("start the server"),
-			}
+	switch {
+	case d.IsUnnamed && j.isSingleRole():
+		return []advice.Step{advice.Read("it is in none of the server's folders; mount it, add its folder to --data, and restart the server")}
+	case d.IsUnnamed:
+		return []advice.Step{advice.Read("mount it, and name its folder beside the others")}
+	case d.HasSuccessor && j.IsRunning && j.hasLeader() && j.countUnreadable() == 0:
+		return []advice.Step{advice.Wait("an empty disk has taken its place; it leaves the cluster by itself when its blocks are rebuilt")}
+	case d.Fault == Denied:
+		chown := []string{"chown", "-R", j.User, d.Path}
+		if d.IsUnused {
+			chown = []string{"chown", j.User, d.Path}
 		}
-		if j.IsRunning {
-			how += "; that needs no restart"
-		}
-		step = advice.CheckDisk(how, d.Path)
-	case Full:
-		step = advice.FreeSpace("remove files of other programs from the disk at "+d.Path+", or enlarge it; delete none of Ashlar's", d.Path)
-	case Denied:
-		chown := advice.RunProgram("as root, give the folder to the server's user", "chown", "-R", j.User, d.Path)
-		return []advice.Step{chown, advice.RestartServer("restart the server")}
-	case Hidden:
+		return []advice.Step{advice.RunProgram("as root, give the folder to the server's user", chown...), advice.RestartServer("restart the server")}
+	case d.Fault == Hidden:
 		return []advice.Step{advice.Read("run `ashlar doctor` as root, or as the server's user")}
-	case DamagedFile:
+	case d.Fault == DamagedFile && j.isSingleRole():
+		return []advice.Step{advice.Read("keep the folder, because it may hold the last copy of some data").See("docs/recover/disk.md")}
+	case d.Fault == DamagedFile:
 		return j.rebuild()
-	case DamagedMetadata:
-		step = advice.Wait("the server rebuilds this metaserver by itself, as soon as the others have a quorum")
+	case d.Fault == DamagedMetadata:
+		return j.fetchMetadata()
+	case d.Fault == Missing:
+		step = advice.CheckDisk("mount "+disk+", and see that the server's settings name that folder", d.Path)
+	case d.Fault == Hung:
+		step = advice.CheckDisk("check the cable, the power and the kernel's log; "+d.Path+" is used again when it responds", d.Path)
+	case d.Fault == Full:
+		step = advice.FreeSpace("remove files of other programs from "+disk+", or enlarge it; delete none of Ashlar's", d.Path)
+	case d.Fault == ReadOnly:
+		step = advice.CheckDisk("unmount "+disk+", check its file system, and mount it writable", d.Path)
 	default:
-		step = advice.CheckDisk("check the cable and the kernel's log; then unmount "+d.Path+", check its file system, and mount it again", d.Path)
+		step = advice.CheckDisk("check the cable and the kernel's log; then unmount "+disk+", check its file system, and mount it again", d.Path)
 	}
-	if j.isStopped() {
+	switch stop := j.stopToUnmount(d); {
+	case !j.IsRunning:
 		return []advice.Step{step, advice.StartServer("start the server, unless it runs")}
+	case stop != "":
+		return []advice.Step{advice.StopServer(stop), step, advice.StartServer("start the server")}
+	case d.Fault == ReadOnly:
+		step.Text += "; that needs no restart"
 	}
 	return []advice.Step{step}
 }
 
-// staysOpenForReads reports whether a read-only disk cannot be unmounted, because no other disk or machine does its work.
-func (j *judge) staysOpenForReads(d Disk) bool {
-	hasLastBlocks := !d.MetadataOnly && !j.hasOtherDataDisk(filter(j.Disks, Disk.IsFaulty))
+// stopToUnmount returns the text of the step that stops the server, if that keeps d open although it must be unmounted.
+func (j *judge) stopToUnmount(d Disk) string {
+	faulty := filter(j.Disks, Disk.IsFaulty)
+	if j.isSingleRole() {
+		mustUnmount := d.Fault == ReadOnly || d.Fault == Failing
+		if mustUnmount && len(faulty) == len(j.Disks) {
+			return "stop the server"
+		}
+		return ""
+	}
+	// A read-only disk stays open if no other disk or machine does its work.
+	hasLastBlocks := !d.MetadataOnly && !j.hasOtherDataDisk(faulty)
 	hasLastMetadata := d.HasMetadata && !slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata)
 	othersServe := len(j.Peers) > 0 && !j.takesQuorum(membersOf(j.Disks)) && j.countUnreadable() == 0
-	return (hasLastBlocks || hasLastMetadata) && !othersServe
+	isLast := hasLastBlocks || hasLastMetadata
+	if d.Fault == ReadOnly && isLast && !othersServe {
+		return "copy your data off while the store serves reads; then stop the server"
+	}
+	return ""
 }
 
 // replaceDisk returns the alternative to mendDisk.
 func (j *judge) replaceDisk(d Disk) []advice.Step {
-	const ifLost = "if the disk is lost for good, "
-	if !d.mayBeDead() && d.Fault != ReadOnly && d.Fault != DamagedFile {
+	// A single role is replaced only through the leader. Without its disk, it may have no certificate with which to ask.
+	mayHaveLeader := j.Status == nil && j.hasOpenLink()
+	mayBeAccepted := !j.isSingleRole() || j.IsFromLeader() || mayHaveLeader
+	if !d.mayBeLost() || d.IsSurplus || j.IsAlone || !mayBeAccepted {
 		return nil
 	}
-	forget := ifLost + "continue without it; this is refused if any object needs it"
-	insert := insertDisks([]Disk{d})
+	const ifLost, unlessNeeded = "if the disk is lost for good, ", "; this is refused if any object needs it"
+	forget := ifLost + "continue without it" + unlessNeeded
+	node, insert := fmt.Sprint(d.Node), insertDisks([]Disk{d})
 	switch v := j.askForget(d); {
+	case j.Role == Metaserver:
+		// The token comes first: without a leader it is refused, while the old disk may still be needed for the quorum.
+		join := j.joinAgain()
+		token := join[0].Else()
+		token.Text = ifLost + token.Text
+		return slices.Concat([]advice.Step{token, advice.StopServer("stop the server, if it runs")}, insert, join[1:])
 	case j.mayHoldLastCopy(d):
 		return []advice.Step{advice.Read("it may hold the last copy of some data, so do not erase it; if it is failing, " +
 			"clone it to a new disk, for example with ddrescue, and mount that").See("docs/recover/disk.md").Else()}
 	case j.isStopped() && j.hasDataDiskBeside(d):
 		return []advice.Step{advice.StartServer(ifLost + "start the server without it, and run `ashlar doctor` again").Else()}
-	case j.isStopped() && j.IsFromLeader():
+	case j.Role == Blockserver && j.hasDataDiskBeside(d):
+		if d.IsUnnamed {
+			return []advice.Step{advice.Run(forget, "disk", "forget", node, d.ID).Else()}
+		}
+	case j.Role == Blockserver && d.Node != 0:
+		stop := advice.StopServer(ifLost + "stop the server, if it runs").Else()
+		remove := advice.Run("continue without this blockserver"+unlessNeeded, "disk", "forget", "--node", node)
+		return slices.Concat([]advice.Step{stop, remove}, insert, j.joinAgain())
+	case j.isStopped() && j.IsFromLeader() && !j.isSingleRole():
 		remove := advice.Run(forget, "node", "remove", "--machine", j.Name).Else()
 		join := advice.Show("join the cluster again, with --format and the flags that this prints", "token", "create", "--machine")
 		return slices.Concat([]advice.Step{remove}, insert, []advice.Step{join})
@@ -165,17 +218,18 @@ func (j *judge) hasOtherDataDisk(these []Disk) bool {
 
 // hasDataDiskBeside reports whether another disk than d can serve its blocks.
 func (j *judge) hasDataDiskBeside(d Disk) bool {
-	return j.hasOtherDataDisk(filter(j.Disks, func(other Disk) bool {
-		lacksBlocks := other.IsFaulty() && !other.isDamaged()
-		return lacksBlocks || other.Path == d.Path
-	}))
+	return slices.ContainsFunc(j.Disks, func(other Disk) bool {
+		canBeRebuilt := other.isDamaged() && !j.isSingleRole()
+		hasBlocks := !other.IsFaulty() || canBeRebuilt
+		return hasBlocks && !other.MetadataOnly && other.Path != d.Path
+	})
 }
 
 // mendAnyDisk returns an alternative for each disk, and the evidence.
 func (j *judge) mendAnyDisk(disks []Disk) (steps []advice.Step, evidence []string) {
 	for _, d := range disks {
 		steps = appendAlternative(steps, j.mendDisk(d)...)
-		evidence = append(evidence, d.describe()+": "+d.Error)
+		evidence = append(evidence, j.describeDisk(d)+": "+d.Error)
 	}
 	return steps, evidence
 }
@@ -205,10 +259,14 @@ func continueWithout(args []string) []advice.Step {
 	}
 }
 
+func insertDisk(d Disk) advice.Step {
+	return advice.InsertDisk("keep the old disk, and mount an empty one for "+d.Path+" that the server's user owns, unless one has taken its place already", d.Path)
+}
+
 func insertDisks(disks []Disk) (steps []advice.Step) {
 	for _, d := range disks {
 		if !d.HasEmptyDisk {
-			steps = append(steps, advice.InsertDisk("mount an empty disk at "+d.Path+", unless one has taken its place already, and keep the old one", d.Path))
+			steps = append(steps, insertDisk(d))
 		}
 	}
 	return steps

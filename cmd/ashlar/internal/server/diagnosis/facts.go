@@ -1,7 +1,10 @@
 // Package diagnosis finds the causes of trouble that one machine can see: its disks, its server, and its links to the
 // other machines. It needs no leader. `ashlar doctor`, `ashlar status`, the server's log and its start errors all use it.
 //
-// Package machine collects the facts about a [Machine], from a running server or from the folders of a stopped one.
+// A single role is a [Machine] with one role, and is judged by the same rules. Only the commands that give something up
+// or rebuild it differ, and the peers that are probed.
+//
+// Package monitor collects the facts about a Machine, from a running server or from the folders of a stopped one.
 // [ReadCluster] adds what the metaservers say, and [Facts.ProbeLinks] what the network does. [Diagnose] turns these
 // into findings without I/O, and [Diagnosis.Merge] puts them before the symptoms that the cluster reports.
 //
@@ -14,6 +17,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -80,6 +84,46 @@ type Machine struct {
 	// Damage describes metadata that only `ashlar rebuild` can repair.
 	Damage []string
 }
+
+// Role is the command of a process that runs a single role. It is "" for `ashlar server`.
+type Role string
+
+// These are the roles.
+const (
+	Metaserver  Role = "metaserver"
+	Blockserver Role = "blockserver"
+	Gateway     Role = "s3"
+)
+
+// Process has the facts that only a single role has.
+type Process struct {
+	Role Role
+	// Address is where clients reach it.
+	Address string
+	// IsSelfReported means that the running process has described itself.
+	IsSelfReported bool
+	// IsStarting means that it runs, and has not served yet. IsFrozen means that its control socket does not respond.
+	IsStarting, IsFrozen bool
+	// NeedsToken means that its last run has ended for want of a valid join token, and IsRemoved that the cluster has
+	// removed it.
+	NeedsToken, IsRemoved bool
+	// AdminPeers are admin addresses of metaservers.
+	AdminPeers []string
+	// ReadError says why no metaserver has responded to the running server. IsRefused means that its certificate is the cause.
+	ReadError string
+	IsRefused bool
+	// IsAlone means that it was the only metaserver when it last ran.
+	IsAlone bool
+	// LaterFolders are the other folders with which a server was started at its address since.
+	LaterFolders []string
+	// Record is the file that describes its last start, or "".
+	Record string
+}
+
+// isSingleRole is false for `ashlar server`, and for a machine without a server.
+func (p Process) isSingleRole() bool { return p.Role != "" }
+
+func (p Process) command() string { return "`ashlar " + string(cmp.Or(p.Role, "server")) + "`" }
 
 // Disk is a disk of a Machine.
 type Disk struct {
@@ -159,13 +203,33 @@ func (d Disk) isDamaged() bool { return d.Fault == DamagedFile || d.Fault == Dam
 // mayBeDead is false for a read-only disk, because all its files can still be copied.
 func (d Disk) mayBeDead() bool { return d.Fault == Missing || d.Fault == Hung || d.Fault == Failing }
 
+func (d Disk) mayBeLost() bool { return d.mayBeDead() || d.Fault == ReadOnly || d.Fault == DamagedFile }
+
 func (d Disk) hasWorkingMetadata() bool { return d.HasMetadata && !d.IsFaulty() }
 
 func (m Machine) exists() bool { return len(m.Disks) > 0 }
 
-func (m Machine) isClient() bool { return m.Role == "" && !m.exists() }
+func (m Machine) isClient() bool { return !m.isSingleRole() && !m.exists() }
 
-func (m Machine) isStopped() bool { return m.exists() && !m.IsRunning }
+func (m Machine) isStopped() bool { return !m.isClient() && !m.IsRunning }
+
+// IsMember reports whether the server has been a metaserver or a blockserver of a cluster.
+func (m Machine) IsMember() bool {
+	return slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Member != "" || d.Node != 0 })
+}
+
+func (m Machine) hasMember(member *pb.MetaMember) bool {
+	return slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Member == member.GetId() })
+}
+
+func (m Machine) hasNode(n *pb.BlockNode) bool {
+	return slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Node == n.GetNode() })
+}
+
+// FindOwnServer returns what the status says of the first metaserver and the first blockserver of this server, or nil.
+func (f Facts) FindOwnServer() (*pb.MetaMember, *pb.BlockNode) {
+	return first(f.Status.GetMembers(), f.hasMember), first(f.nodes(), f.hasNode)
+}
 
 // IsFromLeader reports whether Status has the leader's observations, such as the number of unreadable blocks.
 func (f Facts) IsFromLeader() bool {
@@ -177,4 +241,12 @@ func (f Facts) hasLeader() bool { return f.KnowsLeader || f.findLeader() != nil 
 
 func filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
+}
+
+// first returns nil if nothing matches.
+func first[T any](all []*T, matches func(*T) bool) *T {
+	if at := slices.IndexFunc(all, matches); at >= 0 {
+		return all[at]
+	}
+	return nil
 }

@@ -27,23 +27,44 @@ func (l Link) mayBeDead() bool {
 	return slices.Contains([]LinkState{PartlyOpen, Refused, Silent, UnknownName, Foreign}, l.State)
 }
 
+func (j *judge) hasOpenLink() bool {
+	return slices.ContainsFunc(j.Links, func(l Link) bool { return l.State == Open })
+}
+
 func (j *judge) judgeClocks() {
 	const step = "set the clock of %s, and synchronize it with NTP; the servers then continue by themselves"
-	timed := filter(j.Links, func(l Link) bool { return l.HasClock })
-	off := filter(timed, func(l Link) bool { return l.Ahead.Abs() > maxClockOffset })
-	evidence := describeClocks(off)
-	here := advice.SetClock(fmt.Sprintf(step, "this machine"))
-	if j.IsClockBehind && !j.IsCurrent || len(off) > 1 && len(off) == len(timed) && !j.IsCurrent {
-		j.add(advice.ClockWrong.New(j.subject(), "the clock of this machine is wrong, so certificates are not valid here", here), evidence...)
-		return
+	// The leader compares the clocks of its own servers, but not those of gateways.
+	isUnchecked := j.Role == Gateway && j.IsFromLeader()
+	limit := maxClockOffset
+	if isUnchecked {
+		limit = maxGatewayClockOffset
 	}
-	for i, l := range off {
-		steps := []advice.Step{advice.SetClock(fmt.Sprintf(step, l.Machine)).On(l.Machine)}
-		if len(timed) == 1 {
-			steps = append(steps, advice.SetClock("if that one is right, set the clock of this machine").Else())
+	timed := filter(j.Links, func(l Link) bool { return l.HasClock })
+	off := filter(timed, func(l Link) bool { return l.Ahead.Abs() > limit })
+	evidence := describeClocks(off)
+	addHere := func(effect string) {
+		j.explainServer()
+		here := advice.SetClock(fmt.Sprintf(step, "this machine"))
+		j.add(advice.ClockWrong.New(j.subject(), "the clock of this machine is wrong, so "+effect, here), evidence...)
+	}
+	isOutvoted := len(off) > 1 && len(off) == len(timed)
+	isWrongHere := j.IsClockBehind || isOutvoted
+	switch {
+	case isUnchecked:
+		if len(off) > len(timed)/2 {
+			addHere("the gateway refuses requests that were signed 15 minutes from its time")
 		}
-		j.explainMachine(l.Machine)
-		j.add(advice.ClockWrong.New(machineSubject(l.Machine), evidence[i], steps...))
+	case isWrongHere && !j.IsCurrent:
+		addHere("certificates are not valid here")
+	default:
+		for i, l := range off {
+			steps := []advice.Step{advice.SetClock(fmt.Sprintf(step, l.Machine)).On(l.Machine)}
+			if len(timed) == 1 {
+				steps = append(steps, advice.SetClock("if that one is right, set the clock of this machine").Else())
+			}
+			j.explainMachine(l.Machine)
+			j.add(advice.ClockWrong.New(machineSubject(l.Machine), evidence[i], steps...))
+		}
 	}
 }
 
@@ -59,13 +80,16 @@ func describeClocks(links []Link) (lines []string) {
 }
 
 func (j *judge) judgeLinks() {
-	j.judgeInbound()
 	for _, l := range j.Links {
 		if l.State == Blocked || l.State == NoDNS {
 			j.addLink(l)
 		}
 	}
-	gone := filter(j.Links, Link.mayBeDead)
+	gone := filter(j.Links, func(l Link) bool {
+		// A single role needs only one of the metaservers on a host.
+		isEnough := l.State == PartlyOpen && j.isSingleRole()
+		return l.mayBeDead() && !isEnough
+	})
 	// Nothing is given up while there is another cause, whose end may bring the quorum back.
 	isOnlyCause := len(j.Causes) == 0 && j.IsRunning
 	switch {
@@ -122,14 +146,24 @@ func (j *judge) addLink(l Link) {
 	if l.State == Refused || l.State == Silent {
 		steps = append(steps, checkNetwork(l))
 	}
+	// See listTargets.
+	isReachedByLeader := j.isSingleRole() && j.IsFromLeader()
 	switch {
+	case isReachedByLeader && l.State == Refused:
+		return // The leader is about to notice.
+	case isReachedByLeader && l.State == Silent:
+		kind, what = advice.LinkBlocked, "the leader reaches "+l.Machine+", but connections from this machine to "+l.Address+" get no response"
+		steps = []advice.Step{openLinkTo(l.Address)}
+	case isReachedByLeader:
 	case j.countUnreadable() > 0:
 		what += "; " + text.Count(j.countUnreadable(), "block") + " cannot be read"
 	case l.mayBeDead() && l.State != Refused && j.IsFromLeader() && j.askRemove(l.Machine).Action == verdict.Remove:
 		steps = append(steps, advice.Run("if the machine is lost for good, continue without it; this is refused if any object needs it",
 			"node", "remove", "--machine", l.Machine).Else())
 	}
-	j.explainMachine(l.Machine)
+	if !isReachedByLeader {
+		j.explainMachine(l.Machine)
+	}
 	j.add(kind.New(machineSubject(l.Machine), what, steps...), l.Error)
 }
 
@@ -147,7 +181,7 @@ func (j *judge) reviveAny(gone []Link) (steps []advice.Step, evidence []string) 
 // listSilentMembers returns the voters on these machines that do not respond.
 func (j *judge) listSilentMembers(links []Link) (ids []string) {
 	for _, m := range j.Status.GetMembers() {
-		isThere := func(l Link) bool { return l.Machine == m.GetMachine() && (l.State != PartlyOpen || m.GetSilent()) }
+		isThere := func(l Link) bool { return l.Machine == j.nameMachineOf(m) && (l.State != PartlyOpen || m.GetSilent()) }
 		if m.GetVoter() && slices.ContainsFunc(links, isThere) {
 			ids = append(ids, m.GetId())
 		}
@@ -162,12 +196,26 @@ func (j *judge) addLostMachines(gone []Link) {
 	}
 	slices.Sort(names)
 	steps, evidence := j.reviveAny(gone)
-	if j.askRemove(names...).Action == verdict.BeginGroup {
+	switch {
+	case j.Role == Metaserver:
+		steps = append(steps, recoverFromSurvivor()...)
+	case j.askRemove(names...).Action == verdict.BeginGroup:
 		steps = append(steps, continueWithout([]string{"node", "remove", "--machine", strings.Join(names, ",")})...)
-	} else {
+	default:
 		steps = append(steps, advice.Read("if they are lost for good, run `ashlar doctor` on a machine that has a metaserver").Else())
 	}
 	j.add(advice.QuorumLost.New("", noQuorumWithout+strings.Join(names, " and "), steps...), evidence...)
+}
+
+// recoverFromSurvivor returns the last resort of a separate metaserver after a lost quorum.
+func recoverFromSurvivor() []advice.Step {
+	const flag = "--recover-from-survivor"
+	return []advice.Step{
+		advice.RestartServer("only if they are lost for good, stop this metaserver, and start it with "+flag+
+			"; if anything could be lost, this says what, and changes nothing", flag).Else(),
+		advice.RestartServer("if it reports a loss, accept that, on one machine only; leave both flags out at the next start", flag, "--accept-loss").
+			Losing().See("docs/recover/quorum.md"),
+	}
 }
 
 // findFormerHost returns the host under which the cluster knows this machine, if that is not its host any more.
@@ -178,7 +226,8 @@ func (j *judge) findFormerHost() string {
 			known = hostport.Host(n.GetAddress())
 		}
 	}
-	if known == j.Host {
+	// The ports of a single role may be at different hosts.
+	if known == j.Host || j.isSingleRole() {
 		return ""
 	}
 	return known
@@ -200,21 +249,44 @@ func (j *judge) addMoved(gone []Link) {
 	j.add(advice.AddressChanged.New(j.subject(), what, steps...), evidence...)
 }
 
-// judgeInbound finds a firewall in front of this machine: its servers work and reach the leader, which reaches none of them.
+// judgeInbound finds a firewall in front of this machine: its roles work and reach the leader, which reaches none of them.
 func (j *judge) judgeInbound() {
-	own := filter(j.nodes(), func(n *pb.BlockNode) bool {
-		return slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.Node == n.GetNode() })
-	})
-	if len(j.Causes) > 0 || j.isLeaderCutOff() || len(j.Peers) == 0 || j.Uptime < noticeTime || !j.IsFromLeader() || len(own) == 0 ||
-		slices.ContainsFunc(own, (*pb.BlockNode).GetReachable) {
+	isOnlySuspect := len(j.Causes) == 0 && !j.isLeaderCutOff() && len(j.Peers) > 0
+	isHeard := j.IsRunning && j.Uptime >= noticeTime && j.IsFromLeader()
+	if !isOnlySuspect || !isHeard {
 		return
 	}
-	address := own[0].GetAddress()
-	if hostport.Host(address) != j.Host || !advice.BlamesNetwork(own[0].GetWhySilent()) {
+	var address, why string
+	var reason pb.Link_Reason
+	switch m, n := j.FindOwnServer(); {
+	case slices.ContainsFunc(filter(j.nodes(), j.hasNode), (*pb.BlockNode).GetReachable):
+		return
+	case n != nil:
+		address, reason, why = n.GetAddress(), n.GetSilence(), n.GetWhySilent()
+	case m.GetSilent():
+		address, reason, why = m.GetRaftAddress(), m.GetSilence(), m.GetWhySilent()
+	}
+	host := hostport.Host(address)
+	hasMoved := host != j.Host && !j.isSingleRole()
+	// No firewall makes a link slow.
+	if address == "" || hasMoved || reason == pb.Link_LATE || !blamesNetwork(reason, why) {
 		return
 	}
-	j.explainMachine(j.Name)
-	j.add(advice.LinkBlocked.New(j.subject(), "the server and the disks of this machine work, but the leader cannot connect to "+address,
+	why, _, _ = strings.Cut(why, "; ")
+	j.explainServer()
+	j.add(advice.LinkBlocked.New(j.subject(), j.command()+" and its disks work, but the leader cannot connect to "+address,
 		openLinkTo(address),
-		advice.FixDNS("if no firewall is in the way, see that "+j.Host+" leads to this machine on the others", address).Else()), own[0].GetWhySilent())
+		advice.FixDNS("if no firewall is in the way, see that "+host+" leads to this machine on the others", address).Else()), why)
+}
+
+// blamesNetwork reports whether the leader's calls to a silent server get no response in time. A leader before release
+// 0.8 sends no code, only the sentence why.
+func blamesNetwork(reason pb.Link_Reason, why string) bool {
+	switch reason {
+	case pb.Link_NONE:
+		return advice.BlamesNetwork(why)
+	case pb.Link_OTHER, pb.Link_REFUSED, pb.Link_TIMEOUT, pb.Link_UNRESOLVED, pb.Link_STALLED, pb.Link_LATE:
+		return true
+	}
+	return false
 }

@@ -78,10 +78,5 @@ func (d Diagnosis) findCause(f *pb.Finding) *pb.Finding {
 }
 
 func (d Diagnosis) findByKey(key string) *pb.Finding {
-	for _, f := range d.Causes {
-		if advice.KeyOf(f) == key {
-			return f
-		}
-	}
-	return nil
+	return first(d.Causes, func(f *pb.Finding) bool { return advice.KeyOf(f) == key })
 }

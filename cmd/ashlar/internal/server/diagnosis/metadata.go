@@ -10,13 +10,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// lacksMetadata reports whether this machine belongs to a cluster, and can read no metaserver's folder.
+// lacksMetadata reports whether this `ashlar server` belongs to a cluster, and can read no metaserver's folder.
 func (j *judge) lacksMetadata() bool {
-	return !j.Cluster.IsZero() && j.exists() && !slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.HasMetadata && !d.mayBeDead() })
+	hasMetadata := slices.ContainsFunc(j.Disks, func(d Disk) bool { return d.HasMetadata && !d.mayBeDead() })
+	return !j.isSingleRole() && !j.Cluster.IsZero() && j.exists() && !hasMetadata
 }
 
 // listDamage returns the evidence that the metadata needs `ashlar rebuild`.
 func (j *judge) listDamage() []string {
+	if j.isSingleRole() {
+		return nil // That command takes only the folders of `ashlar server`.
+	}
 	evidence := slices.Clone(j.Damage)
 	if why := j.Status.GetNotServing(); why != "" && j.exists() && len(j.Peers) == 0 {
 		evidence = append(evidence, why)
@@ -26,7 +30,7 @@ func (j *judge) listDamage() []string {
 	}
 	for _, d := range filter(j.Disks, Disk.hasDamagedMetadata) {
 		if d.Error == "" {
-			d.Error = d.name() + " has lost its folder meta"
+			d.Error = j.nameDisk(d) + " has lost its folder meta"
 		}
 		evidence = append(evidence, d.Error)
 	}
@@ -50,6 +54,24 @@ func (j *judge) judgeMetadata() {
 	}
 	j.add(advice.NeedsRebuild.New(j.subject(), "the store is down, because its metadata is damaged or out of date; the disks keep their blocks", steps...),
 		j.listDamage()...)
+}
+
+const restoreFromBlocks = "restore the newest backup from the blockservers"
+
+// fetchMetadata returns the steps for damaged metadata that other metaservers have too.
+func (j *judge) fetchMetadata() []advice.Step {
+	const how = "it fetches the metadata from the other metaservers, as soon as they have a leader"
+	steps := []advice.Step{advice.StartServer("start the server; " + how)}
+	if j.IsRunning {
+		steps = []advice.Step{advice.Wait("wait; " + how)}
+	}
+	// A single role cannot see whether the others are intact.
+	if j.isSingleRole() && !j.hasLeader() {
+		steps = append(steps,
+			advice.Read("if too few are left for a leader, keep the folder, and run `ashlar doctor` beside an intact one").Else(),
+			advice.Read("if none is intact, "+restoreFromBlocks).See("docs/recover/restore.md").Else())
+	}
+	return steps
 }
 
 func (j *judge) rebuildArguments() []string {
@@ -118,13 +140,14 @@ func (f Facts) isLeftBehind(m *pb.MetaMember) bool {
 	isSuccessor := func(other *pb.MetaMember) bool {
 		return other.GetMachine() == m.GetMachine() && !other.GetSilent() && !other.GetVoter() && hostport.Host(other.GetClientAddress()) != host
 	}
-	return f.IsFromLeader() && m.GetSilent() && m.GetMachine() != "" && slices.ContainsFunc(f.Status.GetMembers(), isSuccessor) &&
+	isMissed := f.IsFromLeader() && m.GetSilent() && m.GetMachine() != ""
+	return !f.isSingleRole() && isMissed && slices.ContainsFunc(f.Status.GetMembers(), isSuccessor) &&
 		!slices.ContainsFunc(f.nodes(), func(n *pb.BlockNode) bool { return hostport.Host(n.GetAddress()) == host })
 }
 
 func (j *judge) judgeLeftBehind() {
 	for _, m := range filter(j.Status.GetMembers(), j.isLeftBehind) {
-		j.explainDisk(Disk{Member: m.GetId()})
+		j.explain("metaserver "+m.GetId(), Disk{Member: m.GetId()})
 		j.add(advice.MetaserverLeftBehind.New("metaserver "+m.GetId(),
 			fmt.Sprintf("%s runs a new metaserver, but its former one is still a member; that one last ran at %s, perhaps in a clone", m.GetMachine(), m.GetClientAddress()),
 			advice.Run("remove the former member, so that the new one gets its vote", "member", "remove", m.GetId())))

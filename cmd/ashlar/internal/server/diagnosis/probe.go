@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -66,38 +67,48 @@ type target struct {
 	// raftAddresses are probed with TCP alone, because they serve no HTTP.
 	raftAddresses []string
 	isSilent      bool
-	// needsClock means that its clock is read even while the leader responds.
-	needsClock bool
 }
 
-// listTargets returns the other machines that may be a cause. With a leader, only those with a silent server are.
+// listTargets returns the other machines that may be a cause. With a leader, `ashlar server` asks why that misses a
+// machine. A single role leaves that to the cluster's findings, and asks whether it reaches the other metaservers too.
 func (f Facts) listTargets() (all []*target) {
-	if f.Role != "" {
-		return f.listTargetsOfRole()
-	}
-	add := func(machine string, isSilent bool, addresses ...string) {
-		at := slices.IndexFunc(all, func(t *target) bool { return t.machine == machine })
-		if at < 0 {
-			at = len(all)
-			all = append(all, &target{machine: machine})
+	add := func(machine string, isSilent bool, address string) *target {
+		t := first(all, func(t *target) bool { return t.machine == machine })
+		if t == nil {
+			t = &target{machine: machine}
+			all = append(all, t)
 		}
-		all[at].addresses = append(all[at].addresses, addresses...)
-		all[at].isSilent = all[at].isSilent || isSilent
+		t.addresses = append(t.addresses, address)
+		t.isSilent = t.isSilent || isSilent
+		return t
 	}
 	if f.Status == nil {
-		for _, address := range f.Peers {
-			add(hostport.Host(address), true, address)
+		// A response at another port tells a firewall from a machine that is off.
+		otherPorts := filter(f.AdminPeers, func(address string) bool { return f.nameMachineAt(address) != address })
+		for _, address := range union.Of(f.Peers, otherPorts) {
+			add(f.nameMachineAt(address), true, address)
 		}
 		return all
 	}
 	// A client's machine need not reach the ports that servers use among themselves.
-	if !f.exists() {
+	if f.isClient() {
 		return nil
 	}
 	for _, m := range f.Status.GetMembers() {
-		if m.GetMachine() != "" && !f.isLeftBehind(m) {
-			add(m.GetMachine(), m.GetSilent() || !f.IsFromLeader(), m.GetClientAddress(), m.GetAdminAddress())
+		isReported := f.isSingleRole() && f.IsFromLeader() && m.GetSilent()
+		if f.nameMachineOf(m) == "" || isReported || f.isLeftBehind(m) {
+			continue
 		}
+		t := add(f.nameMachineOf(m), m.GetSilent() || !f.IsFromLeader(), m.GetClientAddress())
+		if f.Role != Gateway {
+			t.addresses = append(t.addresses, m.GetAdminAddress())
+		}
+		if f.Role == Metaserver && !f.IsFromLeader() {
+			t.raftAddresses = append(t.raftAddresses, m.GetRaftAddress())
+		}
+	}
+	if f.isSingleRole() {
+		return all
 	}
 	for _, n := range f.nodes() {
 		add(n.GetZone(), f.IsFromLeader() && !n.GetReachable(), n.GetAddress())
@@ -105,11 +116,31 @@ func (f Facts) listTargets() (all []*target) {
 	return filter(all, func(t *target) bool {
 		// A zone may be a rack. Its hosts do not fail together.
 		isOtherHost := func(address string) bool { return hostport.Host(address) != hostport.Host(t.addresses[0]) }
-		if t.machine == f.Name || f.IsFromLeader() && slices.ContainsFunc(t.addresses, isOtherHost) {
-			return false
-		}
-		return t.isSilent
+		isRack := f.IsFromLeader() && slices.ContainsFunc(t.addresses, isOtherHost)
+		return t.isSilent && t.machine != f.Name && !isRack
 	})
+}
+
+// nameMachineAt returns the host of an address. A single role names another server on this machine by its address
+// instead, so that the steps for that one do not get its own commands.
+func (f Facts) nameMachineAt(address string) string {
+	host := hostport.Host(address)
+	isHere := hostport.IsLoopback(host) || slices.Contains(f.Place.Hosts, host)
+	if isHere && f.isSingleRole() {
+		return address
+	}
+	return host
+}
+
+// nameMachineOf returns the name that the link to a member has, or "" if there is no such link.
+func (f Facts) nameMachineOf(m *pb.MetaMember) string {
+	switch {
+	case !f.isSingleRole():
+		return m.GetMachine()
+	case f.hasMember(m):
+		return ""
+	}
+	return f.nameMachineAt(m.GetClientAddress())
 }
 
 func (f Facts) nodes() []*pb.BlockNode {
@@ -142,7 +173,7 @@ func (f Facts) probeMachine(ctx context.Context, t *target) Link {
 	ports := make([]port, min(len(t.addresses), maxProbedPorts))
 	var probing sync.WaitGroup
 	probe := probePort
-	if f.Role != "" && f.IsFromLeader() && !t.needsClock {
+	if f.isSingleRole() && f.Role != Gateway && f.IsFromLeader() {
 		probe = connect // The leader has checked its clock and its cluster, and each request would be logged.
 	}
 	for i := range ports {
@@ -238,8 +269,8 @@ func (l *Link) judge(ports []port, isUp bool, cluster protocol.ID) {
 	default:
 		return
 	}
-	first := slices.Concat(silent, refused)[0]
-	l.Address, l.Error = first.address, first.err.Error()
+	failed := slices.Concat(silent, refused)[0]
+	l.Address, l.Error = failed.address, failed.err.Error()
 }
 
 // CheckListen sets ListenError and OwnAddress, unless a server can listen at host.

@@ -11,9 +11,10 @@ import (
 // A step that gives something up or rebuilds it is advised only if package verdict accepts it. A diagnosis neither
 // counts objects nor looks for backups. It assumes that they are no obstacle, and the command checks that.
 
-// askForget returns the verdict of `ashlar disk forget --accept-loss`. Its risks say whether it needs that flag.
+// askForget returns the verdict of `ashlar disk forget --accept-loss` at a running `ashlar server`. Its risks say
+// whether it needs that flag.
 func (j *judge) askForget(disks ...Disk) verdict.Verdict {
-	if !j.IsRunning {
+	if !j.IsRunning || j.isSingleRole() {
 		return verdict.Verdict{Action: verdict.Refuse}
 	}
 	return verdict.Judge(j.describeForVerdict(), verdict.Request{Purpose: verdict.ToGiveUp, Disks: pathsOf(disks), AcceptLoss: true})
@@ -21,6 +22,9 @@ func (j *judge) askForget(disks ...Disk) verdict.Verdict {
 
 // askRemove is askForget for `ashlar node remove --machine`.
 func (j *judge) askRemove(machines ...string) verdict.Verdict {
+	if j.isSingleRole() {
+		return verdict.Verdict{Action: verdict.Refuse}
+	}
 	f := j.describeForVerdict()
 	nodeResponds := func(n *pb.BlockNode) bool { return slices.Contains(machines, n.GetZone()) && n.GetReachable() }
 	memberResponds := func(m *pb.MetaMember) bool { return slices.Contains(machines, m.GetMachine()) && !m.GetSilent() }

@@ -4,9 +4,16 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+const lastRunEnded = "the last run has ended with: "
+
+// tokenRoles has the role of the join token that each command takes.
+var tokenRoles = map[Role]string{Metaserver: "meta", Blockserver: "block", Gateway: "gateway"}
 
 func (j *judge) judgeOwnAddress() {
 	// A server whose start waits for a disk has not recorded its present address yet.
@@ -30,43 +37,131 @@ func (j *judge) judgeOwnAddress() {
 	j.add(kind.New(j.subject(), "the server cannot listen at "+j.Host, restore, advice.StartServer("start the server"), move.Else()), j.ListenError)
 }
 
-func (j *judge) judgeStoppedServer() {
-	if !j.isStopped() {
+// judgeProcess finds a server that does not run, does not respond, or is refused by its cluster.
+func (j *judge) judgeProcess() {
+	switch {
+	case j.isStopped():
+		j.addStopped()
+	case len(j.Causes) > 0:
+		return
+	case j.IsFrozen:
+		j.add(advice.ServerStopped.New(j.subject(), j.command()+" runs on this machine, but its process does not respond",
+			advice.RestartServer("look for a lack of memory in the kernel's log, and restart the server")))
+	case j.IsRefused:
+		steps := append([]advice.Step{advice.StopServer("stop the server")}, j.joinAgain()...)
+		j.add(advice.TokenNeeded.New(j.subject(), "the cluster refuses the certificate of "+j.command(), steps...), j.ReadError)
+	default:
 		return
 	}
-	j.explainMachine(j.Name)
-	const what = "`ashlar server` does not run on this machine"
+	j.explainServer()
+}
+
+func (j *judge) addStopped() {
+	what := j.command() + " does not run on this machine"
+	kind, steps := advice.ServerStopped, []advice.Step{advice.StartServer("start the server")}
+	// The steps for an address, a disk or the metadata start the server. Those for a clock do not.
+	obstacle := first(j.Causes, func(f *pb.Finding) bool { return !advice.ClockWrong.Is(f) })
+	// A wrong clock makes a valid certificate look expired.
+	needsToken := j.NeedsToken && len(j.Causes) == 0
 	switch {
 	case j.IsClone:
-		j.addClone()
-	case slices.ContainsFunc(j.Disks, Disk.IsFaulty), j.needsRebuild(), j.ListenError != "":
-		// Their steps start the server. Its error may have yet another cause.
-		if first := j.Causes[0]; j.LastError != "" && !j.needsRebuild() {
-			first.Evidence = append(first.Evidence, "the last run has ended with: "+j.LastError)
+		kind, what = advice.ServerIsClone, j.command()+" does not start, because a second server has run on a copy of its disks"
+		steps = j.chooseOriginal()
+	case obstacle != nil:
+		// The error may have yet another cause.
+		if j.LastError != "" && !j.needsRebuild() && !slices.Contains(obstacle.Evidence, j.LastError) {
+			obstacle.Evidence = append(obstacle.Evidence, lastRunEnded+j.LastError)
 		}
+		return
+	case j.IsRemoved:
+		what = j.command() + " does not start, because the cluster has removed it"
+		if j.Role == Metaserver {
+			what += ", or its folder is an older copy"
+		}
+		steps = append([]advice.Step{j.setFoldersAside()}, j.joinAgain()...)
+	case len(j.LaterFolders) > 0:
+		former := strings.Join(pathsOf(j.Disks), ", ")
+		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.LaterFolders, ", ")
+		steps = []advice.Step{advice.RestartServer("if that was a mistake, correct the server's settings, and start it on " + former)}
+		steps[0].Path = j.Disks[0].Path
+	case needsToken:
+		kind, what = advice.TokenNeeded, j.command()+" does not start, because it has no join token that the cluster accepts"
+		steps = j.joinAgain()
+		j.hasFailedStart = true
 	case j.LastError != "":
-		j.add(advice.ServerStopped.New(j.subject(), what+"; it has ended with an error", j.startAfterError()), j.LastError)
-	default:
-		j.add(advice.ServerStopped.New(j.subject(), what, advice.StartServer("start the server")))
+		what += "; it has ended with an error"
+		steps = []advice.Step{advice.StartServer("remove the cause of that error, which may be in the server's command line or settings, and start the server")}
+		j.hasFailedStart = true
+	}
+	// Only the cluster can say that one of its members is gone for good.
+	isNeeded := j.IsMember() && !j.IsRemoved
+	if j.Record != "" && !isNeeded {
+		steps = append(steps, j.deleteRecord())
+	}
+	j.add(kind.New(j.subject(), what, steps...), j.LastError)
+}
+
+// chooseOriginal leaves the choice to a person: whichever of the two starts second is refused, also the original.
+func (j *judge) chooseOriginal() []advice.Step {
+	steps := []advice.Step{advice.Read("keep only one of the two; if this one is the clone, leave it stopped").See("docs/recover/machine.md")}
+	if j.isSingleRole() || !j.IsFromLeader() || len(j.Peers) == 0 {
+		return steps
+	}
+	steps = append(steps, advice.Read("if it is the original, switch the clone off for good, and see that the other machines still have a leader").Else())
+	for _, d := range filter(j.Disks, Disk.hasWorkingMetadata) {
+		folder := filepath.Join(d.Path, "meta")
+		steps = append(steps, advice.RunProgram("set this machine's outdated metadata aside", "mv", folder, folder+".cloned-"+d.Member))
+	}
+	return append(steps, advice.StartServer("start the server, which fetches the metadata from the others"))
+}
+
+// joinAgain returns the steps that start the server with a new join token.
+func (j *judge) joinAgain() []advice.Step {
+	where := "--token, and a metaserver's admin address in --join"
+	if unit := j.Place.Unit; unit != nil && unit.EnvironmentFile != "" {
+		where = unit.Variable("--token") + ", and a metaserver's admin address in " + unit.Variable("--join") + ", both in " + unit.EnvironmentFile
+	}
+	return []advice.Step{
+		advice.Run("with an operator's login, create a join token", "token", "create", "--role", tokenRoles[j.Role]),
+		advice.StartServer("start the server with that token in " + where),
 	}
 }
 
-// startAfterError returns a step without the last command line, which may be the cause.
-func (j *judge) startAfterError() advice.Step {
-	j.hasFailedStart = true
-	return advice.StartServer("remove the cause of that error, which may be in the server's command line or settings, and start the server")
+// setFoldersAside returns the step before a removed server joins again. It uses a name that package aside finds.
+func (j *judge) setFoldersAside() advice.Step {
+	if j.Role != Metaserver || len(j.Disks) != 1 || j.Disks[0].Member == "" {
+		return advice.Read("to use this machine again, keep the old folders elsewhere, and begin on empty ones")
+	}
+	d := j.Disks[0]
+	return advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
+		"mv", d.Path, d.Path+".removed-"+d.Member)
 }
 
-// addClone leaves the choice to a person: whichever of the two starts second is refused, also the original.
-func (j *judge) addClone() {
-	steps := []advice.Step{advice.Read("if this machine is the clone, leave its server stopped")}
-	if j.IsFromLeader() && len(j.Peers) > 0 {
-		steps = append(steps, advice.Read("if it is the original, switch the clone off for good, and see that the other machines still have a leader").Else())
-		for _, d := range filter(j.Disks, Disk.hasWorkingMetadata) {
-			folder := filepath.Join(d.Path, "meta")
-			steps = append(steps, advice.RunProgram("set this machine's outdated metadata aside", "mv", folder, folder+".cloned-"+d.Member))
-		}
-		steps = append(steps, advice.StartServer("start the server, which fetches the metadata from the others"))
+func (j *judge) deleteRecord() advice.Step {
+	return advice.RunProgram("if this machine no longer needs that server, delete the record of its last start", "rm", j.Record).Else()
+}
+
+// judgeWaiting finds a server that runs, and has no other cause for not serving.
+func (j *judge) judgeWaiting() {
+	// A metaserver that responds without a leader says more in the cluster's findings.
+	lacksLeader := j.Status != nil && !j.hasLeader()
+	isWaiting := j.IsStarting || j.Status == nil
+	// A single role has its own certificate, so only it knows whether it is served.
+	isKnown := j.IsSelfReported || !j.isSingleRole()
+	if len(j.Causes) > 0 || !j.IsRunning || !isKnown || !isWaiting || lacksLeader {
+		return
 	}
-	j.add(advice.ServerIsClone.New(j.subject(), "`ashlar server` does not start, because a second server has run on a copy of its disks", steps...), j.LastError)
+	subject, what, evidence := j.subject(), "no metaserver serves it", j.ReadError
+	if j.isSingleRole() {
+		subject = "" // All the servers of a large cluster may wait for the same reason.
+	}
+	if j.IsStarting {
+		what = "has not finished its start"
+	}
+	if j.IsStarting && j.LastError != "" {
+		evidence = lastRunEnded + j.LastError
+	}
+	j.add(advice.ServerWaits.New(subject, j.command()+" runs on this machine, but "+what,
+		advice.Wait("wait if it has just started; its log says what it waits for"),
+		advice.RestartServer("if this lasts, restart the server").Else()), evidence)
 }

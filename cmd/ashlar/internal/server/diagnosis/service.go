@@ -82,15 +82,12 @@ func (f Facts) hasFailedTransfer(n *pb.BlockNode) bool { return f.Transfers[n.Ge
 func (f Facts) isLeaderCutOff() bool {
 	silent := f.listProbed(false)
 	return len(silent) > 0 && !slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
-		return f.hasFailedTransfer(n) || !advice.BlamesNetwork(n.GetWhySilent())
+		return f.hasFailedTransfer(n) || !blamesNetwork(n.GetSilence(), n.GetWhySilent())
 	})
 }
 
 func (f Facts) findLeader() *pb.MetaMember {
-	for _, m := range filter(f.Status.GetMembers(), (*pb.MetaMember).GetLeader) {
-		return m
-	}
-	return nil
+	return first(f.Status.GetMembers(), (*pb.MetaMember).GetLeader)
 }
 
 func openLinkTo(address string) advice.Step {
