@@ -22,17 +22,12 @@ func (s *runningServer) findings(ctx context.Context) (found []*pb.Finding, isCo
 
 func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, facts diagnosis.Facts) {
 	if m := s.opened.Load(); m != nil {
-		found, facts = m.Monitor().Findings(ctx)
+		facts, found = m.Monitor().Collect(ctx)
 	} else {
-		facts.Machine = s.installation.InspectStarting(ctx)
-		found = diagnosis.Diagnose(facts).Complete(facts.Place).Causes
+		facts.Machine = s.record.InspectStarting(ctx, &s.folders)
 	}
 	facts.Undelivered = s.cfg.Notifier.Failures()
-	for _, f := range facts.JudgeOthers() {
-		found = append(found, facts.Place.Complete(f))
-	}
-	advice.Sort(found)
-	return found, facts
+	return facts.ListFindings(found), facts
 }
 
 // Failure is the error of a server that has a store, and has ended by itself.

@@ -45,8 +45,8 @@ func (s *runningServer) observe(ctx context.Context) notify.Observation {
 
 // handleCheckups serves `ashlar doctor` and `ashlar notify test`.
 func (s *runningServer) handleCheckups() {
-	control.Handle(&s.control, monitor.PathFacts, func(_ context.Context, probe bool) (diagnosis.Machine, error) {
-		facts := s.machine.Monitor().Facts(probe)
+	control.Handle(&s.control, monitor.PathFacts, func(ctx context.Context, probe bool) (diagnosis.Machine, error) {
+		facts := s.machine.Monitor().Facts(ctx, probe)
 		facts.Undelivered = s.cfg.Notifier.Failures()
 		return facts, nil
 	})

@@ -9,7 +9,7 @@
 //   - disks keeps its disks, and ports lays out its ports.
 //   - repair examines and repairs the disks while no role runs.
 //   - verdict decides what can be given up, and recovery gathers the facts for that.
-//   - monitor describes a running machine, and installation a stopped one.
+//   - monitor describes a server, running or stopped.
 //   - peers agrees on which machine bootstraps a cluster.
 //   - control carries commands from the same machine.
 //   - diagnosis finds the causes of trouble on one machine.
@@ -43,11 +43,12 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -114,7 +115,7 @@ type Started struct {
 
 // Run runs the server until ctx is done.
 func Run(ctx context.Context, cfg Config) error {
-	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, installation: cfg.Machine.Installation()}
+	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger, record: cfg.Machine.Recall()}
 	s.cfg.Machine.ShareLogin = s.shareLogin
 	ctx, stop := s.delayStop(ctx)
 	defer stop()
@@ -141,9 +142,10 @@ type runningServer struct {
 	console     *ConsolePort
 	traffic     *overview.Traffic
 	consoleLink string
-	// Findings come from installation until opened is set, which is machine for other goroutines.
-	installation *installation.Installation
-	opened       atomic.Pointer[machine.Machine]
+	// Findings come from record and folders until opened is set, which is machine for other goroutines.
+	record  monitor.Record
+	folders hung.Guards
+	opened  atomic.Pointer[machine.Machine]
 	// stopPhase is a string once the server has got a signal (stop.go).
 	stopPhase atomic.Value
 }

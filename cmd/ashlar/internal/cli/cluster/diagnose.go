@@ -18,9 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,7 +45,7 @@ type checkup struct {
 func diagnose[T any](
 	ctx context.Context, c checkup, read func(context.Context, *client.Client, bool) (T, error),
 ) (r diagnosis.Reading[T], d diagnosis.Diagnosis) {
-	var awaitRoles func() []role.Report
+	var awaitRoles func() []monitor.Report
 	if c.isThorough {
 		awaitRoles = sync.OnceValue(c.startInspectingRoles(ctx))
 	}
@@ -86,9 +84,9 @@ func diagnose[T any](
 		awaitRoles = c.startInspectingRoles(ctx)
 		machines = askServers(ctx, c.app, true)
 	}
-	var roles []role.Report
+	var roles []monitor.Report
 	if awaitRoles != nil {
-		roles = slices.DeleteFunc(awaitRoles(), func(one role.Report) bool { return !c.concernsRole(one, cluster, r.Status) })
+		roles = slices.DeleteFunc(awaitRoles(), func(one monitor.Report) bool { return !c.concernsRole(one, cluster, r.Status) })
 	}
 	switch {
 	case len(c.folders) > 0 && len(roles) > 0:
@@ -118,11 +116,7 @@ func diagnose[T any](
 	for _, m := range machines {
 		facts := seen
 		facts.Machine = m
-		if c.isThorough {
-			facts.ProbeLinks(ctx)
-		}
-		d.Add(diagnosis.Diagnose(facts).Complete(placeFor(c.app, m)))
-		d.Add(diagnosis.Diagnosis{Others: append(m.JudgeOthers(), facts.JudgeSetAside()...)})
+		d.Add(c.diagnoseServer(ctx, facts, nil))
 	}
 	if !isSilent {
 		d.Causes = slices.DeleteFunc(d.Causes, advice.ServerWaits.Is) // the error says more
@@ -143,6 +137,19 @@ func diagnose[T any](
 	return r, d
 }
 
+// diagnoseServer leaves out the links to stopped neighbors, which have their own findings.
+func (c checkup) diagnoseServer(ctx context.Context, facts diagnosis.Facts, neighbors []monitor.Report) diagnosis.Diagnosis {
+	if c.isThorough {
+		facts.ProbeLinks(ctx)
+	}
+	facts.Links = slices.DeleteFunc(facts.Links, func(l diagnosis.Link) bool {
+		return slices.ContainsFunc(neighbors, func(r monitor.Report) bool { return !r.Machine.IsRunning && r.Machine.Address == l.Address })
+	})
+	d := diagnosis.Diagnose(facts).Complete(placeFor(c.app, facts.Machine))
+	d.Others = append(facts.JudgeOthers(), facts.JudgeSetAside()...)
+	return d
+}
+
 func errOtherCluster(cluster protocol.ID) error {
 	return protocol.Errorf(protocol.Unavailable, "no metaserver of these folders responds, only one of cluster %s", cluster)
 }
@@ -153,6 +160,9 @@ func placeFor(a *app.App, m diagnosis.Machine) advice.Place {
 	p.Hosts = slices.Concat(p.Hosts, m.Place.Hosts)
 	p.Unit, p.ServerArgs, p.KeyFlags = m.Place.Unit, m.Place.ServerArgs, m.Place.KeyFlags
 	p.Owner = cmp.Or(m.Place.Owner, p.Owner)
+	if m.Role != "" && !a.NamesCluster() {
+		p.ClientUser = "" // The user of a single role has no login.
+	}
 	if !m.IsRunning {
 		// A container ends with its server, so this one is another, and will be gone when its advice is read.
 		p.Container = m.Place.Container
@@ -187,10 +197,10 @@ func askServers(ctx context.Context, a *app.App, probe bool) (machines []diagnos
 
 // inspectInstalled looks at the folders of the servers that could not be asked. cluster is zero if it is unknown.
 func (c checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, status *pb.ClusterStatus) (machines []diagnosis.Machine) {
-	known := installation.List(c.app.ServerMemories()...)
-	for _, in := range known {
-		if c.concerns(in.Recall(), cluster, status) {
-			machines = append(machines, inspectInChild(ctx, c.app, in.Folders()))
+	known := monitor.ListServers(c.app.ServerMemories()...)
+	for _, r := range known {
+		if c.concerns(r.Describe(), cluster, status) {
+			machines = append(machines, inspectInChild(ctx, c.app, r.Folders))
 		}
 	}
 	if len(known) > 0 || status != nil || c.app.NamesCluster() {
@@ -255,5 +265,5 @@ func runInChild[T any](ctx context.Context, a *app.App, flag string, folders []s
 }
 
 func inspectHere(ctx context.Context, a *app.App, folders []string) diagnosis.Machine {
-	return installation.Find(folders, a.ServerMemories()...).Inspect(ctx)
+	return monitor.FindServer(folders, a.ServerMemories()...).InspectServer(ctx)
 }

@@ -7,8 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
@@ -17,20 +16,20 @@ import (
 
 const inspectRolesFlag = "inspect-roles"
 
-func inspectRolesHere(ctx context.Context, a *app.App, folders []string) []role.Report {
-	return role.Inspect(ctx, role.Search{Memories: a.RoleMemories(), Named: installation.MakeAbsolute(folders), Volumes: a.Volumes()})
+func inspectRolesHere(ctx context.Context, a *app.App, folders []string) []monitor.Report {
+	return monitor.InspectRoles(ctx, monitor.Search{Memories: a.RoleMemories(), Named: monitor.MakeAbsolute(folders), Volumes: a.Volumes()})
 }
 
 // startInspectingRoles returns a function that waits for the reports of this machine's single roles.
-func (c checkup) startInspectingRoles(ctx context.Context) func() []role.Report {
-	done := make(chan []role.Report, 1)
+func (c checkup) startInspectingRoles(ctx context.Context) func() []monitor.Report {
+	done := make(chan []monitor.Report, 1)
 	go func() { done <- runInChild(ctx, c.app, inspectRolesFlag, c.folders, inspectRolesHere) }()
-	return func() []role.Report { return <-done }
+	return func() []monitor.Report { return <-done }
 }
 
 // concernsRole reports whether a single role is a part of the cluster in question. cluster is zero and status nil if
 // they are unknown.
-func (c checkup) concernsRole(r role.Report, cluster protocol.ID, status *pb.ClusterStatus) bool {
+func (c checkup) concernsRole(r monitor.Report, cluster protocol.ID, status *pb.ClusterStatus) bool {
 	m := r.Machine
 	addresses := slices.Clone(c.app.Endpoints)
 	for _, member := range status.GetMembers() {
@@ -65,7 +64,7 @@ func (c checkup) concernsRole(r role.Report, cluster protocol.ID, status *pb.Clu
 }
 
 // diagnoseRoles returns the causes that the single roles show. seen has the status that this command has read, if any.
-func (c checkup) diagnoseRoles(ctx context.Context, reports []role.Report, seen diagnosis.Facts) diagnosis.Diagnosis {
+func (c checkup) diagnoseRoles(ctx context.Context, reports []monitor.Report, seen diagnosis.Facts) diagnosis.Diagnosis {
 	if seen.Status == nil {
 		seen = chooseReport(reports).Facts()
 	}
@@ -79,7 +78,7 @@ func (c checkup) diagnoseRoles(ctx context.Context, reports []role.Report, seen 
 			facts.Status, facts.IsCurrent = seen.Status, seen.IsCurrent
 		}
 		results[i] = make(chan diagnosis.Diagnosis, 1)
-		go func() { results[i] <- c.diagnoseRole(ctx, facts, reports) }()
+		go func() { results[i] <- c.diagnoseServer(ctx, facts, reports) }()
 	}
 	// The trouble of a server that runs may come from one beside it that does not.
 	var stopped, running diagnosis.Diagnosis
@@ -94,37 +93,23 @@ func (c checkup) diagnoseRoles(ctx context.Context, reports []role.Report, seen 
 	return stopped
 }
 
-func (c checkup) diagnoseRole(ctx context.Context, facts diagnosis.Facts, neighbors []role.Report) diagnosis.Diagnosis {
-	facts.ProbeLinks(ctx)
-	facts.Links = slices.DeleteFunc(facts.Links, func(l diagnosis.Link) bool {
-		return slices.ContainsFunc(neighbors, func(r role.Report) bool { return !r.Machine.IsRunning && r.Machine.Address == l.Address })
-	})
-	place := placeFor(c.app, facts.Machine)
-	if !c.app.NamesCluster() {
-		place.ClientUser = "" // The user of a single role has no login.
-	}
-	d := diagnosis.Diagnose(facts).Complete(place)
-	d.Others = append(facts.JudgeOthers(), facts.JudgeSetAside()...)
-	return d
-}
-
 // chooseReport returns the report that knows the most about the cluster; a zero one if none knows anything.
-func chooseReport(reports []role.Report) role.Report {
-	for _, knows := range []func(role.Report) bool{
-		func(r role.Report) bool { return r.IsCurrent && r.Findings != nil },
-		func(r role.Report) bool { return r.IsCurrent },
-		func(r role.Report) bool { return r.Findings != nil },
-		func(r role.Report) bool { return r.Status != nil },
+func chooseReport(reports []monitor.Report) monitor.Report {
+	for _, knows := range []func(monitor.Report) bool{
+		func(r monitor.Report) bool { return r.IsCurrent && r.Findings != nil },
+		func(r monitor.Report) bool { return r.IsCurrent },
+		func(r monitor.Report) bool { return r.Findings != nil },
+		func(r monitor.Report) bool { return r.Status != nil },
 	} {
 		if at := slices.IndexFunc(reports, knows); at >= 0 {
 			return reports[at]
 		}
 	}
-	return role.Report{}
+	return monitor.Report{}
 }
 
 // borrowFindings returns the findings of the cluster as far as a single role may read them, for a user without a login.
-func borrowFindings(reports []role.Report) ([]*pb.Finding, error) {
+func borrowFindings(reports []monitor.Report) ([]*pb.Finding, error) {
 	r := chooseReport(reports)
 	facts := r.Facts()
 	if facts.Status == nil {
@@ -144,7 +129,7 @@ func borrowFindings(reports []role.Report) ([]*pb.Finding, error) {
 	switch {
 	case !slices.ContainsFunc(facts.Status.GetMembers(), (*pb.MetaMember).GetLeader):
 		found = append(found, advice.NoLeader.New("", "the metaservers have no leader", next))
-	case slices.ContainsFunc(reports, func(r role.Report) bool { return r.Machine.Role == diagnosis.Gateway }):
+	case slices.ContainsFunc(reports, func(r monitor.Report) bool { return r.Machine.Role == diagnosis.Gateway }):
 		found = append(found, listOutages(facts.Status)...)
 	}
 	return found, nil

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -32,7 +32,7 @@ func TestAnEndedTrialDoesNotConcernAClusterThatResponds(t *testing.T) {
 		m := diagnosis.Machine{Process: diagnosis.Process{Role: diagnosis.Gateway}, Cluster: cluster, Peers: []string{address}}
 		one.change(&m)
 		c := checkup{app: &app.App{}}
-		if got := c.concernsRole(role.Report{Machine: m}, cluster, status); got != one.concerns {
+		if got := c.concernsRole(monitor.Report{Machine: m}, cluster, status); got != one.concerns {
 			t.Errorf("a gateway that %s concerns the cluster: %t", one.name, got)
 		}
 	}

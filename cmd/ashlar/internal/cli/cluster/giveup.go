@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -51,7 +52,7 @@ func giveUpFolders(ctx context.Context, a *app.App, names []string, loss bool) (
 // forgetAtBlockservers sends each folder of q to the blockserver on this machine that has it. It returns otherwise if none
 // runs.
 func forgetAtBlockservers(ctx context.Context, a *app.App, q giveup.Request, otherwise error) error {
-	sockets := role.ListRunning(a.RoleMemories()...)
+	sockets := monitor.ListRunning(a.RoleMemories()...)
 	maps.DeleteFunc(sockets, func(name, _ string) bool { return !strings.HasPrefix(name, string(diagnosis.Blockserver)) })
 	for _, folder := range q.Disks {
 		var disk report.Disk

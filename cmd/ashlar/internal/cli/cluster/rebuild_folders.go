@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/text"
@@ -63,12 +63,12 @@ func (r *rebuild) repairFolders(ctx context.Context, a *app.App) error {
 
 // refuseSingleRoles returns an error if the folders are those of `ashlar metaserver` or `ashlar blockserver`.
 func refuseSingleRoles(folders []string) error {
-	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]role.Start, error) {
+	found, _ := hung.Call(new(hung.Guard), disks.Timeout, func() ([]monitor.Start, error) {
 		// A disk of `ashlar server` that has lost its own files looks the same.
 		if slices.ContainsFunc(folders, disks.HasOwnFiles) {
 			return nil, nil
 		}
-		return role.Recognize(folders[0]), nil
+		return monitor.Recognize(folders[0]), nil
 	})
 	if len(found) == 0 {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -87,7 +88,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			defer service.Close()
 			warnOfLiteralRanges(logger, cfg.Data)
 			cfg.Logger, cfg.OnReady = logger, service.Ready
-			start := role.Start{
+			start := monitor.Start{
 				Role: diagnosis.Blockserver, Folders: pathsOf(cfg.Data), Endpoints: cfg.Metaservers, Join: cfg.Join,
 				Listen: hostport.Host(cfg.Listen), Address: cmp.Or(cfg.Advertise, cfg.Listen),
 			}

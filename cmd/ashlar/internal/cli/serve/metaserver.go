@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -162,7 +163,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	defer service.Close()
 	m.cfg.Logger, m.cfg.OnReady, m.cfg.RefuseEmpty = logger, service.Ready, !m.format
-	start := role.Start{
+	start := monitor.Start{
 		Role: diagnosis.Metaserver, Folders: []string{m.cfg.Dir}, Join: m.cfg.Join,
 		Listen: hostport.Host(cmp.Or(m.host, m.cfg.ClientListen)), Address: cmp.Or(m.cfg.ClientAdvertise, m.cfg.ClientListen),
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -52,7 +52,7 @@ func NotifyCommand(a *app.App) *cobra.Command {
 }
 
 func testReceivers(ctx context.Context, a *app.App) error {
-	sockets := role.ListRunning(a.RoleMemories()...)
+	sockets := monitor.ListRunning(a.RoleMemories()...)
 	if logins := a.LocalServers(); len(logins) > 0 {
 		sockets[""] = logins[0]
 	}

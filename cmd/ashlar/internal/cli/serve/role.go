@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -18,7 +18,7 @@ import (
 // singleRole has the settings from which `ashlar metaserver`, `blockserver` and `s3` get their diagnosis and their
 // notifications.
 type singleRole struct {
-	role.Start
+	monitor.Start
 	rootKey atrest.Settings
 	notify  notify.Config
 	// ledger tells apart the notifications of the servers of one user.
@@ -34,7 +34,7 @@ func (r singleRole) run(cmd *cobra.Command, a *app.App, serve func(context.Conte
 		r.Address = r.Listen
 		serve = func(context.Context, *role.Process) error { return r.badHost }
 	}
-	r.Folders = installation.MakeAbsolute(r.Folders)
+	r.Folders = monitor.MakeAbsolute(r.Folders)
 	r.Place = findPlace(cmd, a, r.rootKey, nil)
 	r.Place.ClientUser = "" // This user has no login.
 	if r.Place.ServerArgs != nil {

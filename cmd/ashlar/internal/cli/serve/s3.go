@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -97,7 +98,7 @@ func S3Command(a *app.App) *cobra.Command {
 }
 
 func (f *s3Flags) describeRole(a *app.App, logger *slog.Logger) singleRole {
-	start := role.Start{Role: diagnosis.Gateway, Listen: hostport.Host(f.listen), Address: f.address(), Join: f.login.addresses}
+	start := monitor.Start{Role: diagnosis.Gateway, Listen: hostport.Host(f.listen), Address: f.address(), Join: f.login.addresses}
 	if !f.login.isWanted() {
 		start.Endpoints = a.Endpoints
 	}

@@ -80,3 +80,15 @@ func (d Diagnosis) findCause(f *pb.Finding) *pb.Finding {
 func (d Diagnosis) findByKey(key string) *pb.Finding {
 	return first(d.Causes, func(f *pb.Finding) bool { return advice.KeyOf(f) == key })
 }
+
+// ListFindings returns what `ashlar doctor` would print beside a running server, with commands for the reader of its log.
+func (f Facts) ListFindings(ofCluster []*pb.Finding) []*pb.Finding {
+	others := slices.Concat(ofCluster, f.JudgeOthers())
+	// The cluster's findings may be about another single role on this machine, so they do not get the unit of this one.
+	if !f.isSingleRole() {
+		for i, other := range others {
+			others[i] = f.Place.Complete(other)
+		}
+	}
+	return Diagnose(f).Complete(f.Place).Merge(others)
+}

@@ -58,6 +58,7 @@ type Machine struct {
 	roles sync.Map
 	// monitor is set at the end of Open.
 	monitor *monitor.Monitor
+	record  monitor.Record
 
 	// givingUp is held during GiveUp, changing while disks or their roles are added or taken away, and removing while
 	// lost servers are removed from the cluster. They are locked in this order. Disks are added and released only under changing.
@@ -158,7 +159,7 @@ func (m *Machine) IsNew() bool {
 
 // Run runs the servers until ctx is done or the machine cannot continue, and then stops them.
 func (m *Machine) Run(parent context.Context) error {
-	m.cfg.newStart().Save(m.cfg.Memory, m.disks.Record().Machine)
+	m.record.SaveServer(m.cfg.Memory, m.disks.Record().Machine)
 	m.disks.WarnOfOtherOwner()
 	becomeMember := func() {}
 	if len(m.cfg.Peers) > 0 {
@@ -223,7 +224,7 @@ func (m *Machine) start(ctx context.Context) error {
 		err = refuse("--restore-from %s: there is no such file, and no peer belongs to a cluster; start without the flag to create a new one", m.ignoredRestore)
 	default:
 		if !m.cfg.Format {
-			m.cfg.newStart().MarkDisplaced(m.cfg.Memory, m.disks.Record().Machine)
+			m.record.MarkDisplaced(m.cfg.Memory, m.disks.Record().Machine)
 		}
 		err = m.foundCluster(ctx)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/repair"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,7 +40,8 @@ func openWith(cfg Config, survey *disks.Survey) (*Machine, error) {
 		m.disks = disks.NewSet(m.cfg.diskConfig(), survey)
 		err := m.open()
 		if err == nil {
-			m.monitor = monitor.New(m, m.disks, m.cfg.newStart(), m.opened)
+			m.record = monitor.NewRecord(m.cfg.newStart())
+			m.monitor = monitor.New(m, new(hung.Guards), m.disks.Config().Logger)
 			return m, nil
 		}
 		m.Close()

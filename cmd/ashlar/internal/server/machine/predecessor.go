@@ -52,7 +52,7 @@ func (m *Machine) explainDoubtfulFolders() string {
 		return ""
 	}
 	if stores := m.cfg.newStart().FindDisplaced(m.cfg.Memory); len(stores) > 0 {
-		return "This machine was started with " + strings.Join(stores[0].Folders(), " ") + " before; check the names of the folders"
+		return "This machine was started with " + strings.Join(stores[0].Folders, " ") + " before; check the names of the folders"
 	}
 	// Kubernetes starts a pod only when its volumes are mounted, and local volumes are often ordinary folders.
 	if _, isPod := os.LookupEnv("KUBERNETES_SERVICE_HOST"); isPod {

@@ -63,7 +63,8 @@ func TestAReadOnlyDiskIsLeftToOtherMachines(t *testing.T) {
 	m.readOnly[part{disk: id}] = true
 	m.fail = func(err error) { t.Errorf("the server ends: %v", err) }
 	m.noteTrouble(part{id, roleBlock}, syscall.EROFS)
-	if found, _ := m.Monitor().Findings(t.Context()); len(found) == 0 || !advice.DiskReadOnly.Is(found[0]) {
+	facts, ofCluster := m.Monitor().Collect(t.Context())
+	if found := facts.ListFindings(ofCluster); len(found) == 0 || !advice.DiskReadOnly.Is(found[0]) {
 		t.Errorf("the findings are %v", found)
 	}
 }

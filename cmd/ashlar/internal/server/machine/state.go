@@ -3,11 +3,9 @@ package machine
 import (
 	"cmp"
 	"context"
-	"os"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/installation"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -16,14 +14,14 @@ import (
 // Monitor returns the monitor that diagnoses this machine.
 func (m *Machine) Monitor() *monitor.Monitor { return m.monitor }
 
-// ReadState implements monitor.Machine.
+// ReadState implements monitor.Server.
 func (m *Machine) ReadState() monitor.State {
 	r := m.disks.Record()
 	isConnected := isClosed(m.connected)
 	isAskedToRecover := m.cfg.Restore.From != "" || len(m.cfg.Lost) > 0
 	isRecovering := isAskedToRecover && !isConnected
 	state := monitor.State{
-		Metaservers: m.addresses().Client, Roles: map[string]monitor.Roles{},
+		Record: m.record, Began: m.opened, Disks: m.disks, Metaservers: m.addresses().Client, Roles: map[string]monitor.Roles{},
 		IsSettingUp: r.Cluster.IsZero() || isRecovering, IsReady: isClosed(m.ready), ServesOnlyReads: m.servesOnlyReads(),
 	}
 	if isConnected {
@@ -42,7 +40,7 @@ func (m *Machine) ReadState() monitor.State {
 	return state
 }
 
-// FindGroup implements monitor.Machine.
+// FindGroup implements monitor.Server.
 func (m *Machine) FindGroup() (group *replica.Status) {
 	for _, d := range m.disks.All() {
 		m.mu.Lock()
@@ -64,21 +62,19 @@ func (m *Machine) FindGroup() (group *replica.Status) {
 	return group
 }
 
-func (c *Config) newStart() installation.Start {
-	s := installation.Start{Listen: c.Listen, Advertise: cmp.Or(c.Advertise, c.Listen), BasePort: c.BasePort, UID: os.Geteuid(), GID: os.Getegid(), Place: c.Place}
+func (c *Config) newStart() monitor.Start {
+	s := monitor.Start{Listen: c.Listen, Advertise: cmp.Or(c.Advertise, c.Listen), BasePort: c.BasePort, Place: c.Place}
 	for _, dir := range c.Disks {
 		s.Folders = append(s.Folders, dir.Path)
 	}
-	s.Folders = installation.MakeAbsolute(append(s.Folders, c.MetadataDirs...))
+	s.Folders = monitor.MakeAbsolute(append(s.Folders, c.MetadataDirs...))
 	return s
 }
 
-// Installation returns the server that c starts.
-func (c *Config) Installation() *installation.Installation {
-	return installation.OfStart(c.newStart(), c.Memory)
-}
+// Recall returns the record of the server that c starts.
+func (c *Config) Recall() monitor.Record { return c.newStart().RecallServer(c.Memory) }
 
 // InspectFailed describes the server after its start or its run has failed with cause. Call it after Machine.Close.
 func (c *Config) InspectFailed(ctx context.Context, cause error) diagnosis.Machine {
-	return installation.InspectFailed(ctx, c.newStart(), c.Memory, cause)
+	return c.newStart().InspectFailed(ctx, c.Memory, cause)
 }

@@ -19,6 +19,8 @@ const (
 	diagnoseEvery = 5 * time.Second
 	// repeatEvery is the pause between two diagnoses without one, and between log lines with the same advice.
 	repeatEvery = time.Minute
+	// diagnoseRoleEvery is the pause between two diagnoses of a single role, which has no such signs.
+	diagnoseRoleEvery = 30 * time.Second
 	// normalElection is how long the lack of a leader is no sign of trouble.
 	normalElection = 5 * time.Second
 )
@@ -29,32 +31,34 @@ func (m *Monitor) KeepLogging(ctx context.Context) {
 	lastLed := time.Now()
 	lastDiagnosed := time.Now().Add(-diagnoseEvery)
 	for sleep.For(ctx, lookEvery) {
-		group := m.machine.FindGroup()
-		state := m.machine.ReadState()
+		group := m.server.FindGroup()
+		state := m.server.ReadState()
 		lacksLeader := group != nil && group.LeaderID == ""
 		if state.IsReady && !lacksLeader {
 			lastLed = time.Now()
 		}
 		pause := repeatEvery
-		if state.HasTrouble || time.Since(lastLed) > normalElection {
+		switch {
+		case state.Record.Role != "":
+			pause = diagnoseRoleEvery
+		case state.HasTrouble, time.Since(lastLed) > normalElection:
 			pause = diagnoseEvery
 		}
 		if state.IsSettingUp || time.Since(lastDiagnosed) < pause {
 			continue
 		}
-		facts, _ := m.collectFacts(ctx, readNoFindings)
+		facts := m.collectAfter(ctx, m.read(ctx, false))
 		if ctx.Err() != nil {
 			return
 		}
 		causes := diagnosis.Diagnose(facts).Complete(facts.Place).Causes
-		logged = LogCauses(ctx, m.log, causes, logged, m.machine.ReadState().HasTrouble)
+		logged = m.logCauses(ctx, causes, logged)
 		lastDiagnosed = time.Now()
 	}
 }
 
-// LogCauses logs the causes that are new or due again. before and the result say when each was logged last. With
-// hasTrouble, warnings are logged as errors.
-func LogCauses(ctx context.Context, log *slog.Logger, causes []*pb.Finding, before map[string]time.Time, hasTrouble bool) map[string]time.Time {
+// logCauses logs the causes that are new or due again. before and the result say when each was logged last.
+func (m *Monitor) logCauses(ctx context.Context, causes []*pb.Finding, before map[string]time.Time) map[string]time.Time {
 	logged := map[string]time.Time{}
 	for _, f := range causes {
 		if advice.ServerWaits.Is(f) {
@@ -67,10 +71,10 @@ func LogCauses(ctx context.Context, log *slog.Logger, causes []*pb.Finding, befo
 		}
 		logged[key] = time.Now()
 		level := slog.LevelWarn
-		if f.GetSeverity() == pb.Finding_CRITICAL || hasTrouble {
+		if f.GetSeverity() == pb.Finding_CRITICAL || m.server.ReadState().HasTrouble {
 			level = slog.LevelError
 		}
-		log.Log(ctx, level, f.GetWhat(), "code", f.GetCode(), "evidence", strings.Join(f.GetEvidence(), "; "), "next", f.GetNext())
+		m.log.Log(ctx, level, f.GetWhat(), "code", f.GetCode(), "evidence", strings.Join(f.GetEvidence(), "; "), "next", f.GetNext())
 	}
 	return logged
 }

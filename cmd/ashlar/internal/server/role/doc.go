@@ -1,13 +1,9 @@
-// Package role gives a process that runs a single role the diagnosis, the control socket and the notifications of
-// `ashlar server`. It collects the facts; package diagnosis judges them.
-//
-// A [Process] keeps a record of its start in the configuration folder of its user, and listens beside it. [Inspect] is
-// the other end, for `ashlar doctor`: it asks the running processes, and reads the folders of the stopped ones. Without
-// a record, it has the settings of the shipped units, or the folders that the user has named.
+// Package role gives a process that runs a single role the monitor, the control socket and the notifications of
+// `ashlar server`. A [Process] keeps the record of its start in the configuration folder of its user, and listens beside it.
 //
 // Invariants, by name:
-//   - A record is an aid: it has no secret, and a server starts even if it cannot write one. Apart from advice, only
-//     the wait for an unmounted disk depends on it ([Process.ServeOnDisks]).
+//   - A record is an aid: apart from advice, only the wait for an unmounted disk ([Process.ServeOnDisks]) and the refusal
+//     of a mistyped folder depend on it.
 //   - The folders stay as they are: nothing here creates a file in them, so earlier releases open them.
 //   - No flood: the metaservers report for the cluster. Other roles report their own machine, and only two
 //     blockservers report that no leader responds.

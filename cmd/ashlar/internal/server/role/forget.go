@@ -42,16 +42,16 @@ func (p *Process) forgetDisk(ctx context.Context, q ForgetRequest) (none report.
 			"nothing was done: %s is the only disk of its node. If it is dead, stop this server, and run `ashlar disk forget --node %d` where you have logged in; see docs/recover/machine.md",
 			q.Folder, p.snapshot().Node)
 	}
-	running := p.server.Load()
-	if running == nil {
+	now := p.server.Load()
+	if now == nil {
 		return none, protocol.Errorf(protocol.Unavailable, "the blockserver has not opened its disks; its log says why")
 	}
-	status := running.block.Status()
+	status := now.block.Status()
 	at := slices.IndexFunc(status.GetDisks(), func(d *pb.DiskStatus) bool { return d.GetPath() != "" && isNamed(d.GetPath()) })
 	if at < 0 {
 		return none, protocol.Errorf(protocol.PreconditionFailed,
 			"nothing was done: the node knows of no disk in %s, so it may be forgotten already. If `ashlar disk list` shows a missing one, name its node and id", q.Folder)
 	}
-	err = running.block.ForgetDisk(ctx, &pb.ForgetDiskRequest{Disk: status.GetDisks()[at].GetDisk(), AcceptLoss: q.AcceptLoss})
+	err = now.block.ForgetDisk(ctx, &pb.ForgetDiskRequest{Disk: status.GetDisks()[at].GetDisk(), AcceptLoss: q.AcceptLoss})
 	return report.DisksOf(p.snapshot().Node, status)[at], err
 }

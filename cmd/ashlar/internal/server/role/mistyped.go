@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -29,10 +30,10 @@ func (p *Process) RefuseMistypedFolder(token string) error {
 // findMemberFolder returns the other folder with which a member of the token's cluster has served at this address; ""
 // if there is none, or this start has a folder with data.
 func (p *Process) findMemberFolder(token join.Token) string {
-	if hasFilesOf(p.cfg.Role, p.cfg.Folders[0]) {
+	if monitor.HasFilesOf(p.cfg.Role, p.cfg.Folders[0]) {
 		return ""
 	}
-	for _, r := range readRecords(p.cfg.Memory) {
+	for _, r := range monitor.ReadRoles(p.cfg.Memory) {
 		isAtThisAddress := r.Role == p.cfg.Role && r.Address == p.cfg.Address
 		if !isAtThisAddress || !r.HasServed || r.IsRemoved || len(r.Folders) == 0 {
 			continue

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -65,7 +66,7 @@ func (p *Process) lookAtMounts() []hung.Result[folderMount] {
 		looking.Go(func() {
 			results[i].Value, results[i].Err = hung.Call(p.folders.Of(dir), disks.Timeout, func() (folderMount, error) {
 				place, err := mount.PlaceOf(dir)
-				return folderMount{place: place, hasFiles: hasFilesOf(p.cfg.Role, dir)}, err
+				return folderMount{place: place, hasFiles: monitor.HasFilesOf(p.cfg.Role, dir)}, err
 			})
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/mount"
 )
 
@@ -18,7 +19,7 @@ func TestStartOnEmptyFoldersReportsItsError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Process{cfg: Config{Start: Start{Role: diagnosis.Metaserver, Folders: []string{dir}}, Logger: slog.New(slog.DiscardHandler)}}
+	p := &Process{cfg: Config{Start: monitor.Start{Role: diagnosis.Metaserver, Folders: []string{dir}}, Logger: slog.New(slog.DiscardHandler)}}
 	p.record.Mounts = map[string]mount.Place{dir: {Point: dir}}
 	if p.findAbsentMount() != dir {
 		t.Fatal("the disk is not missed")

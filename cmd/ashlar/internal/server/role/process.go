@@ -10,25 +10,21 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// pathReport is the command of package control that returns a Report.
-const pathReport = "/role-report"
-
 // Config describes one run of a single role.
 type Config struct {
-	Start
+	monitor.Start
 	// Memory is the folder in which the servers of this user keep their records, or "".
 	Memory   string
 	Notifier *notify.Notifier
@@ -40,30 +36,27 @@ type Process struct {
 	cfg     Config
 	control control.Server
 	// server is nil until the role serves, and while it is opened again.
-	server atomic.Pointer[server]
-	// folders has a guard for each folder. saving guards the record, connecting the certificate, and checking
-	// the status of a blockserver.
-	folders                      hung.Guards
-	saving, connecting, checking hung.Guard
-	setAside                     aside.Meter
+	server  atomic.Pointer[running]
+	monitor *monitor.Monitor
+	// folders has a guard for each folder, and saving guards the record.
+	folders hung.Guards
+	saving  hung.Guard
 
 	mu     sync.Mutex
-	record record
+	record monitor.Record
 	// lock is that of the record; nil if this process keeps none.
 	lock io.Closer
 	// lastStatus is the latest one from a leader.
 	lastStatus *pb.ClusterStatus
-	// lastHang is when a disk was last found to hang.
-	lastHang time.Time
 }
 
 // Open records the start, and opens the control socket. The server runs without them if that fails.
 func Open(cfg Config) *Process {
-	p := &Process{cfg: cfg}
-	p.record = record{Start: cfg.Start, User: &disks.Owner{UID: os.Geteuid(), GID: os.Getegid()}}
-	control.Handle(&p.control, pathReport, func(ctx context.Context, _ struct{}) (Report, error) { return p.report(ctx), nil })
+	p := &Process{cfg: cfg, record: monitor.NewRecord(cfg.Start)}
+	p.monitor = monitor.New(p, &p.folders, cfg.Logger)
+	control.Handle(&p.control, monitor.PathReport, p.report)
 	control.Handle(&p.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
-		return cfg.Notifier.Test(ctx, p.snapshot().describe().Name), nil
+		return cfg.Notifier.Test(ctx, p.snapshot().Describe().Name), nil
 	})
 	// If another process has the record, this one is about to be refused its folder or its port.
 	if err := p.saving.Do(disks.SurveyTimeout, p.claimRecord); err != nil && !durable.IsLocked(err) {
@@ -80,31 +73,17 @@ func (p *Process) claimRecord() error {
 	if p.cfg.Memory == "" {
 		return errors.New("this user has no home folder")
 	}
-	file := p.cfg.nameRecord(p.cfg.Memory)
+	file := p.cfg.NameRecord(p.cfg.Memory)
 	lock, err := lockRecord(file)
 	if err != nil {
 		return err
 	}
-	var former record
-	var obsolete []string
-	for _, r := range readRecords(p.cfg.Memory) {
-		isFailedAttempt := r.Role == p.cfg.Role && r.Address == p.cfg.Address && !r.HasServed
-		isReplaced := r.isSameServer(p.cfg.Start) || isFailedAttempt || r.isAbandoned()
-		if !isReplaced || r.isListening {
-			continue
-		}
-		if r.sharesFolder(p.cfg.Start) || r.file == file {
-			former = r
-		}
-		if r.file != file {
-			obsolete = append(obsolete, r.file)
-		}
-	}
+	former, obsolete := p.cfg.FindFormerRuns(p.cfg.Memory)
 	p.mu.Lock()
-	p.lock, p.record.file = lock, file
-	p.record.membership, p.record.Error = former.membership, former.Error
+	p.lock, p.record.File = lock, file
+	p.record.Membership, p.record.Error = former.Membership, former.Error
 	p.mu.Unlock()
-	if err := p.snapshot().save(); err != nil {
+	if err := p.snapshot().Save(); err != nil {
 		return err
 	}
 	// They go last, so that a crash does not lose the remembered mounts.
@@ -129,20 +108,20 @@ func lockRecord(file string) (io.Closer, error) {
 // Control returns the control socket, to which a role may add commands.
 func (p *Process) Control() *control.Server { return &p.control }
 
-func (p *Process) snapshot() record {
+func (p *Process) snapshot() monitor.Record {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.record
 }
 
 // update changes the record, and saves it.
-func (p *Process) update(change func(*record)) {
+func (p *Process) update(change func(*monitor.Record)) {
 	p.mu.Lock()
 	change(&p.record)
 	isKept := p.lock != nil
 	p.mu.Unlock()
 	if isKept {
-		_ = p.saving.Do(disks.Timeout, func() error { return p.snapshot().save() }) // only advice depends on it
+		_ = p.saving.Do(disks.Timeout, func() error { return p.snapshot().Save() }) // only advice depends on it
 	}
 }
 
@@ -167,22 +146,20 @@ func (p *Process) remember(facts diagnosis.Facts) {
 func (p *Process) rememberPeers(peers []string) {
 	peers = slices.DeleteFunc(peers, func(address string) bool { return address == "" })
 	if !slices.Equal(peers, p.snapshot().Peers) {
-		p.update(func(r *record) { r.Peers = peers })
+		p.update(func(r *monitor.Record) { r.Peers = peers })
 	}
 }
 
 // Close records the end of the run. If cause is an error, it returns what `ashlar doctor` would say about the folders,
 // and tells the receivers.
 func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) {
-	p.update(func(r *record) { r.ending = describeEnding(cause) })
+	p.update(func(r *monitor.Record) { r.Ending = monitor.DescribeEnding(cause) })
 	isForgotten := cause == nil && p.cfg.Role == diagnosis.Gateway && p.cfg.Place.Unit == nil
 	if cause != nil {
-		r := p.snapshot()
-		m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: &p.folders})
+		m := p.snapshot().InspectEnded(ctx, &p.folders)
 		// If another process runs on the folders, the error says all.
 		isForgotten = m.IsRunning
 		if !m.IsRunning {
-			r.findDamage(&m, false)
 			found = diagnosis.Diagnose(diagnosis.Facts{Machine: m}).Complete(m.Place).Causes
 			p.cfg.Notifier.ReportExit(ctx, m.Name, found, nil)
 		}
@@ -194,7 +171,7 @@ func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) 
 func (p *Process) release(removesRecord bool) {
 	p.control.Close()
 	p.mu.Lock()
-	lock, file := p.lock, p.record.file
+	lock, file := p.lock, p.record.File
 	p.lock = nil
 	p.mu.Unlock()
 	if lock == nil {

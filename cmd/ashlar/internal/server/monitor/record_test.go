@@ -1,4 +1,4 @@
-package installation
+package monitor
 
 import (
 	"testing"
@@ -8,8 +8,7 @@ import (
 )
 
 func TestARefusedCloneIsRemembered(t *testing.T) {
-	var s Start
-	s.setError(splitbrain.CheckRegister(&pb.RegisterRequest{}, splitbrain.Known{Node: 1, Responder: &pb.BlockserverStatus{Node: 1, Registered: true}}))
+	s := DescribeEnding(splitbrain.CheckRegister(&pb.RegisterRequest{}, splitbrain.Known{Node: 1, Responder: &pb.BlockserverStatus{Node: 1, Registered: true}}))
 	if !s.IsClone {
 		t.Error(s.Error)
 	}

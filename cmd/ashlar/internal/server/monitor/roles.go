@@ -1,8 +1,9 @@
-package role
+package monitor
 
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -15,21 +16,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 const (
+	// socketTimeout bounds a connection to a control socket.
+	socketTimeout = time.Second
 	// reportTimeout bounds the wait for a running server, which probes its disks and asks the metaservers.
 	reportTimeout = readTimeout + 3*time.Second
-	// forgetAfter is how long a failed start by hand is reported, if that server has never served.
-	forgetAfter = time.Hour
 	// shippedMetaFolder is --dir of ashlar-metaserver.service.
 	shippedMetaFolder = "/var/lib/ashlar-meta/data"
 )
@@ -39,7 +42,7 @@ var usualPorts = map[diagnosis.Role]string{diagnosis.Metaserver: "7400", diagnos
 
 // Search says where to look for single roles.
 type Search struct {
-	// Memories are folders like Config.Memory.
+	// Memories are the folders in which users keep the records of their servers.
 	Memories []string
 	// Named are absolute folders. If there are any, only the servers in or below them count.
 	Named []string
@@ -47,9 +50,8 @@ type Search struct {
 	Volumes []string
 }
 
-// Inspect describes the single roles of this machine, the metaservers first. It changes no content. It does not wait
-// for a disk that hangs, but the process cannot end until that responds.
-func Inspect(ctx context.Context, s Search) []Report {
+// InspectRoles describes the single roles of this machine, the metaservers first.
+func InspectRoles(ctx context.Context, s Search) []Report {
 	records := s.listRecords()
 	reports := make([]Report, len(records))
 	var asking sync.WaitGroup
@@ -80,31 +82,80 @@ func ListRunning(memories ...string) map[string]string {
 	paths := map[string]string{}
 	for _, r := range readAllRecords(memories) {
 		if r.isListening {
-			paths[string(r.Role)+" "+r.Address] = r.file
+			paths[string(r.Role)+" "+r.Address] = r.File
 		}
 	}
 	return paths
 }
 
-// readAllRecords returns the newest record first. It skips a folder on a disk that hangs.
-func readAllRecords(memories []string) (all []record) {
-	results := make([][]record, len(memories))
-	var reading sync.WaitGroup
-	for i, memory := range memories {
-		if memory != "" && slices.Index(memories, memory) == i {
-			reading.Go(func() {
-				results[i], _ = hung.Call(new(hung.Guard), disks.Timeout, func() ([]record, error) { return readRecords(memory), nil })
-			})
+// ReadRoles returns the records of single roles in a memory folder, as far as it can read them. It blocks while their
+// disk hangs.
+func ReadRoles(memory string) (all []Record) {
+	dir := filepath.Join(memory, roleFolder)
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if filepath.Ext(f.Name()) != ".json" {
+			continue
+		}
+		if r := readRecord(filepath.Join(dir, f.Name())); r.Role != "" {
+			r.isListening = mayListen(r.File)
+			all = append(all, r)
 		}
 	}
-	reading.Wait()
-	return slices.SortedStableFunc(slices.Values(slices.Concat(results...)), func(a, b record) int { return b.saved.Compare(a.saved) })
+	return all
+}
+
+// mayListen also is true if the disk hangs, because a connection changes the access time of the socket.
+func mayListen(file string) bool {
+	isListening, err := hung.Call(new(hung.Guard), socketTimeout, func() (bool, error) { return control.IsListening(file), nil })
+	return isListening || err != nil
+}
+
+// NameRecord returns the file for the record of a single role. Two that can run at the same time get different ones.
+func (s Start) NameRecord(memory string) string {
+	key := s.Address
+	if len(s.Folders) > 0 {
+		key = slices.Min(s.Folders)
+	}
+	sum := sha256.Sum256([]byte(key))
+	return filepath.Join(memory, roleFolder, fmt.Sprintf("%s-%x.json", s.Role, sum[:4]))
+}
+
+// isSameServer reports whether two starts are those of one server, unless both run.
+func (s Start) isSameServer(other Start) bool {
+	return s.Role == other.Role && (s.Role == diagnosis.Gateway || s.sharesFolder(other))
+}
+
+// FindFormerRuns returns the record of this role's last run, and the other files that its new record replaces.
+func (s Start) FindFormerRuns(memory string) (former Record, obsolete []string) {
+	file := s.NameRecord(memory)
+	for _, r := range ReadRoles(memory) {
+		isFailedAttempt := r.Role == s.Role && r.Address == s.Address && !r.HasServed
+		isReplaced := r.isSameServer(s) || isFailedAttempt || r.isAbandoned()
+		if !isReplaced || r.isListening {
+			continue
+		}
+		if r.sharesFolder(s) || r.File == file {
+			former = r
+		}
+		if r.File != file {
+			obsolete = append(obsolete, r.File)
+		}
+	}
+	return former, obsolete
+}
+
+// readAllRecords returns the newest record first. It skips a folder on a disk that hangs.
+func readAllRecords(memories []string) []Record {
+	all := slices.Concat(callEach(new(hung.Guards), disks.Timeout, union.Of(memories), ReadRoles)...)
+	slices.SortStableFunc(all, func(a, b Record) int { return b.saved.Compare(a.saved) })
+	return all
 }
 
 // listRecords returns one record for each server. The best evidence counts: a running process, the latest run, the
 // settings of a unit, and at last the folders alone.
-func (s Search) listRecords() (all []record) {
-	var stopped []record
+func (s Search) listRecords() (all []Record) {
+	var stopped []Record
 	for _, r := range readAllRecords(s.Memories) {
 		if r.isListening {
 			all = append(all, r)
@@ -113,7 +164,7 @@ func (s Search) listRecords() (all []record) {
 		}
 	}
 	for _, r := range slices.Concat(stopped, listConfigured(), recognizeAll(firstOf(s.Named, s.Volumes))) {
-		if !slices.ContainsFunc(all, func(known record) bool { return known.isSameServer(r.Start) }) {
+		if !slices.ContainsFunc(all, func(known Record) bool { return known.isSameServer(r.Start) }) {
 			all = append(all, r)
 		}
 	}
@@ -121,12 +172,12 @@ func (s Search) listRecords() (all []record) {
 	if len(s.Named) == 0 {
 		return all
 	}
-	return slices.DeleteFunc(all, func(r record) bool { return !slices.ContainsFunc(r.Folders, s.names) })
+	return slices.DeleteFunc(all, func(r Record) bool { return !slices.ContainsFunc(r.Folders, s.names) })
 }
 
 // markMistyped finds servers whose address was taken by a start on other folders. It leaves out such a start if that has
 // failed, because its own steps would complete the mistake.
-func markMistyped(all []record) (kept []record) {
+func markMistyped(all []Record) (kept []Record) {
 	isMistake := make([]bool, len(all))
 	for i, later := range all {
 		for j := i + 1; j < len(all); j++ {
@@ -143,11 +194,6 @@ func markMistyped(all []record) (kept []record) {
 	return kept
 }
 
-// isAbandoned reports whether the record is that of an attempt by hand that nobody has repeated.
-func (r record) isAbandoned() bool {
-	return !r.HasServed && r.Place.Unit == nil && time.Since(r.saved) > forgetAfter
-}
-
 func (s Search) names(dir string) bool {
 	return slices.ContainsFunc(s.Named, func(named string) bool {
 		return dir == named || strings.HasPrefix(dir, strings.TrimSuffix(named, string(filepath.Separator))+string(filepath.Separator))
@@ -155,25 +201,18 @@ func (s Search) names(dir string) bool {
 }
 
 // recognizeAll joins the disks of one blockserver.
-func recognizeAll(dirs []string) (all []record) {
+func recognizeAll(dirs []string) (all []Record) {
 	type recognized struct {
 		Start
 		identity string
 	}
-	results := make([][]recognized, len(dirs))
-	var looking sync.WaitGroup
-	for i, dir := range dirs {
-		looking.Go(func() {
-			results[i], _ = hung.Call(new(hung.Guard), disks.Timeout, func() (found []recognized, _ error) {
-				for _, start := range Recognize(dir) {
-					m, _ := readMarker(start.Role, start.Folders[0]) // the next look reports the error
-					found = append(found, recognized{start, cmp.Or(m.Identity, start.Folders[0])})
-				}
-				return found, nil
-			})
-		})
-	}
-	looking.Wait()
+	results := callEach(new(hung.Guards), disks.Timeout, dirs, func(dir string) (found []recognized) {
+		for _, start := range Recognize(dir) {
+			m, _ := readMarker(start.Role, start.Folders[0]) // the next look reports the error
+			found = append(found, recognized{start, cmp.Or(m.Identity, start.Folders[0])})
+		}
+		return found
+	})
 	positions := map[string]int{}
 	for _, one := range slices.Concat(results...) {
 		if at, isKnown := positions[one.identity]; isKnown {
@@ -181,20 +220,20 @@ func recognizeAll(dirs []string) (all []record) {
 			continue
 		}
 		positions[one.identity] = len(all)
-		all = append(all, record{Start: one.Start})
+		all = append(all, Record{Start: one.Start})
 	}
 	return all
 }
 
 // listConfigured returns the servers that the settings of the shipped units describe. A package installs the settings
 // of all roles, so one counts only if it names an address or a disk.
-func listConfigured() (all []record) {
+func listConfigured() (all []Record) {
 	for _, role := range []diagnosis.Role{diagnosis.Metaserver, diagnosis.Blockserver, diagnosis.Gateway} {
 		unit, lookUp := advice.ReadRoleUnit(os.DirFS("/"), string(role))
 		if cmp.Or(lookUp("--listen"), lookUp("--client-listen"), lookUp("--join"), lookUp("--bootstrap"), lookUp("--data")) == "" {
 			continue
 		}
-		r := record{Start: Start{Role: role, Place: advice.Place{Unit: unit}}, User: lookUpUser(unit.User), isConfigured: true}
+		r := Record{Start: Start{Role: role, Place: advice.Place{Unit: unit}}, User: lookUpUser(unit.User), isConfigured: true}
 		r.Join, r.Endpoints = splitList(lookUp("--join")), splitList(lookUp("--metaservers"))
 		r.Address = cmp.Or(lookUp("--listen"), "127.0.0.1")
 		if _, _, err := net.SplitHostPort(r.Address); err != nil {
@@ -227,19 +266,19 @@ func lookUpUser(name string) *disks.Owner {
 }
 
 // report asks the process, or else looks at its folders.
-func (r record) report(ctx context.Context) Report {
+func (r Record) report(ctx context.Context) Report {
 	report, err := r.ask(ctx)
 	if err == nil {
 		return report
 	}
-	m := r.inspect(ctx, look{probesAll: true, isOutside: true, guards: new(hung.Guards)})
+	m := r.inspect(ctx, look{guards: new(hung.Guards), isOutside: true, checksLocks: true})
 	m.IsFrozen = errors.Is(err, hung.ErrNoResponse)
 	m.IsRunning = m.IsRunning || m.IsFrozen || r.isUnrecordedGateway(ctx)
 	m.SetAside = new(aside.Meter).FindAll(m.ListWorkingFolders())
 	got := r.readFromFolders(ctx, m)
 	// This comes last, because an examination that takes too long keeps the folder locked until this process ends.
 	if !m.IsRunning {
-		r.findDamage(&m, true)
+		r.examineMetaserver(&m, true)
 	}
 	report = newReport(m, got)
 	report.IsUnconfirmed = r.isConfigured && !m.IsMember()
@@ -247,19 +286,19 @@ func (r record) report(ctx context.Context) Report {
 }
 
 // ask returns hung.ErrNoResponse if the process does not respond. Its socket may be on a disk that hangs.
-func (r record) ask(ctx context.Context) (Report, error) {
+func (r Record) ask(ctx context.Context) (Report, error) {
 	if !r.isListening {
 		return Report{}, control.ErrNoServer
 	}
 	return hung.Call(new(hung.Guard), reportTimeout, func() (report Report, err error) {
-		err = control.Call(ctx, r.file, pathReport, struct{}{}, &report)
+		err = control.Call(ctx, r.File, PathReport, struct{}{}, &report)
 		return report, err
 	})
 }
 
 // isUnrecordedGateway reports whether a gateway runs at the address in a unit's settings. One of an earlier release has
 // no record, and no gateway has a folder to lock.
-func (r record) isUnrecordedGateway(ctx context.Context) bool {
+func (r Record) isUnrecordedGateway(ctx context.Context) bool {
 	if r.Role != diagnosis.Gateway || !r.isConfigured {
 		return false
 	}
@@ -269,7 +308,7 @@ func (r record) isUnrecordedGateway(ctx context.Context) bool {
 
 // completePlace adds what a record of the server cannot say: that this reader is root, and must not start it as root.
 // It also finds the shipped unit by its user.
-func (r record) completePlace(m *diagnosis.Machine) {
+func (r Record) completePlace(m *diagnosis.Machine) {
 	var user disks.Owner
 	_, err := fmt.Sscanf(m.User, "%d:%d", &user.UID, &user.GID)
 	if err != nil || user.UID == 0 || m.Place.Container != nil {
@@ -283,7 +322,7 @@ func (r record) completePlace(m *diagnosis.Machine) {
 }
 
 // readFromFolders asks the metaservers with the certificate in a folder. That fails if the folder is encrypted.
-func (r record) readFromFolders(ctx context.Context, m diagnosis.Machine) reading {
+func (r Record) readFromFolders(ctx context.Context, m diagnosis.Machine) reading {
 	if m.Cluster.IsZero() {
 		return reading{}
 	}
@@ -298,12 +337,13 @@ func (r record) readFromFolders(ctx context.Context, m diagnosis.Machine) readin
 				files = join.Names(path)
 			}
 		}
-		return connectAndRead(ctx, r.Role, configureClient(r, files)), nil
+		return connectAndRead(ctx, r.Role, r.ConfigureClient(files), true), nil
 	})
 	return got
 }
 
-func readEndpoints(files trust.Files) []string {
+// ConfigureClient is for a blockserver, or the folder of a stopped single role. It blocks while that disk hangs.
+func (r Record) ConfigureClient(files trust.Files) client.Config {
 	saved, _ := join.Load(files.Cert) // only a certificate from the cluster's CA comes with addresses
-	return saved.Servers.Client
+	return client.Config{Endpoints: slices.Concat(r.Peers, r.Endpoints, saved.Servers.Client), Cluster: r.Cluster, TLS: files}
 }

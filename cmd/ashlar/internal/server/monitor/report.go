@@ -1,8 +1,9 @@
-package role
+package monitor
 
 import (
 	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// connectTimeout bounds the search for a metaserver, and readTimeout that search with the reading of the cluster.
+const connectTimeout, readTimeout = 3 * time.Second, 13 * time.Second
 
 // Report describes a single role, and the cluster as it sees that with its own certificate. It is passed between
 // processes as JSON.
@@ -58,7 +62,7 @@ func (r Report) ClusterFindings() *pb.FindingsAnswer {
 }
 
 // connectAndRead blocks while the disk with the certificate hangs.
-func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config) reading {
+func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config, withFindings bool) reading {
 	if len(cfg.Endpoints) == 0 {
 		return reading{Err: protocol.Errorf(protocol.Unavailable, "no metaserver is known")}
 	}
@@ -70,16 +74,18 @@ func connectAndRead(ctx context.Context, role diagnosis.Role, cfg client.Config)
 		return reading{Err: err}
 	}
 	defer c.Close()
-	return readCluster(ctx, role, c)
+	return readCluster(ctx, role, c, withFindings)
 }
 
-func readCluster(ctx context.Context, role diagnosis.Role, c *client.Client) reading {
+// readCluster asks only for what the certificate of the role allows, and probes the blockservers if it serves clients.
+func readCluster(ctx context.Context, role diagnosis.Role, c *client.Client, withFindings bool) reading {
+	mayReadFindings := role == "" || role == diagnosis.Metaserver
 	r := diagnosis.ReadCluster(ctx, c, func(ctx context.Context, c *client.Client, stale bool) (*pb.FindingsAnswer, error) {
-		if role != diagnosis.Metaserver {
+		if !withFindings || !mayReadFindings {
 			return nil, nil
 		}
 		return admin.New(c).Findings(ctx, stale)
 	})
-	r.ProbeNodes(ctx, c, role == diagnosis.Gateway)
+	r.ProbeNodes(ctx, c, role == "" || role == diagnosis.Gateway)
 	return r
 }
