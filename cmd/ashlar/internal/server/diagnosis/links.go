@@ -256,37 +256,26 @@ func (j *judge) judgeInbound() {
 	if !isOnlySuspect || !isHeard {
 		return
 	}
-	var address, why string
-	var reason pb.Link_Reason
+	var address string
+	var silent advice.SilentServer
 	switch m, n := j.FindOwnServer(); {
 	case slices.ContainsFunc(filter(j.nodes(), j.hasNode), (*pb.BlockNode).GetReachable):
 		return
 	case n != nil:
-		address, reason, why = n.GetAddress(), n.GetSilence(), n.GetWhySilent()
+		address, silent = n.GetAddress(), n
 	case m.GetSilent():
-		address, reason, why = m.GetRaftAddress(), m.GetSilence(), m.GetWhySilent()
+		address, silent = m.GetRaftAddress(), m
+	default:
+		return
 	}
 	host := hostport.Host(address)
 	hasMoved := host != j.Host && !j.isSingleRole()
-	// No firewall makes a link slow.
-	if address == "" || hasMoved || reason == pb.Link_LATE || !blamesNetwork(reason, why) {
+	if hasMoved || !advice.IsUnanswered(advice.SilenceOf(silent)) {
 		return
 	}
-	why, _, _ = strings.Cut(why, "; ")
+	why, _, _ := strings.Cut(silent.GetWhySilent(), "; ")
 	j.explainServer()
 	j.add(advice.LinkBlocked.New(j.subject(), j.command()+" and its disks work, but the leader cannot connect to "+address,
 		openLinkTo(address),
 		advice.FixDNS("if no firewall is in the way, see that "+host+" leads to this machine on the others", address).Else()), why)
-}
-
-// blamesNetwork reports whether the leader's calls to a silent server get no response in time. A leader before release
-// 0.8 sends no code, only the sentence why.
-func blamesNetwork(reason pb.Link_Reason, why string) bool {
-	switch reason {
-	case pb.Link_NONE:
-		return advice.BlamesNetwork(why)
-	case pb.Link_OTHER, pb.Link_REFUSED, pb.Link_TIMEOUT, pb.Link_UNRESOLVED, pb.Link_STALLED, pb.Link_LATE:
-		return true
-	}
-	return false
 }

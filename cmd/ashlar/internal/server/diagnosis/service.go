@@ -82,7 +82,9 @@ func (f Facts) hasFailedTransfer(n *pb.BlockNode) bool { return f.Transfers[n.Ge
 func (f Facts) isLeaderCutOff() bool {
 	silent := f.listProbed(false)
 	return len(silent) > 0 && !slices.ContainsFunc(silent, func(n *pb.BlockNode) bool {
-		return f.hasFailedTransfer(n) || !blamesNetwork(n.GetSilence(), n.GetWhySilent())
+		reason := advice.SilenceOf(n)
+		blamesLink := advice.IsUnanswered(reason) || reason == pb.Link_LATE
+		return f.hasFailedTransfer(n) || !blamesLink
 	})
 }
 
@@ -106,7 +108,11 @@ func (j *judge) judgeService() {
 			j.explain(machineSubject(host), Disk{Node: n.GetNode()})
 		}
 		what := "the leader on " + host + " cannot use the blockservers at " + nameAddresses(silent) + ", although they serve this machine"
-		j.add(advice.LinkBlocked.New(machineSubject(host), what+"; it cannot repair or delete blocks", openLinkTo(silent[0].GetAddress()).On(host)))
+		step := openLinkTo(silent[0].GetAddress()).On(host)
+		if advice.SilenceOf(silent[0]) == pb.Link_LATE {
+			step.Text = "check the load on the CPU of " + host + ", and the bandwidth of its links"
+		}
+		j.add(advice.LinkBlocked.New(machineSubject(host), what+"; it cannot repair or delete blocks", step))
 		j.doubtsOutage = true
 	case len(j.Causes) > 0:
 	case leader != nil && !j.IsCurrent:
