@@ -126,6 +126,19 @@ func (a *App) hintForSilence() string {
 	case isReadable(filepath.Dir(serviceSettings)) || len(a.ConfiguredFolders()) > 0:
 		return "if this machine has a server, run `ashlar doctor` as root or as the server's user; otherwise use `ashlar login`"
 	}
-	return "if you have a store, use `ashlar login`, or run `ashlar doctor FOLDER...` on its disks. " +
-		"If you have none yet, `ashlar dev` starts a cluster on this machine"
+	return hintForNewcomer
+}
+
+const hintForNewcomer = "if you have a store, use `ashlar login`, or run `ashlar doctor FOLDER...` on its disks. " +
+	"If you have none yet, `ashlar dev` starts a cluster on this machine"
+
+// HintForDoctor says what to do if no metaserver responds to `ashlar doctor`, and that finds no cause.
+// The usual hints would only lead back to it.
+func (a *App) HintForDoctor() string {
+	const readLog = "a server that does not start says why in its log, such as `journalctl -u 'ashlar*'`; "
+	if a.hintForSilence() == hintForNewcomer {
+		return readLog + hintForNewcomer
+	}
+	return readLog + "on its machine, as root or as its user, `ashlar doctor FOLDER...` examines its disks. " +
+		"If the cluster has moved, correct --endpoints or ASHLAR_ENDPOINTS, or use `ashlar login`"
 }

@@ -207,7 +207,10 @@ func (c checkup) inspectInstalled(ctx context.Context, cluster protocol.ID, stat
 		return machines
 	}
 	if folders, _ := expandServerFolders(c.app.ConfiguredFolders()); len(folders) > 0 {
-		machines = append(machines, inspectInChild(ctx, c.app, folders))
+		return []diagnosis.Machine{inspectInChild(ctx, c.app, folders)}
+	}
+	for _, r := range monitor.ListRefused(c.app.ServerMemories()...) {
+		machines = append(machines, inspectInChild(ctx, c.app, r.Folders))
 	}
 	return machines
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -51,7 +52,11 @@ func DoctorCommand(a *app.App) *cobra.Command {
 
 func runDoctor(ctx context.Context, a *app.App, folders []string) error {
 	r, causes := diagnose(ctx, checkup{app: a, folders: folders, isThorough: true, mayLackLogin: true}, report.ReadFindings)
-	if r.Err != nil && len(causes.Causes) == 0 {
+	switch {
+	case r.Err == nil, len(causes.Causes) > 0:
+	case protocol.KindOf(r.Err) == protocol.Unavailable:
+		return app.WithHint(r.Err, a.HintForDoctor())
+	default:
 		return r.Err
 	}
 	d := r.Value

@@ -28,6 +28,8 @@ const (
 	roleFolder = "roles"
 	// startSuffix ends the name of the record of an `ashlar server`, which is beside the list of its disks.
 	startSuffix = ".start"
+	// refusedFile has the last failed start of an `ashlar server` that has no such list.
+	refusedFile = "refused" + startSuffix
 	// forgetAfter is how long a failed start by hand is reported, if that server has never served.
 	forgetAfter = time.Hour
 )

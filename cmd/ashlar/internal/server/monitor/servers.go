@@ -38,6 +38,16 @@ func ListServers(memories ...string) (all []Record) {
 	return all
 }
 
+// ListRefused returns the failed starts of servers that [ListServers] does not know, such as first starts.
+func ListRefused(memories ...string) (all []Record) {
+	for _, dir := range union.Of(memories) {
+		if r := readRecord(filepath.Join(dir, refusedFile)); len(r.Folders) > 0 && !r.isAbandoned() {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
 func listPaths(entries []disks.Entry) (paths []string) {
 	for _, e := range entries {
 		paths = append(paths, e.Path)
@@ -48,7 +58,7 @@ func listPaths(entries []disks.Entry) (paths []string) {
 // FindServer returns the `ashlar server` with these folders. It touches no disk.
 func FindServer(folders []string, memories ...string) Record {
 	named := Start{Folders: MakeAbsolute(folders)}
-	for _, r := range ListServers(memories...) {
+	for _, r := range slices.Concat(ListServers(memories...), ListRefused(memories...)) {
 		if r.sharesFolder(named) {
 			r.Folders = union.Of(named.Folders, r.Folders)
 			return r
@@ -64,15 +74,22 @@ func (s Start) RecallServer(memory string) Record {
 	return r
 }
 
-// SaveServer keeps the record in the memory folder, for the machine with this id. Only advice depends on it, so a
-// failure is ignored.
+// SaveServer keeps the record in the memory folder, for the machine with this id. It ends the report of a refused start.
+// Only advice depends on it, so a failure is ignored.
 func (r Record) SaveServer(memory string, id protocol.ID) {
-	if memory == "" || id.IsZero() {
+	if !id.IsZero() {
+		r.saveAs(memory, id.String()+startSuffix)
+	}
+}
+
+func (r Record) saveAs(memory, name string) {
+	if memory == "" {
 		return
 	}
-	r.File = filepath.Join(memory, id.String()+startSuffix)
+	r.File = filepath.Join(memory, name)
 	disks.AwaitAtMost(disks.Timeout, func() {
 		_ = durablefile.MakeDir(memory)
+		_ = os.Remove(filepath.Join(memory, refusedFile))
 		_ = r.Save()
 	})
 }
@@ -130,10 +147,17 @@ func (s Start) InspectFailed(ctx context.Context, memory string, cause error) di
 	r := s.RecallServer(memory).locate(guards)
 	r.Ending = DescribeEnding(cause)
 	m := r.InspectEnded(ctx, guards)
-	if errors.Is(cause, disks.ErrInUse) || m.IsRunning || m.Cluster.IsZero() {
+	if errors.Is(cause, disks.ErrInUse) || m.IsRunning {
 		return diagnosis.Machine{}
 	}
-	r.SaveServer(memory, r.machine.Machine)
+	if id := r.machine.Machine; slices.ContainsFunc(ListServers(memory), func(known Record) bool { return known.machine.Machine == id }) {
+		r.SaveServer(memory, id)
+	} else {
+		r.saveAs(memory, refusedFile)
+	}
+	if m.Cluster.IsZero() {
+		return diagnosis.Machine{}
+	}
 	return m
 }
 
