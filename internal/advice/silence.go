@@ -130,9 +130,6 @@ func IsUnanswered(reason pb.Link_Reason) bool {
 	return true
 }
 
-// BlamesNetwork is [IsUnanswered] for the sentence in why_silent.
-func BlamesNetwork(why string) bool { return IsUnanswered(parseSilence(why)) }
-
 // IsStall reports whether err is a timeout on a connection that was made.
 func IsStall(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
