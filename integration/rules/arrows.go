@@ -192,7 +192,12 @@ var rooms = []room{
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/internal/gc"}},
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
-	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/internal/catchup"}},
+	{
+		"metaserver/replica", []string{
+			"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/internal/catchup",
+			"metaserver/internal/succession",
+		},
+	},
 	{
 		"metaserver/dispatch", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
@@ -214,6 +219,7 @@ var rooms = []room{
 	{"metaserver/internal/reservation", []string{"protocol"}},
 	{"metaserver/internal/gc", []string{"protocol/pb"}},
 	{"metaserver/internal/catchup", nil},
+	{"metaserver/internal/succession", nil},
 	{"metaserver/internal/suffrage", nil},
 	{
 		"metaserver/internal/credentials",

@@ -278,7 +278,8 @@ const (
 	quietTicks  = cooldown + 2*stuckAfter
 )
 
-// strike makes f the truth, and returns the first promise that the group then breaks.
+// strike makes f the truth, and returns the first promise that the group then breaks. A full disk is known before the
+// first check of a link, so the earliest move can go to a member that is cut off.
 func (w *world) strike(f faults) error {
 	before, first := w.faults, w.leader
 	wasHealthy := !slices.ContainsFunc(before.wires, func(w wire) bool { return w != works }) && !slices.Contains(before.defects, down)
@@ -290,12 +291,12 @@ func (w *world) strike(f faults) error {
 		canServe = canServe || f.couldServe(a)
 	}
 	for _, m := range w.moves {
-		isInformed := wasHealthy || m.at > struck+noticeTicks
+		isInformed := m.at > struck+noticeTicks
 		switch {
 		case m.at > struck+settleTicks && canServe:
 			return fmt.Errorf("leadership does not settle: %+v", w.moves)
-		case !isInformed:
-		case m.to >= 0 && f.isWorse(m.to, m.from):
+		case !isInformed && !wasHealthy:
+		case isInformed && m.to >= 0 && f.isWorse(m.to, m.from):
 			return fmt.Errorf("leadership moves to a worse member: %+v", m)
 		case m.from == first && m.wasCommitting && f.couldServe(first) && f.isBest(first):
 			return fmt.Errorf("the best member gives way: %+v", m)
