@@ -26,11 +26,12 @@ func (e *PortError) Error() string { return e.Address + ": " + e.Err.Error() }
 
 func (e *PortError) Unwrap() error { return e.Err }
 
-// IsBroken reports whether either of two metaservers says that it cannot reach the other.
+// IsBroken reports whether either of two metaservers says that it cannot reach the other. Neither an election nor a client
+// needs the admin port.
 func IsBroken(a, b *pb.MetaMember) bool {
 	misses := func(from, to *pb.MetaMember) bool {
 		return slices.ContainsFunc(from.GetBadLinks(), func(l *pb.Link) bool {
-			return l.GetMember() == to.GetId() && l.GetState() == pb.Link_BROKEN
+			return l.GetMember() == to.GetId() && l.GetState() == pb.Link_BROKEN && l.GetAddress() != to.GetAdminAddress()
 		})
 	}
 	return misses(a, b) || misses(b, a)

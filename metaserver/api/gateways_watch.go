@@ -72,7 +72,15 @@ func (w *gatewayWatch) add(q *pb.GatewaysRequest, records []string, g Group, now
 	if !slices.Contains(records, own.replaces) || w.silenceOf(own.replaces, g, now) <= gatewayMemory {
 		own.replaces = ""
 	}
-	return &pb.GatewaysAnswer{WantsRecord: lacksRecord && len(records) < maxGateways, Replaces: own.replaces}
+	// With a record, it would not be new to the next leader, and could no longer take the place of another.
+	awaitsPredecessor := own.isNew && slices.ContainsFunc(records, func(id string) bool {
+		return w.isSilentSince(id, own.first) && w.silenceOf(id, g, now) <= gatewayMemory
+	})
+	return &pb.GatewaysAnswer{WantsRecord: lacksRecord && !awaitsPredecessor && len(records) < maxGateways, Replaces: own.replaces}
+}
+
+func (w *gatewayWatch) isSilentSince(id string, at time.Time) bool {
+	return w.byID[id] == nil || w.byID[id].last.Before(at)
 }
 
 // findPredecessor returns a gateway that fell silent before a new one began, or "". That is how a pod or a container
@@ -83,9 +91,7 @@ func (w *gatewayWatch) findPredecessor(next *watchedGateway, records []string, g
 		isReplaced[other.replaces] = true
 	}
 	for _, id := range records {
-		silence := w.silenceOf(id, g, now)
-		isEarlier := w.byID[id] == nil || w.byID[id].last.Before(next.first)
-		if silence > gatewayMemory && isEarlier && !isReplaced[id] {
+		if w.silenceOf(id, g, now) > gatewayMemory && w.isSilentSince(id, next.first) && !isReplaced[id] {
 			return id
 		}
 	}

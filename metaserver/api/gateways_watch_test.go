@@ -28,6 +28,7 @@ func TestWhichGatewaysAreMissed(t *testing.T) {
 		"the next leader misses it too":   {"+a !a E .......", "a"},
 		"a new leader waits for reports":  {"+a ....... E", ""},
 		"a pod moves during an election":  {"+a !a E . +b ......", ""},
+		"or just before one":              {"+a !a . +b . E .......", ""},
 		"release 0.7 is never missed":     {"+old !old .......", ""},
 		"nor is that of `ashlar server`":  {"+server !server .......", ""},
 		"and neither replaces a lost one": {"+a !a . +old +server .......", "a"},

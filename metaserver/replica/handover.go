@@ -26,6 +26,8 @@ const (
 	// A member that is cut off asks for votes only when it has heard no leader for yieldFor. It must ask in the end, because
 	// it may have the only log that can win.
 	yieldFor = 5
+	// longestPause between two decisions allows for an attempt to transfer leadership.
+	longestPause = 5
 )
 
 // handovers records why and when this replica has given way.
@@ -49,6 +51,7 @@ type leaderTerm struct {
 	// committed is the commit index at the time advanced, when the group last made progress or had nothing to do.
 	committed uint64
 	advanced  time.Time
+	looked    time.Time
 }
 
 // state returns why clients cannot reach this member, and whether it is in its cooldown.
@@ -103,7 +106,7 @@ func (r *Replica) describeVoters(own link.Room, others map[string]peer) successi
 	for _, s := range votersOf(r.servers()) {
 		if id := string(s.ID); id != r.id {
 			voter := describe(id, others[id].Report)
-			voter.IsHeard = others[id].isHeard()
+			voter.IsHeard, voter.IsOld = others[id].isHeard(), !others[id].HasLinks
 			group = append(group, voter)
 		}
 	}
@@ -143,9 +146,13 @@ func (r *Replica) handOverIfUnfit(group succession.Group, hasQuorumWithSpace boo
 	if number := node.CurrentTerm(); number != term.number {
 		*term = leaderTerm{number: number, began: time.Now(), advanced: time.Now()}
 	}
-	if committed := node.CommitIndex(); committed != term.committed || committed >= node.LastIndex() || r.awaitsCatchUp() {
+	committed := node.CommitIndex()
+	hasWaited := committed == term.committed && committed < node.LastIndex() && !r.awaitsCatchUp()
+	// After a pause of this goroutine, the entry that waits may be a new one.
+	if !hasWaited || time.Since(term.looked) > longestPause*r.cfg.ElectionTimeout {
 		term.committed, term.advanced = committed, time.Now()
 	}
+	term.looked = time.Now()
 	step := term.Decide(succession.View{
 		Group: group, Pace: r.cfg.Pace, ElectionTimeout: r.cfg.ElectionTimeout,
 		LedFor: time.Since(term.began), StuckFor: time.Since(term.advanced), HasQuorumWithSpace: hasQuorumWithSpace,

@@ -120,9 +120,8 @@ func (r *Replica) watchPeers() {
 	all := t.copyAll()
 	r.layer.SetLinks(listOwnLinks(all))
 	yields := r.describeVoters(link.Room{}, all).YieldsElection()
-	isChecked := func(s raft.Server) bool {
-		return s.Suffrage == raft.Voter && suffrageOf(servers, r.id) == raft.Voter && !r.cfg.elector.runs(string(s.ID))
-	}
+	isVoter := suffrageOf(servers, r.id) == raft.Voter
+	checked := slices.DeleteFunc(votersOf(servers), func(s raft.Server) bool { return !isVoter || r.cfg.elector.runs(string(s.ID)) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.noteYielding(yields)
@@ -137,7 +136,7 @@ func (r *Replica) watchPeers() {
 		if p.asking.begin(r.cfg.Pace - r.lead.poll/2) { // The watcher's ticks are not exact.
 			t.running.Go(func() { r.askPeer(id, p) })
 		}
-		if !isChecked(s) {
+		if !hasServer(checked, id) {
 			p.check, p.checkSince = links.Entry{}, time.Time{}
 		} else if p.checking.begin(checkEvery) {
 			t.running.Go(func() { r.checkPeer(id, p) })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -55,8 +56,11 @@ func strikeEach(all iter.Seq[faults], blank Leader, random *rand.Rand) error {
 	return nil
 }
 
+// The quick tier tries a fifth of them.
 func TestEveryFaultOfThreeVoters(t *testing.T) {
-	if err := strikeEach(listFaultsOfThree, Leader{}, chance.New(t)); err != nil {
+	random := chance.New(t)
+	some := slices.DeleteFunc(slices.Collect(listFaultsOfThree), func(faults) bool { return random.IntN(tier.Pick(5, 1, 1)) > 0 })
+	if err := strikeEach(slices.Values(some), Leader{}, random); err != nil {
 		t.Error(err)
 	}
 }
@@ -172,8 +176,25 @@ func TestALeaderWaitsUntilFollowersCanReportASlowWrite(t *testing.T) {
 	}
 }
 
+var failing = links.Row{Reason: pb.Link_TIMEOUT, Failures: links.LastingAfter, Streak: links.LastingAfter}
+
+func TestALeaderStaysIfEarlierReleasesAreCutOffToo(t *testing.T) {
+	own := Voter{ID: "a", IsHeard: true, Links: []links.Entry{{Row: failing, Peer: "b"}, {Row: failing, Peer: "c"}}}
+	for _, isThirdHeard := range []bool{true, false} {
+		old := Voter{ID: "b", IsHeard: true, IsOld: true, IsCutOff: true}
+		third := Voter{ID: "c", IsHeard: isThirdHeard, IsOld: true, IsCutOff: true}
+		v := View{Group: Group{own, old, third}, Pace: pace, ElectionTimeout: pace}
+		var l Leader
+		for range cooldown {
+			v.LedFor += pace
+			if got := l.Decide(v); got.Reason != None {
+				t.Fatalf("after %v: %+v", v.LedFor, got)
+			}
+		}
+	}
+}
+
 func TestALeaderWithoutReportsKeepsItsCooldown(t *testing.T) {
-	failing := links.Row{Reason: pb.Link_TIMEOUT, Failures: links.LastingAfter, Streak: links.LastingAfter}
 	for isResting, want := range map[bool]Step{true: {}, false: {Reason: CutOff}} {
 		own := Voter{ID: "a", IsHeard: true, IsResting: isResting, Links: []links.Entry{{Row: failing, Peer: "b"}, {Row: failing, Peer: "c"}}}
 		v := View{Group: Group{own, {ID: "b"}, {ID: "c"}}, Pace: pace, ElectionTimeout: pace, LedFor: time.Hour}

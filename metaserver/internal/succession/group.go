@@ -30,8 +30,9 @@ type Voter struct {
 	IsResting bool
 	// Sync is how long an append to its log takes; 0 if that is not known.
 	Sync time.Duration
-	// Links lacks the links that have had no recent failure. Releases before 0.8 send none.
+	// Links lacks the links that have had no recent failure. IsOld is set for a release before 0.8, which sends none.
 	Links []links.Entry
+	IsOld bool
 	// IsCutOff and ReachesAll are what the voter's own Group says. It may hear voters that this member does not.
 	IsCutOff, ReachesAll bool
 }
@@ -96,7 +97,8 @@ func (g Group) reachesQuorum(v Voter, isBad evidence) bool {
 
 // canOthersElect reports whether nothing speaks against an election without the first voter.
 func (g Group) canOthersElect() bool {
-	others := g[1:]
+	// An earlier release does not say which of its links have failed.
+	others := slices.DeleteFunc(slices.Clone(g[1:]), func(v Voter) bool { return v.IsHeard && v.IsOld && v.IsCutOff })
 	return slices.ContainsFunc(others, func(v Voter) bool { return g.isQuorum(len(others) - others.countMissed(v, isInDoubt)) })
 }
 

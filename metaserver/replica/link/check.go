@@ -29,6 +29,8 @@ const (
 	stepTimeout = 3 * time.Second
 	// lateAfter is how long an echo takes on a link that counts as slow.
 	lateAfter = stepTimeout / 3
+	// An earlier release asks every member for its term each second, or every six while one of them does not respond.
+	calledWithin = 10 * time.Second
 )
 
 // errNoCalls stands for the report that an earlier release does not send.
@@ -86,7 +88,7 @@ func (l *Layer) checkRaftPort(ctx context.Context, id string) error {
 	switch err := requestEcho(c); {
 	case advice.IsStall(err):
 		return advice.ErrStalled
-	case err != nil && !l.takeCalled(id): // An earlier release asks every member for its term each second.
+	case err != nil && !l.wasCalledBy(id):
 		return errNoCalls
 	case time.Since(began) > lateAfter:
 		return advice.ErrLate
@@ -110,17 +112,17 @@ func requestEcho(c *conn) error {
 	return err
 }
 
-// takeCalled reports whether member id has asked for this member's term since the last call of takeCalled.
-func (l *Layer) takeCalled(id string) (called bool) {
+// wasCalledBy reports whether member id has recently asked for this member's term.
+func (l *Layer) wasCalledBy(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for open := range l.conns {
-		if c := open.(*conn); c.called.Load() && c.caller == id {
-			c.called.Store(false)
-			called = true
+		c := open.(*conn)
+		if at := c.calledAt.Load(); at != nil && c.caller == id && time.Since(*at) < calledWithin {
+			return true
 		}
 	}
-	return called
+	return false
 }
 
 // serveEcho fails the caller's check while this member is muted, because it then takes no part in the group.

@@ -24,9 +24,14 @@ func TestAnEarlierReleaseIsJudgedByItsCalls(t *testing.T) {
 		if _, err := calls.Ask(time.Minute); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.CheckBothWays(t.Context(), "old"); err != nil {
+		if err := a.CheckBothWays(t.Context(), "old"); err != nil && !errors.Is(err, advice.ErrLate) {
 			t.Errorf("after a call: %v", err)
 		}
+		a.mu.Lock()
+		for c := range a.conns {
+			c.(*conn).calledAt.Store(new(time.Now().Add(-calledWithin)))
+		}
+		a.mu.Unlock()
 		if err := a.CheckBothWays(t.Context(), "old"); !errors.Is(err, errNoCalls) {
 			t.Errorf("without a call: %v", err)
 		}

@@ -383,11 +383,13 @@ func (l *Layer) dialMember(ctx context.Context, addr, id string, role Role) (*co
 			share = min(share/time.Duration(left), addressTimeout)
 		}
 		one, cancel := context.WithTimeout(ctx, share)
-		var c *conn
-		c, err = l.dial(one, place, id, role)
+		c, failure := l.dial(one, place, id, role)
 		cancel()
-		if err == nil {
+		if failure == nil {
 			return c, nil
+		}
+		if protocol.KindOf(err) != protocol.Unsupported { // That response makes the caller try an older role.
+			err = failure
 		}
 	}
 	return nil, err

@@ -17,7 +17,7 @@ func (l *Layer) serveTerm(c *conn) {
 		if _, err := io.ReadFull(c, q[:]); err != nil {
 			return
 		}
-		c.called.Store(true)
+		c.calledAt.Store(new(time.Now()))
 		a = appendTermAnswer(a[:0], binary.BigEndian.Uint64(q[:]), l.cfg.Term())
 		if _, err := c.Write(a); err != nil {
 			return
