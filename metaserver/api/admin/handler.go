@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ashlar/ashlar/internal/backupparts"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
@@ -107,6 +108,8 @@ type Config struct {
 	RefuseNewerBackup func(context.Context) ([]uint32, error)
 	// Backup writes a backup to w. Only the leader can.
 	Backup func(ctx context.Context, w io.Writer) error
+	// WriteBackupParts writes the parts of a backup that the leader lacks.
+	WriteBackupParts func(ctx context.Context, q backupparts.Request, w io.Writer) error
 	// CheckRecoveryKey returns the name of the recovery key with this public half, or why backups cannot use it.
 	CheckRecoveryKey func(public []byte) (name string, err error)
 	// HasAuthority reports whether this server has a CA.
@@ -168,6 +171,7 @@ func (s *server) routes() *http.ServeMux {
 	handleVerb(s, mux, "POST "+PathRemoveMember, s.removeMember)
 	handleVerb(s, mux, "POST "+PathGeneration, s.startGeneration)
 	handle(mux, "GET "+PathBackup, s.backup)
+	handle(mux, "POST "+PathBackupParts, s.sendBackupParts)
 	handle(mux, "GET "+PathHealth, func(w http.ResponseWriter, _ *http.Request) { writePlain(w, http.StatusOK, "ok\n") })
 	handle(mux, "GET "+PathReady, s.ready)
 	handle(mux, "GET "+PathMetrics, promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: s.cfg.Timeout}).ServeHTTP)

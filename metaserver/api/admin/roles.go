@@ -23,6 +23,8 @@ var Roles = trust.Table{
 	PathAnnounce: trust.Meta,
 	PathMeet:     trust.Meta,
 
+	PathBackupParts: trust.Meta,
+
 	// The holder of a join token has no certificate yet.
 	join.PathEnroll: trust.Open,
 	join.PathRenew:  trust.Block,
