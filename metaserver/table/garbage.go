@@ -14,23 +14,22 @@ const (
 	garbageShare, leastGarbage = 4, 4 << 20
 	// largeRow is about the size of a row with the content of a small object.
 	largeRow = 4 << 10
+	// Deletes count as a burst while those between two looks may free 1/burstShare of what a compaction is worth. A
+	// compaction waits for its end, but for at most mostBusyLooks.
+	burstShare, mostBusyLooks = 4, 100
 	// compactionStep is how many bytes of the last level one compaction rewrites, so that others can run in between.
 	compactionStep = 256 << 20
 	// stepSpace is the free space that a step needs, unless the table is smaller. Snapshots pin the files that it replaces.
 	stepSpace = 4 * compactionStep
 )
 
-// watchGarbage frees the space of deleted rows once the deletes have ended. Pebble would keep it until later writes
-// cause compactions. The estimate comes from the table's files, so a restart loses nothing, and the rows may be anywhere.
-// compact is compactAll, except in tests.
+// watchGarbage frees the space of deleted rows once a burst of deletes has ended. Pebble would keep it until many later
+// writes cause compactions. The estimate comes from the table's files, so a restart loses nothing, and the rows may be
+// anywhere. compact is compactAll, except in tests.
 func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
-	var seen, flushed uint64
+	var seen, flushed, busyLooks uint64
 	tried := uint64(math.MaxUint64) // the estimate before the last whole pass; one that has freed nothing is not repeated
 	for sleep.For(d.life, pause) {
-		if deleted := d.deleted.Load(); deleted != seen {
-			seen, tried = deleted, math.MaxUint64
-			continue
-		}
 		if d.dead.health.failure() != nil {
 			continue
 		}
@@ -38,7 +37,19 @@ func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 		m := d.dead.db.Metrics()
 		garbage := m.Table.Garbage.PointDeletionsBytesEstimate
 		worthwhile := max(uint64(m.Total().TablesSize)/garbageShare, leastGarbage)
-		needsFlush := (seen-flushed)*largeRow >= worthwhile // Pebble counts only the deletes in files
+		before := seen
+		seen = d.deleted.Load()
+		isBurst := (seen-before)*largeRow >= worthwhile/burstShare
+		if isBurst && busyLooks < mostBusyLooks {
+			busyLooks++
+			continue
+		}
+		busyLooks = 0
+		hasManyNew := (seen-flushed)*largeRow >= worthwhile
+		if hasManyNew || garbage < worthwhile {
+			tried = math.MaxUint64
+		}
+		needsFlush := hasManyNew && !isBurst // Pebble counts only the deletes in files, and a burst fills the memtable.
 		needsPass := garbage >= worthwhile && garbage < tried
 		switch {
 		case !needsFlush && !needsPass, !d.hasSpace():

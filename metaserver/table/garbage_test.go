@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -81,4 +82,27 @@ func TestAnUnfinishedCompactionIsRepeated(t *testing.T) {
 	}
 	p.deletes.collecting.Go(func() { p.deletes.watchGarbage(time.Millisecond, giveUp) })
 	wait.Until(t, "a second pass", func() bool { return passes.Load() > 1 })
+}
+
+// Each look sees new deletes: a few, as from one overwrite a second, or a burst that never ends.
+func TestDeletesThatGoOnDoNotKeepTheSpace(t *testing.T) {
+	for _, rowsPerLook := range []uint64{10, 100_000} {
+		synctest.Test(t, func(t *testing.T) {
+			p := fillUnlisted(t, vfs.NewMem())
+			writeUnlisted(t, p, 0, func(row int) bool { return row%4 != 0 })
+			p.Flush()
+			p.deletes.collecting.Go(func() { p.deletes.watchGarbage(garbagePause, p.deletes.compactAll) })
+			looks := 5
+			if rowsPerLook > 1000 {
+				looks += mostBusyLooks
+			}
+			for range 2 * looks {
+				p.deletes.deleted.Add(rowsPerLook / 2)
+				time.Sleep(garbagePause / 2)
+			}
+			if size := p.db.Metrics().Total().TablesSize; size >= garbageRows*garbageRowSize/2 {
+				t.Errorf("with %d deletes between two looks, the table still has %d bytes", rowsPerLook, size)
+			}
+		})
+	}
 }
