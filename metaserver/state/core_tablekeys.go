@@ -131,6 +131,10 @@ const (
 	tableInline         = '~'
 )
 
+// FirstInlineKey returns the key at which the contents of small objects begin. They come after all other rows, in the
+// order in which they were written.
+func FirstInlineKey() []byte { return []byte{tableInline} }
+
 // IsListed reports whether a key is in a table that clients list: objects, their tags, their older versions, the trash,
 // or the history entries for point-in-time reads. The content of small objects counts too, because it is deleted with
 // those rows.

@@ -166,10 +166,24 @@ func pebbleOptions(cfg PebbleConfig, cache *pebble.Cache, h *health) *pebble.Opt
 		},
 	}
 	o.BlockPropertyCollectors = append(o.BlockPropertyCollectors, newFileIDCollector)
+	o.Experimental.SpanPolicyFunc, o.L0CompactionFileThreshold = splitBeforeInline, maxFlushedFiles
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	return o
+}
+
+// maxFlushedFiles is how many files of about 2 MiB wait in level 0. Those with the contents of small objects overlap
+// nothing, so pebble would keep 500, and might rewrite them all after a start.
+const maxFlushedFiles = 8
+
+// splitBeforeInline keeps the contents of small objects in files of their own. Otherwise the file of each flush, as at
+// every start, would overlap all of them. Its compaction would rewrite them, and the next backup would store them again.
+func splitBeforeInline(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if inline := state.FirstInlineKey(); bytes.Compare(first, inline) < 0 {
+		end = inline
+	}
+	return pebble.SpanPolicy{}, end, nil
 }
 
 // Err returns the failure after which the table no longer responds; nil while it works.
