@@ -73,7 +73,7 @@ func (s *Server) BackupSetup() (api.BackupSetup, error) {
 }
 
 // BackupSetupChange returns a non-empty fingerprint if a configuration change calls for a new metadata backup (see
-// [api.BackupSetup.Change]). It reads only local state.
+// [api.BackupSetup.Change]), or if the backups have lost blocks. It reads only local state.
 func (s *Server) BackupSetupChange() (string, error) {
 	last, err := readStale(s.replica, api.LastBackup)
 	if err != nil {
@@ -83,5 +83,13 @@ func (s *Server) BackupSetupChange() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return setup.Change(last, s.dispatcher.IsAnswering), nil
+	if change := setup.Change(last, s.dispatcher.IsAnswering); change != "" {
+		return change, nil
+	}
+	return readStale(s.replica, func(r state.Reader) (string, error) {
+		if lost, _, err := s.Backups().CountLostBlocks(r); lost == 0 {
+			return "", err
+		}
+		return "lost blocks", nil
+	})
 }

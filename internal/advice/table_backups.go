@@ -19,7 +19,7 @@ var (
 	})
 	BackupUnusable = define(Kind{
 		code: "backup-unusable", severity: warning, topic: topicBackups,
-		cause:  "The last backup cannot be found or decrypted. This is a note if automatic backups are off.",
+		cause:  "The last backup cannot be found or decrypted, or the backups have lost blocks. This is a note if automatic backups are off.",
 		remedy: "Make a new one.",
 	})
 	BackupHoldsGarbage = define(Kind{
@@ -29,7 +29,7 @@ var (
 	})
 	BackupShortOfSpace = define(Kind{
 		code: "backup-short-of-space", severity: warning, topic: topicBackups,
-		cause:  "The blockservers have less free space than twice the backups take. A new leader has to store a full backup beside them.",
+		cause:  "The blockservers have less free space than twice the backups take. After the loss of a metaserver, a full backup may have to fit beside them.",
 		remedy: "Add disks, or delete objects and run `ashlar gc run`.",
 	})
 	BackupWithoutSecrets = define(Kind{

@@ -130,6 +130,8 @@ type Config struct {
 	Webhooks *notify.Notifier
 	// BackupFailure, if set, returns why metadata backups are failing while garbage collection is waiting for one.
 	BackupFailure func() string
+	// CountLostBackupBlocks, if set, is dispatch.Backups.CountLostBlocks.
+	CountLostBackupBlocks func(state.Reader) (all, exclusive uint64, err error)
 	// BackupEvery is the interval between backups of the metadata while this server leads; 0:
 	// it makes none.
 	BackupEvery time.Duration

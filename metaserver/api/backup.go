@@ -63,6 +63,10 @@ type Backup struct {
 	// PlainBytes and StoredBytes are the size of the blocks of all backups when this one was made, one copy each. They
 	// are 0 if an earlier release made it.
 	PlainBytes, StoredBytes uint64
+	// ReadBackPosition and ReadBackDue say how far the blocks of the backups were read back. They are zero if an earlier
+	// release made the backup.
+	ReadBackPosition uint64
+	ReadBackDue      time.Time
 
 	// These fields are empty in backups made by earlier releases. setup and authority come from BackupSetup. disks
 	// lists some of the disks that store the backup's manifest, and missed lists some of the nodes that were
@@ -81,6 +85,8 @@ const (
 	missedMetadata          = "missed-nodes"
 	plainBytesMetadata      = "plain-bytes"
 	storedBytesMetadata     = "stored-bytes"
+	readBackMetadata        = "read-back"
+	readBackDueMetadata     = "read-back-due"
 )
 
 // UserMetadata returns the user metadata of the object protocol.LatestBackup that describes b.
@@ -89,6 +95,7 @@ func (b Backup) UserMetadata() map[string]string {
 		recoveryKeyMetadata: b.RecoveryKey, baselineVersionMetadata: b.Baseline.Version.String(), baselineDigestMetadata: b.Baseline.Digest.String(),
 		setupMetadata: b.setup, authorityMetadata: b.authority, disksMetadata: b.disks, missedMetadata: b.missed,
 		plainBytesMetadata: strconv.FormatUint(b.PlainBytes, 10), storedBytesMetadata: strconv.FormatUint(b.StoredBytes, 10),
+		readBackMetadata: strconv.FormatUint(b.ReadBackPosition, 10), readBackDueMetadata: b.ReadBackDue.UTC().Format(time.RFC3339Nano),
 	}
 }
 
@@ -120,6 +127,10 @@ func LastBackup(r state.Reader) (Backup, error) {
 			b.PlainBytes, _ = strconv.ParseUint(m.GetValue(), 10, 64)
 		case storedBytesMetadata:
 			b.StoredBytes, _ = strconv.ParseUint(m.GetValue(), 10, 64)
+		case readBackMetadata:
+			b.ReadBackPosition, _ = strconv.ParseUint(m.GetValue(), 10, 64)
+		case readBackDueMetadata:
+			b.ReadBackDue, _ = time.Parse(time.RFC3339Nano, m.GetValue())
 		case baselineVersionMetadata:
 			b.Baseline.Version, _ = protocol.ParseVersion(m.GetValue())
 		case baselineDigestMetadata:
@@ -177,6 +188,25 @@ func readBackupKeys(r state.Reader, _ struct{}) (k backupKeys, err error) {
 	}
 	last, err := LastBackup(r)
 	return backupKeys{row.GetName(), last.RecoveryKey, last.Unusable}, err
+}
+
+func (a *API) countLostBackupBlocks(r state.Reader, _ struct{}) (uint64, error) {
+	if a.cfg.CountLostBackupBlocks == nil {
+		return 0, nil
+	}
+	all, _, err := a.cfg.CountLostBackupBlocks(r)
+	return all, err
+}
+
+// omitBackups takes the backups out of a list of damaged data. The leader replaces them by itself.
+func omitBackups(r state.Reader, page *pb.DamagedAnswer) (*pb.DamagedAnswer, error) {
+	page.Objects = slices.DeleteFunc(page.Objects, func(h *pb.Holder) bool { return h.GetBucket() == protocol.BackupBucket })
+	if !slices.ContainsFunc(page.Blocks, (*pb.DamagedBlock).GetLost) {
+		return page, nil
+	}
+	isOnlyInBackups, err := state.FindLostBackupBlocks(r)
+	page.Blocks = slices.DeleteFunc(page.Blocks, func(b *pb.DamagedBlock) bool { return isOnlyInBackups[protocol.Hash(b.GetHash())] })
+	return page, err
 }
 
 // addLastBackup adds the time and version of the last backup to s, if there is one that can be restored. It reports the

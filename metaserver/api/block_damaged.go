@@ -58,5 +58,8 @@ func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAns
 			break
 		}
 	}
-	return answer, nil
+	if len(q.GetWithout()) > 0 { // The cost of a removal includes the backups.
+		return answer, nil
+	}
+	return read(ctx, a, level, nil, answer, omitBackups)
 }

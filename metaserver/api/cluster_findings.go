@@ -101,6 +101,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	}
 	facts.MakesCertificates, facts.RecoveryKey, facts.BackupKey = a.cfg.Authority != nil, backup.present, backup.newest
 	facts.BackupUnusable = backup.unusable
+	if facts.LostBackupBlocks, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.countLostBackupBlocks); err != nil {
+		return nil, err
+	}
 	if group.Leader == a.cfg.Self && status.GetBackupStoredBytes() >= findings.LargeBackups {
 		if facts.FreeSpace, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.readFreeSpace); err != nil {
 			return nil, err

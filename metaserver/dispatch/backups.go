@@ -23,6 +23,7 @@ const clearWait = 10 * time.Second
 type Backups struct {
 	d    *Dispatcher
 	wake chan struct{}
+	lost lostCount
 
 	mu sync.Mutex
 	// need is how urgently garbage collection needs a metadata backup, as of the last planning round. asked is set
@@ -67,6 +68,7 @@ func (b *Backups) NoteStart(v protocol.Version) {
 
 // NoteEnd records the result of the current backup attempt.
 func (b *Backups) NoteEnd(err error) {
+	b.lost.forget()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.running, b.failure, b.need = false, err, schedule.NoBackup

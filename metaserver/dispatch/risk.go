@@ -201,8 +201,12 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 
 func (l *leading) publishRisk(r state.Reader) error {
 	now, _, err := l.currentRisk(r)
-	l.metrics.atRisk.Set(float64(now.Blocks))
-	l.metrics.unreadable.Set(float64(now.Unreadable))
+	s := &pb.ClusterStatus{AtRiskBlocks: now.Blocks, UnreadableBlocks: now.Unreadable}
+	if err == nil {
+		err = l.backups.omitLostBlocks(r, s)
+	}
+	l.metrics.atRisk.Set(float64(s.AtRiskBlocks))
+	l.metrics.unreadable.Set(float64(s.UnreadableBlocks))
 	return err
 }
 
@@ -255,7 +259,10 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 	}
 	if l == nil {
 		s.AtRiskBlocks = s.GetCounters().GetUnderReplicatedBlocks()
-		return nil
+		if s.AtRiskBlocks == 0 {
+			return nil
+		}
+		return d.readState(ctx, func(r state.Reader) error { return d.backups.omitLostBlocks(r, s) })
 	}
 	return d.readState(ctx, func(r state.Reader) error {
 		now, isListed, err := l.currentRisk(r)
@@ -265,6 +272,9 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 		}
 		if err == nil {
 			s.RepairEtaSeconds, err = l.estimateRepairTime(r, now)
+		}
+		if err == nil {
+			err = d.backups.omitLostBlocks(r, s)
 		}
 		return err
 	})

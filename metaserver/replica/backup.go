@@ -24,7 +24,7 @@ import (
 // Backup streams a snapshot that contains every write acknowledged before the call. Only the leader can guarantee that;
 // other replicas return NotLeader.
 func (r *Replica) Backup(ctx context.Context, w io.Writer) error {
-	_, stream, err := r.openFreshSnapshot(ctx)
+	_, stream, err := r.openFreshSnapshot(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
 	if err != nil {
 		return err
 	}
@@ -32,8 +32,9 @@ func (r *Replica) Backup(ctx context.Context, w io.Writer) error {
 	return errors.Join(err, stream.Close())
 }
 
-func (r *Replica) openFreshSnapshot(ctx context.Context) (one snapshots.Snapshot, stream io.ReadCloser, err error) {
-	v, err := r.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
+// openFreshSnapshot opens a snapshot that is at least as new as a View with these arguments.
+func (r *Replica) openFreshSnapshot(ctx context.Context, level pb.Level, least protocol.Version) (one snapshots.Snapshot, stream io.ReadCloser, err error) {
+	v, err := r.View(ctx, level, least)
 	if err != nil {
 		return one, nil, err
 	}

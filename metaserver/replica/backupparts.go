@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/metaserver/table"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // BackupParts is a snapshot whose table files can be backed up one by one. It stays on disk until Close.
@@ -29,7 +30,16 @@ type BackupParts struct {
 
 // OpenBackup is Backup for a caller that has some of the table files already. It needs feature level bundle.PartsLevel.
 func (r *Replica) OpenBackup(ctx context.Context) (*BackupParts, error) {
-	one, stream, err := r.openFreshSnapshot(ctx)
+	return r.openParts(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
+}
+
+// OpenBackupAt is OpenBackup for any member. The snapshot has this version of the metadata, or a later one.
+func (r *Replica) OpenBackupAt(ctx context.Context, least protocol.Version) (*BackupParts, error) {
+	return r.openParts(ctx, pb.Level_LEVEL_SESSION, least)
+}
+
+func (r *Replica) openParts(ctx context.Context, level pb.Level, least protocol.Version) (*BackupParts, error) {
+	one, stream, err := r.openFreshSnapshot(ctx, level, least)
 	if err != nil {
 		return nil, err
 	}

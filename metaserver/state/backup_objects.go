@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -33,4 +34,33 @@ func readUploadedBlocks(r Reader, upload []byte) (*pb.Blocks, error) {
 		all.StoredSizes = append(all.StoredSizes, page.Blocks.GetStoredSizes()...)
 		return true
 	})
+}
+
+// FindLostBackupBlocks returns the lost blocks of the objects in protocol.BackupBucket. The value is true if nothing else
+// refers to the block. It reads only the cluster's row if the counters rule out any loss.
+func FindLostBackupBlocks(r Reader) (map[protocol.Hash]bool, error) {
+	j, err := newDamageJudge(r, Outage{}, nil)
+	if err != nil || !MayHaveDamage(j.cluster.GetCounters(), j.countAbsent()) {
+		return nil, err
+	}
+	lost, references := map[protocol.Hash]bool{}, map[protocol.Hash]uint64{}
+	err = ScanBackupObjects(r, func(_ string, o *record.Object) error {
+		for hash := range slices.Chunk(o.GetBlocks().GetHashes(), protocol.HashSize) {
+			h := protocol.Hash(hash)
+			b, _, err := BlockRow(r, h)
+			if err != nil {
+				return err
+			}
+			fate, err := j.judge(b)
+			if err != nil {
+				return err
+			}
+			if fate == Lost {
+				references[h]++
+				lost[h] = references[h] >= b.GetRefs()
+			}
+		}
+		return nil
+	})
+	return lost, err
 }

@@ -24,6 +24,14 @@ func (j *judge) judgeUnusableBackup() bool {
 		if j.BackupEvery <= 0 {
 			f.Severity = pb.Finding_NOTE
 		}
+	case j.LostBackupBlocks > 0:
+		if j.BackupEvery > 0 {
+			next = either(steps{advice.Wait("the leader makes a new one by itself")}, next)
+		}
+		f := j.add(advice.BackupUnusable, "", next, "the backups of the metadata have lost %s", text.Count(j.LostBackupBlocks, "block"))
+		if j.BackupEvery <= 0 {
+			f.Severity = pb.Finding_NOTE
+		}
 	case j.BackupEvery > 0 && j.RecoveryKey != "" && j.Status.GetLastBackupUnixMs() == 0 && j.Status.GetCounters().GetObjects() > 0:
 		j.add(advice.BackupMissing, "", next, "there is no backup of the metadata yet for the recovery key that ends in %s", j.RecoveryKey)
 	default:
@@ -49,7 +57,7 @@ func (j *judge) judgeBackupSpace() {
 	fit := fits[max(at, 0)]
 	if fit.GetNode() != 0 && fit.GetBytes() < backupSpaceFactor*size {
 		j.add(advice.BackupShortOfSpace, "", j.freeSpace(),
-			"the backups of the metadata take %s, and only %s more fits on the blockservers; after a change of leader, a full backup must fit too",
+			"the backups of the metadata take %s, and only %s more fits on the blockservers; after the loss of a metaserver, a full backup must fit too",
 			text.Size(size), text.Size(fit.GetBytes()))
 	}
 }

@@ -82,6 +82,8 @@ type Facts struct {
 	BackupEvery, Led time.Duration
 	// BackupFailure is why the last automatic backup failed, if garbage collection is waiting for the next one.
 	BackupFailure string
+	// LostBackupBlocks counts the lost blocks of the backups of the metadata.
+	LostBackupBlocks uint64
 	// BackupUnusable says why the last backup cannot be found or opened. Status then shows none.
 	BackupUnusable string
 	// FreeSpace is needed only by a leader with LargeBackups.
@@ -415,9 +417,15 @@ func (j *judge) judgePinnedGarbage() {
 		return
 	}
 	next := steps{advice.Run("remove that cause; then make a backup and free the space", "gc", "run")}
+	blocks := j.Status.GetCounters().GetUnreferencedBlocks()
+	if blocks == 0 {
+		j.add(advice.BackupHoldsGarbage, "", steps{j.makeBackup()},
+			"erasure coding or the deletion of files waits for a new backup of the metadata, and the last attempt failed: %s", j.BackupFailure)
+		return
+	}
 	j.add(advice.BackupHoldsGarbage, "", next,
 		"garbage collection waits for a new backup of the metadata (%s unreferenced), and the last attempt failed: %s",
-		text.Count(j.Status.GetCounters().GetUnreferencedBlocks(), "block"), j.BackupFailure)
+		text.Count(blocks, "block"), j.BackupFailure)
 }
 
 // judgeKeys reports access keys that restrict nobody, because clients can connect without them.
