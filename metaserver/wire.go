@@ -62,6 +62,7 @@ func (s *Server) wire() {
 		RefuseNewerBackup: s.refuseNewerBackup,
 		NoteJoin:          func(kind, addr string, err error) { s.api.NoteJoin(kind, addr, err) },
 	}
+	ports.WriteBackupParts = s.writeBackupParts
 	var own api.Authority
 	if s.authority != nil {
 		s.authority.Attach(credentials.Server{
@@ -81,6 +82,7 @@ func (s *Server) wire() {
 		PeerFlags: s.peerFlags, WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger,
 		Now: s.cfg.now, Clock: s.askClock, Release: s.askRelease, Repairs: s.askRepairs, PlanUpgrade: s.dispatcher.PlanUpgrade, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
+		CountLostBackupBlocks: s.dispatcher.Backups().CountLostBlocks,
 	})
 	s.api.Mount(s.client)
 	s.registry.MustRegister(metrics.Collector{
