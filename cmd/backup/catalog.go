@@ -18,6 +18,8 @@ const (
 	retiredPrefix = "retired/"
 	// hashMetadata is the key of the user metadata that has the file's hash in the stream.
 	hashMetadata = "hash"
+	// memberMetadata is the key of the user metadata that has the id of the member which the file is from.
+	memberMetadata = "member"
 )
 
 // storedTable is the object of a table file.
@@ -25,6 +27,7 @@ type storedTable struct {
 	name    string
 	version protocol.Version
 	hash    protocol.Hash
+	member  string
 	blocks  *pb.Blocks
 }
 
@@ -33,19 +36,24 @@ type catalog struct {
 	tables []storedTable
 	// others has the versions of all other objects.
 	others map[string]protocol.Version
+	// blocks has their blocks.
+	blocks map[string]*pb.Blocks
 }
 
 func readCatalog(r state.Reader) (catalog, error) {
-	c := catalog{others: map[string]protocol.Version{}}
+	c := catalog{others: map[string]protocol.Version{}, blocks: map[string]*pb.Blocks{}}
 	err := state.ScanBackupObjects(r, func(name string, o *record.Object) error {
 		if !strings.HasPrefix(name, tablePrefix) {
-			c.others[name] = state.VersionFromPB(o.GetVersion())
+			c.others[name], c.blocks[name] = state.VersionFromPB(o.GetVersion()), o.GetBlocks()
 			return nil
 		}
 		t := storedTable{name: name, version: state.VersionFromPB(o.GetVersion()), blocks: o.GetBlocks()}
 		for _, m := range o.GetUserMetadata() {
-			if m.GetKey() == hashMetadata {
+			switch m.GetKey() {
+			case hashMetadata:
 				t.hash, _ = protocol.ParseHash(m.GetValue()) // Without a hash, the file is stored again.
+			case memberMetadata:
+				t.member = m.GetValue()
 			}
 		}
 		c.tables = append(c.tables, t)
@@ -57,6 +65,37 @@ func readCatalog(r state.Reader) (catalog, error) {
 func (c catalog) isRetired(t storedTable) bool {
 	_, found := c.others[retiredPrefix+t.name]
 	return found
+}
+
+// listCurrent returns the table files that are not retired: those of the last backup, or of an interrupted later one.
+func (c catalog) listCurrent() []storedTable {
+	return slices.DeleteFunc(slices.Clone(c.tables), c.isRetired)
+}
+
+// findSource returns the member that the newest table file is from, and the size of all current ones. The member is
+// empty if there is no such file, or release 0.7 has stored it.
+func (c catalog) findSource() (member string, size uint64) {
+	var newest protocol.Version
+	for _, t := range c.listCurrent() {
+		if newest.Less(t.version) {
+			newest, member = t.version, t.member
+		}
+		for _, plain := range t.blocks.GetPlainSizes() {
+			size += uint64(plain)
+		}
+	}
+	return member, size
+}
+
+// listNewestBlocks returns the blocks that the next backup may share with the one in this slot.
+func (c catalog) listNewestBlocks(slot int) (blocks []protocol.ManifestBlock) {
+	for _, t := range c.listCurrent() {
+		blocks = append(blocks, listBlocks(t.blocks)...)
+	}
+	for _, name := range slotNames(slot) {
+		blocks = append(blocks, listBlocks(c.blocks[name])...)
+	}
+	return blocks
 }
 
 // mayBeUsed reports whether a backup in some slot may need t. A backup chooses its table files after it has stored its

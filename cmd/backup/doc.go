@@ -13,6 +13,12 @@
 // An object that a new backup does not use is retired, and deleted once no slot may need it. Below feature level 7, the
 // whole stream is one object.
 //
+// Each member has other table files. So the leader takes the snapshot on the member whose files are stored already, and
+// an election stores nothing again. Only if that member stays away does the leader store its own files.
+//
+// A shared block that rots would spoil all backups, also the later ones. So each backup first reads back a share of the
+// last one's blocks. A lost block starts a new backup, which stores its part again.
+//
 // Files of blocks are named by their hashes, so they do not show which blocks belong to a
 // backup. Therefore the list of the backup's blocks, a protocol.Manifest, is then sent to
 // every blockserver that responds. Last, an entry in the same bucket records that the
@@ -28,7 +34,7 @@
 // recovery key. So a new backup also begins when the disks, the CA or the recovery key change (api.BackupSetup).
 //
 // If nothing has changed since the last backup, only the time of its entry is renewed. So the disks
-// of an idle cluster can sleep. But backups that are much larger than the metadata are replaced.
+// of an idle cluster can sleep, except for reading back once a day. But backups that are much larger than the metadata are replaced.
 //
 // Invariants, by name:
 //
@@ -36,6 +42,7 @@
 //     blocks and its manifests.
 //   - A backup refers only to objects that existed after its beginning was logged. So the log keeps the blocks of the
 //     newest complete backup, whatever a deposed leader deletes.
+//   - No backup is completed with a block that is known to be lost.
 //   - A full cluster can free space. Garbage collection proceeds without a backup only if it waits for one and there is
 //     no space to store it.
 //   - Clocks only decide when a backup is attempted; safety never depends on them.

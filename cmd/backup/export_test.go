@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"log/slog"
 	"math"
+	"time"
 
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -16,6 +18,13 @@ func Begin(ctx context.Context, s *metaserver.Server, slot int, v protocol.Versi
 	k := newKeeper(s, nil)
 	p, err := k.placeOf(ctx, slot)
 	return func() error { return k.backUp(ctx, p, v) }, err
+}
+
+// RunWithPeriod is Run with another period for reading back.
+func RunWithPeriod(ctx context.Context, s *metaserver.Server, every, period time.Duration, logger *slog.Logger) {
+	k := newKeeper(s, logger)
+	k.period = period
+	k.run(ctx, every)
 }
 
 // Options replace what a leader uses, as far as they are not zero.

@@ -50,7 +50,14 @@ type keeper struct {
 	write                 func(context.Context, io.Writer) error
 	blockSize, mostListed int
 	pace
-	sizes storedSizes
+	source source
+	// cursor is zero until this leader has read it from the last backup. period is readBackPeriod, except in tests.
+	cursor cursor
+	period time.Duration
+	// isAwaited says that somebody waits for the running backup. waited is how long that has waited for its source.
+	isAwaited bool
+	waited    time.Duration
+	sizes     storedSizes
 	// made describes the last backup. sent is how many bytes of new blocks were sent for
 	// it. told is how many blockservers have its manifest.
 	made protocol.Manifest
@@ -59,7 +66,10 @@ type keeper struct {
 }
 
 func newKeeper(s *metaserver.Server, logger *slog.Logger) *keeper {
-	return &keeper{server: s, logger: logger, partsLevel: bundle.PartsLevel, write: s.Backup, blockSize: blockSize, mostListed: protocol.MaxManifestBlocks}
+	return &keeper{
+		server: s, logger: logger, partsLevel: bundle.PartsLevel, write: s.Backup,
+		blockSize: blockSize, mostListed: protocol.MaxManifestBlocks, period: readBackPeriod,
+	}
 }
 
 // attempt makes one metadata backup, replacing the one in the given rotation slot. logged means that backups are
@@ -111,7 +121,7 @@ func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 
 // clearSlot calls clear for each object of a slot.
 func (k *keeper) clearSlot(ctx context.Context, slot int) (all []protocol.Hash, err error) {
-	for _, name := range []string{headName(slot), objectName(slot), indexName(slot)} {
+	for _, name := range slotNames(slot) {
 		blocks, err := k.clear(ctx, name)
 		if err != nil {
 			return nil, err
@@ -180,6 +190,9 @@ func (k *keeper) unchanged(ctx context.Context, name string) (client.Option, err
 	return client.IfVersion(pbversion.From(v)), err
 }
 
+// slotNames returns the names of the objects of a slot.
+func slotNames(slot int) []string { return []string{headName(slot), objectName(slot), indexName(slot)} }
+
 // headName returns the name of the object that has the head of a backup in parts.
 func headName(slot int) string { return "head-" + strconv.Itoa(slot) }
 
@@ -238,8 +251,11 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 			return err
 		}
 	}
-	made := api.Backup{Slot: p.slot, Version: version, RecoveryKey: key}
+	made := api.Backup{Slot: p.slot, Version: version, RecoveryKey: key, ReadBackPosition: k.cursor.position, ReadBackDue: k.cursor.due}
 	err = k.server.ReadState(ctx, func(r state.Reader) (err error) {
+		if err := checkNotLost(r, slices.Concat(blocks, m.Index)); err != nil {
+			return err
+		}
 		made.PlainBytes, made.StoredBytes, err = k.measureBackups(r)
 		return err
 	})
@@ -290,7 +306,8 @@ func (k *keeper) store(ctx context.Context, c *client.Client, name string, write
 }
 
 // renew refreshes the last backup's timestamp if the metadata is unchanged, and reports whether it did. It writes to no
-// blockserver, because the object LatestBackup is stored in the metadata.
+// blockserver, because the object LatestBackup is stored in the metadata. It reads the backup back only once in each
+// period, so that the disks can sleep in between.
 func (k *keeper) renew(ctx context.Context, last api.Backup) bool {
 	if last.PlainBytes == 0 {
 		return false // An earlier release has not recorded the size, which the status needs.
@@ -298,6 +315,12 @@ func (k *keeper) renew(ctx context.Context, last api.Backup) bool {
 	if changed, err := k.server.Backups().HasChanged(ctx, last.Baseline); err != nil || changed {
 		return false
 	}
+	if time.Since(k.cursor.due).Abs() >= k.period {
+		if hasLosses, err := k.readBack(ctx, last, 0); err != nil || hasLosses {
+			return false
+		}
+	}
+	last.ReadBackPosition, last.ReadBackDue = k.cursor.position, k.cursor.due
 	c, err := k.openClient(ctx)
 	if err != nil {
 		return false

@@ -55,6 +55,8 @@ func TestPace(t *testing.T) {
 		{"soon, after a short one", schedule.BackupSoon, 1, time.Millisecond, nil, 10 * time.Second},
 		{"soon, after a long one", schedule.BackupSoon, 1, time.Minute, nil, 10 * time.Minute},
 		{"soon, after a very long one", schedule.BackupSoon, 1, 20 * time.Minute, nil, time.Hour},
+		{"soon, after a timeout", schedule.BackupSoon, 1, 30 * time.Second, failed, 30 * time.Second},
+		{"soon, after a long one that did not fit", schedule.BackupSoon, 1, time.Minute, full, 10 * time.Minute},
 		{"now", schedule.BackupNow, 1, time.Minute, nil, time.Minute},
 		{"now, after three failures", schedule.BackupNow, 3, 0, failed, 4 * time.Second},
 		{"now, after many failures", schedule.BackupNow, 100, 0, failed, 6 * time.Minute},

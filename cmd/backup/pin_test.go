@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -34,10 +35,12 @@ type site struct {
 	t        *testing.T
 	dir      string
 	capacity uint64
-	address  string
-	meta     *metaserver.Server
-	node     *blockserver.Server
-	c        *client.Client
+	// period, unless it is 0, replaces the day in which backups are read back.
+	period  time.Duration
+	address string
+	meta    *metaserver.Server
+	node    *blockserver.Server
+	c       *client.Client
 }
 
 func newSite(t *testing.T) *site {
@@ -51,7 +54,7 @@ func (s *site) start(cfg metaserver.Config) {
 	cfg.ClientListen, cfg.Redundancy, cfg.Quorum = s.address, 1, 1
 	if cfg.BackupEvery > 0 {
 		cfg.Beside = func(ctx context.Context, m *metaserver.Server) {
-			backup.Run(ctx, m, cfg.BackupEvery, servers.Logger(s.t))
+			backup.RunWithPeriod(ctx, m, cfg.BackupEvery, cmp.Or(s.period, 24*time.Hour), servers.Logger(s.t))
 		}
 	}
 	s.meta = servers.StartMeta(s.t, cfg)

@@ -39,15 +39,19 @@ const (
 // Run backs up the metadata while s is the leader, until ctx ends. every is the backup interval, and must equal the
 // BackupEvery of s. The first backup may begin a tenth of that interval after s becomes the leader, or within seconds
 // if it is overdue. A backup begins early if garbage collection or an operator waits for it, and when disks, nodes, the
-// CA or the recovery key change. It is skipped if nothing has changed, unless the metadata has shrunk.
+// CA or the recovery key change, or a block of the backups is lost. It is skipped if nothing has changed, unless the metadata has shrunk.
 func Run(ctx context.Context, s *metaserver.Server, every time.Duration, logger *slog.Logger) {
-	k := newKeeper(s, logger)
+	newKeeper(s, logger).run(ctx, every)
+}
+
+func (k *keeper) run(ctx context.Context, every time.Duration) {
 	tick := max(min(every/10, longestTick), time.Millisecond)
 	for ctx.Err() == nil {
 		wait := tick
-		if s.IsLeader() {
+		if k.server.IsLeader() {
 			if k.led.IsZero() {
 				k.pace = pace{every: every, led: time.Now()}
+				k.source, k.cursor = source{}, cursor{}
 			}
 			wait = min(wait, k.backUpIfDue(ctx))
 		} else {
@@ -75,7 +79,8 @@ func (k *keeper) await(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// isDueForSetup reports whether a change of the cluster's disks, nodes or keys requires a backup now.
+// isDueForSetup reports whether a change of the cluster's disks, nodes or keys, or a lost block of the backups,
+// requires a backup now.
 func (k *keeper) isDueForSetup() bool {
 	change, err := k.server.BackupSetupChange()
 	return err == nil && k.isDueAfter(change, time.Now())
@@ -84,12 +89,14 @@ func (k *keeper) isDueForSetup() bool {
 // backUpIfDue makes a backup if one is due. It returns when to look again, at the latest.
 func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 	log := k.server.Backups()
-	need, asked := log.Need()
-	asked = asked || k.isDueForSetup()
+	need, isRequested := log.Need()
+	asked := isRequested || k.isDueForSetup()
 	last, now, err := k.server.LastBackup(ctx)
 	if err != nil {
 		return soonFactor * leastPause // this server does not lead any more, or the group has no quorum
 	}
+	k.resumeReadBack(last)
+	k.isAwaited, k.waited = asked || need == schedule.BackupNow, 0
 	pin, logged, err := log.Pin(ctx)
 	if released := pin == nil || pin.After != nil && !pin.Complete; logged && released && !last.Version.IsZero() {
 		need = max(need, schedule.BackupSoon) // the last backup may have lost blocks
@@ -107,8 +114,16 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 			return longestTick
 		}
 	}
-	started := time.Now()
 	log.NoteStart(now)
+	if err == nil {
+		var least uint64
+		if isRequested {
+			least = requestedBytes
+		}
+		_, err = k.readBack(ctx, last, least)
+	}
+	// Neither reading back nor waiting for another member makes the next pause longer.
+	started := time.Now()
 	var slot int
 	if err == nil {
 		slot, err = k.chooseSlot(ctx, last.Slot, now.Generation)
@@ -116,7 +131,10 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 	if err == nil {
 		err = k.attempt(ctx, slot, logged)
 	}
-	k.noteEnd(started, time.Now(), err)
+	if err == nil {
+		err = k.deleteDamaged(ctx, slot)
+	}
+	k.noteEnd(started.Add(k.waited), time.Now(), err)
 	log.NoteEnd(err)
 	switch {
 	case err == nil:
@@ -193,7 +211,11 @@ func (p *pace) timeLeft(need schedule.BackupNeed, now time.Time) time.Duration {
 		return 0
 	}
 	pause := max(leastPause, p.took)
-	if need == schedule.BackupSoon {
+	hasFailed := p.failures > 0 && !p.full
+	switch {
+	case need == schedule.BackupSoon && hasFailed: // Such an attempt has mostly waited for a timeout, which is no load.
+		pause = min(max(soonFactor*leastPause, pause), p.every)
+	case need == schedule.BackupSoon:
 		pause = min(soonFactor*pause, p.every)
 	}
 	// On a full cluster, it is a failed backup attempt that lets garbage collection proceed without a backup, so urgent

@@ -3,12 +3,11 @@ package backup
 import (
 	"context"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/internal/backupparts"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -25,65 +24,89 @@ const (
 
 // storeParts stores a snapshot without the table files that the cluster has already, and returns all its blocks.
 func (k *keeper) storeParts(ctx context.Context, c *client.Client, p place, version protocol.Version) ([]protocol.ManifestBlock, error) {
-	parts, err := k.server.OpenBackup(ctx)
+	all, reusable, err := k.findReusable(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = parts.Close() }()
-	files := parts.Tables()
-	for i, name := range files {
-		files[i] = tablePrefix + name + "-" + parts.IDs[i].String()
-	}
-	if err := k.retireOthers(ctx, c, files); err != nil {
-		return nil, err
-	}
-	blocks, err := k.store(ctx, c, headName(p.slot), parts.WriteHead, p.head, client.WithBlockSize(k.blockSize))
+	parts, member, err := k.openParts(ctx, version, all, reusable)
 	if err != nil {
 		return nil, err
 	}
-	// This is read again after the head, because a deposed leader may have retired more (catalog.mayBeUsed).
-	_, reusable, err := k.findReusable(ctx)
+	defer func() {
+		if parts.IsBroken && member != k.server.ID() {
+			k.source.broken++
+		}
+		_ = parts.Close()
+	}()
+	reused := map[string]bool{}
+	for _, file := range parts.Files {
+		if t, isStored := reusable[tablePrefix+file]; isStored {
+			reused[t.name] = true
+		}
+	}
+	if err := retireOthers(ctx, c, all, reused); err != nil {
+		return nil, err
+	}
+	blocks, err := k.store(ctx, c, headName(p.slot), parts.CopyPart, p.head, client.WithBlockSize(k.blockSize))
 	if err != nil {
+		return nil, err
+	}
+	if err := k.checkNotRetired(ctx, reused); err != nil {
 		return nil, err
 	}
 	throttle := k.server.Backups().Yielding(ctx, io.Discard)
-	hashes := make([]protocol.Hash, len(files))
-	for i, file := range files {
-		t, isStored := reusable[file]
+	for _, file := range parts.Files {
+		t, isStored := reusable[tablePrefix+file]
 		own := listBlocks(t.blocks)
 		if !isStored {
-			t.hash, own, err = k.storeTable(ctx, c, file+"/"+version.String(), parts, i, throttle)
+			own, err = k.storeTable(ctx, c, tablePrefix+file+"/"+version.String(), parts, member, throttle)
 		}
 		if err != nil {
 			return nil, err
 		}
-		hashes[i] = t.hash
 		blocks = append(blocks, own...)
 	}
 	writeTail := func(w io.Writer) error {
-		if err := parts.WriteTail(io.MultiWriter(throttle, w), hashes); err != nil {
+		if err := parts.CopyPart(io.MultiWriter(throttle, w)); err != nil {
 			return err
 		}
 		return k.server.WriteSecrets(ctx, w)
 	}
 	tail, err := k.store(ctx, c, objectName(p.slot), writeTail, p.object, client.CutByContent(), client.WithBlockSize(k.blockSize))
-	return append(blocks, tail...), err
+	if err != nil {
+		return nil, err
+	}
+	k.source = source{}
+	return append(blocks, tail...), nil
 }
 
-// storeTable stores the table file with this index. It cuts at fixed offsets, so a file that is stored again replaces
+// checkNotRetired must follow the head, because a deposed leader may have retired more until then (catalog.mayBeUsed).
+func (k *keeper) checkNotRetired(ctx context.Context, reused map[string]bool) error {
+	return k.server.ReadState(ctx, func(r state.Reader) error {
+		all, err := readCatalog(r)
+		left := slices.DeleteFunc(all.listCurrent(), func(t storedTable) bool { return !reused[t.name] })
+		if err == nil && len(left) < len(reused) {
+			err = protocol.Errorf(protocol.Changed, "an earlier leader has retired table files that this backup uses; the next one stores them again")
+		}
+		return err
+	})
+}
+
+// storeTable stores the next table file of parts. It cuts at fixed offsets, so a file that is stored again replaces
 // the lost blocks of earlier backups too.
 func (k *keeper) storeTable(
-	ctx context.Context, c *client.Client, name string, parts *replica.BackupParts, index int, throttle io.Writer,
-) (protocol.Hash, []protocol.ManifestBlock, error) {
+	ctx context.Context, c *client.Client, name string, parts *backupparts.Reader, member string, throttle io.Writer,
+) ([]protocol.ManifestBlock, error) {
 	var hash protocol.Hash
 	write := func(w io.Writer) (err error) {
-		hash, err = parts.WriteTable(io.MultiWriter(throttle, w), index)
+		hash, err = parts.CopyTable(io.MultiWriter(throttle, w))
 		return err
 	}
-	describe := func() (map[string]string, error) { return map[string]string{hashMetadata: hash.String()}, nil }
-	blocks, err := k.store(ctx, c, name, write,
+	describe := func() (map[string]string, error) {
+		return map[string]string{hashMetadata: hash.String(), memberMetadata: member}, nil
+	}
+	return k.store(ctx, c, name, write,
 		client.IfAbsent(), client.WithBlockSize(tableBlockSize), client.WithoutDigest(), client.WithFinalMetadata(describe))
-	return hash, blocks, err
 }
 
 func (k *keeper) findReusable(ctx context.Context) (all catalog, reusable map[string]storedTable, err error) {
@@ -97,18 +120,10 @@ func (k *keeper) findReusable(ctx context.Context) (all catalog, reusable map[st
 	return all, reusable, err
 }
 
-// retireOthers retires the objects that a backup of these table files does not use.
-func (k *keeper) retireOthers(ctx context.Context, c *client.Client, files []string) error {
-	all, reusable, err := k.findReusable(ctx)
-	if err != nil {
-		return err
-	}
-	needed := map[string]string{}
-	for _, file := range files {
-		needed[file] = reusable[file].name
-	}
-	for _, t := range all.tables {
-		if needed[path.Dir(t.name)] == t.name || all.isRetired(t) {
+// retireOthers retires the table files that a backup does not reuse.
+func retireOthers(ctx context.Context, c *client.Client, all catalog, reused map[string]bool) error {
+	for _, t := range all.listCurrent() {
+		if reused[t.name] {
 			continue
 		}
 		_, err := c.Put(ctx, protocol.BackupBucket, retiredPrefix+t.name, strings.NewReader(""), client.WithContentType(protocol.TypeBackup))

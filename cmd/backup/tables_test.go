@@ -171,7 +171,7 @@ func TestLostTableIsStoredAgain(t *testing.T) {
 			_, _ = source.ReadBlock(t.Context(), h)
 			ans := &pb.BlockInfoAnswer{}
 			s.ask(protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: h[:]}, ans)
-			return len(ans.Copies) == 0
+			return len(ans.Copies) == 0 || len(s.listOwn("retired/"+name)) > 0 // The loss starts a backup by itself.
 		})
 		s.must(source.Close())
 		s.backUp()

@@ -1,0 +1,193 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// readBackPeriod is the time in which all blocks of the newest backup are read back once.
+	readBackPeriod = 24 * time.Hour
+	// requestedBytes is how much a backup reads back at least if an operator has asked for it.
+	requestedBytes = 5 << 20
+	// Reading back delays a backup by at most half the interval, and one that somebody waits for by shortReadBack. The
+	// rest is read later.
+	shortReadBack = 10 * time.Second
+	// lossWait bounds the wait until the log has a loss that reading back has found, and lossPoll is its pace.
+	lossWait = 15 * time.Second
+	lossPoll = 200 * time.Millisecond
+	// ring is the number of positions. The position of a block is the first 63 bits of its hash.
+	ring = 1 << 63
+)
+
+// cursor says how far the blocks of the backups were read back. It goes round the ring once in each period, so it needs
+// no list of what was read, and a new leader continues where the last one stopped.
+type cursor struct {
+	position uint64
+	// due is the time at which the cursor had to reach position.
+	due time.Time
+}
+
+func (c cursor) distanceTo(h protocol.Hash) uint64 {
+	return (binary.BigEndian.Uint64(h[:])>>1 - c.position) % ring
+}
+
+// advance calls read for the blocks that are due at now, and for more until it has read least bytes. It stops early,
+// behind the block for which read returns false.
+func (c cursor) advance(blocks []protocol.ManifestBlock, now time.Time, period time.Duration, least uint64, read func(protocol.Hash) bool) cursor {
+	due := uint64(ring * min(max(float64(now.Sub(c.due))/float64(period), 0), 1))
+	slices.SortFunc(blocks, func(a, b protocol.ManifestBlock) int { return cmp.Compare(c.distanceTo(a.Hash), c.distanceTo(b.Hash)) })
+	var passed, size uint64
+	isStopped := false
+	for _, b := range slices.Compact(blocks) {
+		isDone := c.distanceTo(b.Hash) >= due && size >= least
+		if isDone || isStopped {
+			break
+		}
+		passed, size = c.distanceTo(b.Hash)+1, size+uint64(b.Size)
+		isStopped = !read(b.Hash)
+	}
+	if !isStopped {
+		passed = max(passed, due)
+	}
+	owed := time.Duration(float64(due-min(passed, due)) / ring * float64(period))
+	return cursor{position: (c.position + passed) % ring, due: now.Add(-owed)}
+}
+
+// resumeReadBack continues where the leader that made the last backup has stopped.
+func (k *keeper) resumeReadBack(last api.Backup) {
+	if k.cursor.due.IsZero() {
+		k.cursor = cursor{position: last.ReadBackPosition, due: cmp.Or(last.ReadBackDue, last.Made, time.Now())}
+	}
+}
+
+// readBack reads the blocks of the last backup that are due, and at least least bytes. It returns when the log knows
+// of those that are lost, so that the next backup stores them again.
+func (k *keeper) readBack(ctx context.Context, last api.Backup, least uint64) (hasLosses bool, err error) {
+	var blocks []protocol.ManifestBlock
+	err = k.server.ReadState(ctx, func(r state.Reader) error {
+		all, err := readCatalog(r)
+		blocks = all.listNewestBlocks(last.Slot)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	c, err := k.openClient(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = c.Close() }()
+	limit := shortReadBack
+	if !k.isAwaited {
+		limit = max(k.every/2, limit)
+	}
+	var lost []protocol.Hash
+	begun, throttle := time.Now(), k.server.Backups().Yielding(ctx, io.Discard)
+	next := k.cursor.advance(blocks, begun, k.period, least, func(h protocol.Hash) bool {
+		_, err := c.GetBlock(ctx, h)
+		if isLoss(err) {
+			lost = append(lost, h)
+		} else if err != nil {
+			// Its nodes do not respond, which has its own findings. Further reads might each wait as long.
+			k.logger.Warn("a block of the last backup of the metadata cannot be read back now", "error", err)
+			return false
+		}
+		_, _ = throttle.Write(nil)
+		return time.Since(begun) < limit && k.server.IsLeader()
+	})
+	if len(lost) > 0 {
+		k.logger.Warn("the last backup of the metadata has lost blocks; the next one stores them again", "blocks", len(lost), "first", lost[0])
+	}
+	if err := cmp.Or(k.awaitLosses(ctx, c, lost), ctx.Err()); err != nil {
+		return false, err
+	}
+	k.cursor = next
+	return len(lost) > 0, nil
+}
+
+func isLoss(err error) bool {
+	return protocol.KindOf(err) == protocol.DataLost || protocol.KindOf(err) == protocol.NotFound
+}
+
+// awaitLosses waits until no put would reuse these blocks. A failed read makes the nodes verify their copies, and only
+// they can report one as lost.
+func (k *keeper) awaitLosses(ctx context.Context, c *client.Client, lost []protocol.Hash) error {
+	for _, h := range lost {
+		for begun := time.Now(); ; {
+			var ans *pb.PrepareAnswer
+			err := k.server.ReadState(ctx, func(r state.Reader) (err error) {
+				ans, err = state.Prepare(r, &pb.PrepareRequest{Bucket: protocol.BackupBucket, Hashes: h[:]})
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			if !ans.GetLive()[0] {
+				break
+			}
+			if _, err = c.GetBlock(ctx, h); err == nil {
+				break
+			}
+			if time.Since(begun) > lossWait || !sleep.For(ctx, lossPoll) {
+				return protocol.Errorf(protocol.Unavailable, "the backup would reuse a damaged block, whose nodes have not confirmed the loss yet: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// checkNotLost fails if the log knows that a block of a new backup is lost.
+func checkNotLost(r state.Reader, blocks []protocol.ManifestBlock) error {
+	lost, err := state.FindLostBackupBlocks(r)
+	for _, b := range blocks {
+		if _, isLost := lost[b.Hash]; isLost {
+			return protocol.Errorf(protocol.Unavailable, "block %s was lost during the backup; the next one stores it again", b.Hash)
+		}
+	}
+	return err
+}
+
+// deleteDamaged deletes the objects with lost blocks that the complete backup in this slot does not use. Nothing can
+// bring their blocks back.
+func (k *keeper) deleteDamaged(ctx context.Context, slot int) error {
+	var items []*pb.DeleteItem
+	err := k.server.ReadState(ctx, func(r state.Reader) error {
+		lost, err := state.FindLostBackupBlocks(r)
+		if err != nil || len(lost) == 0 {
+			return err
+		}
+		all, err := readCatalog(r)
+		if err != nil {
+			return err
+		}
+		return state.ScanBackupObjects(r, func(name string, o *record.Object) error {
+			isCurrentTable := strings.HasPrefix(name, tablePrefix) && !all.isRetired(storedTable{name: name})
+			isDamaged := slices.ContainsFunc(listBlocks(o.GetBlocks()), func(b protocol.ManifestBlock) bool {
+				_, isLost := lost[b.Hash]
+				return isLost
+			})
+			if isDamaged && !isCurrentTable && !slices.Contains(slotNames(slot), name) {
+				items = append(items, &pb.DeleteItem{Name: name, Precondition: &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: o.GetVersion()}})
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return k.server.Backups().Delete(ctx, items)
+}
