@@ -40,6 +40,7 @@ func TestCosts(t *testing.T) {
 						runBoth(t, func() { ofSmall = small.measure(j) }, func() { ofLarge = large.measure(j) })
 						return ofSmall, ofLarge
 					})
+					large.checkGrowths(j)
 				}
 			}
 			runBoth(t, small.prepareIdling, large.prepareIdling)

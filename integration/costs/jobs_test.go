@@ -25,14 +25,17 @@ type job struct {
 	listedAs string
 	// mostRead, unless it is 0, is how many bytes such a job may read in the larger store.
 	mostRead int64
-	// needsRoles is set if the job stops a single role.
+	// needsRoles is set if the job stops or adds a single role.
 	needsRoles bool
+	// storesLittle is set if the job may add at most 1/storedShare to the backups of the larger store.
+	storesLittle bool
 }
 
 // changed is how many objects a change writes or deletes.
 const changed = 50
 
-// The scrub comes first. Its first pass would otherwise run beside the other jobs.
+// The scrub comes first. Its first pass would otherwise run beside the other jobs. Coding comes last, because it adds
+// a blockserver.
 var jobs = []job{
 	{name: "scrub", prepare: prepareScrub, listedAs: "scrub"},
 	{name: "backup after one PUT", prepare: prepareBackup},
@@ -45,6 +48,10 @@ var jobs = []job{
 	{name: "a blockserver's return", prepare: prepareBlockserversReturn, needsRoles: true},
 	{name: "start", prepare: prepareStart},
 	{name: "start after a kill", prepare: prepareStartAfterKill},
+	{name: "backup after a restart", prepare: prepareBackupAfter((*store).restart), storesLittle: true},
+	{name: "backup after an election", prepare: prepareBackupAfter((*store).elect), storesLittle: true, needsRoles: true},
+	{name: "sweep", prepare: prepareSweep, listedAs: "sweep"},
+	{name: "erasure coding", prepare: prepareCoding, needsRoles: true},
 }
 
 // mostScrubbedFiles is how many small files a disk may verify in a second.

@@ -41,6 +41,9 @@ type store struct {
 	metrics string
 
 	roles *cluster.Cluster
+
+	// growths has the share that each try of a job has added to the backups.
+	growths []float64
 }
 
 // The smallest cache is smaller than the larger store, as any cache is with a billion objects.

@@ -94,6 +94,8 @@ type site struct {
 	hosts   []*host
 	second  *host
 	key     s3.OneKey
+	// recoveryKey opens the backups of the cluster.
+	recoveryKey string
 	// faulty is the one of hosts whose encrypted disks are drives that can fail.
 	faulty  *host
 	drives  []*machines.Drive
@@ -122,7 +124,7 @@ func startSite(t *testing.T) *site {
 		h.start(founder.JoinWords()...)
 	}
 	s.awaitVoters()
-	s.hosts[0].Run("cluster", "recovery-key")
+	s.recoveryKey = recoveryKeyPattern.FindString(s.hosts[0].Run("cluster", "recovery-key"))
 
 	s.second = s.startAlone("second", "disk1", "disk2")
 	return s

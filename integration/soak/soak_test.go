@@ -91,8 +91,9 @@ func TestSoak(t *testing.T) {
 	}()
 
 	s.runAt(1, period{Name: "upgrade"}, func() { s.upgrade(users) })
-	s.runAt(4, period{Name: "finalize and encrypt"}, func() {
+	s.runAt(4, period{Name: "finalize, bit rot in a backup, and encrypt"}, func() {
 		s.finalize()
+		s.rotBackup() // The manifests on the old disks are not encrypted.
 		s.encrypt()
 		s.startReplicator()
 	})
