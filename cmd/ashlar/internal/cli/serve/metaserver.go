@@ -14,7 +14,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/notify"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/recovery"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -153,6 +155,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 			}
 		}
 	}
+	m.cfg.FindReadableBackup = recovery.FindReadableBackup
 	if m.recoveryKey != "" {
 		m.cfg.RecoveryKey = func(ctx context.Context) (string, error) { return cmdutil.ReadRecoveryKey(ctx, a, m.recoveryKey) }
 	}
@@ -162,7 +165,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	defer service.Close()
 	m.cfg.Logger, m.cfg.OnReady, m.cfg.RefuseEmpty = logger, service.Ready, !m.format
-	start := role.Start{
+	start := monitor.Start{
 		Role: diagnosis.Metaserver, Folders: []string{m.cfg.Dir}, Join: m.cfg.Join,
 		Listen: hostport.Host(cmp.Or(m.host, m.cfg.ClientListen)), Address: cmp.Or(m.cfg.ClientAdvertise, m.cfg.ClientListen),
 	}
