@@ -62,8 +62,8 @@ func (s *Server) watchParts(ctx context.Context, q backupparts.Request, stream *
 		if since == nil {
 			continue
 		}
-		_, isSilent := s.contacts.silent()[q.Member]
-		if waited := time.Since(*since); waited > limit || isSilent && waited > contactTimeout {
+		_, isSilent := s.findSilentMembers()[q.Member]
+		if waited := time.Since(*since); waited > limit || isSilent && waited > 2*contactEvery {
 			stream.cancel(protocol.Errorf(protocol.Unavailable, "metaserver %s has not sent its table files for %v", q.Member, waited.Round(time.Second)))
 		}
 	}
@@ -79,7 +79,21 @@ func (s *Server) writeBackupParts(ctx context.Context, q backupparts.Request, w 
 	for i := range files {
 		files[i] += "-" + parts.IDs[i].String()
 	}
-	return backupparts.Write(w, q, files, parts)
+	return backupparts.Write(untilClose{s, w}, q, files, parts)
+}
+
+// untilClose is a writer that fails once the server closes, which would otherwise wait for a whole backup.
+type untilClose struct {
+	server *Server
+	to     io.Writer
+}
+
+// Write implements io.Writer.
+func (u untilClose) Write(p []byte) (int, error) {
+	if u.server.closing.Load() {
+		return 0, protocol.Errorf(protocol.Unavailable, "metaserver %s is closing", u.server.ID())
+	}
+	return u.to.Write(p)
 }
 
 // partsStream is a stream with the goroutine that writes or watches it.

@@ -164,7 +164,7 @@ func (r *Reader) copyAtMost(w io.Writer, limit int64) error {
 // fill never returns io.EOF, which a reader of the part would take for its end.
 func (r *Reader) fill(p []byte) error {
 	_, err := io.ReadFull(r.from, p)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if err == io.EOF || err == io.ErrUnexpectedEOF { // An error that only wraps one of them names its own cause.
 		err = protocol.Errorf(protocol.Unavailable, "the metaserver with the table files has stopped sending them; its log says why")
 	}
 	r.IsBroken = r.IsBroken || err != nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -53,9 +52,6 @@ func (t *Tally) String() string {
 		fmt.Fprintf(w, "\n%s\t%d\t%d\t%d\t%d", bucket, c[0], c[1], c[2], c[3])
 	}
 	_ = w.Flush() // a Builder takes everything
-	if _, has := t.buckets[protocol.BackupBucket]; has {
-		text.WriteString("\n" + protocol.BackupBucket + " has the backups of the metadata; `ashlar cluster backup --into-blocks` makes a new one.")
-	}
 	return text.String()
 }
 

@@ -198,11 +198,10 @@ func (a *API) countLostBackupBlocks(r state.Reader, _ struct{}) (uint64, error) 
 	return all, err
 }
 
-// omitBackups takes the backups out of a list of damaged data. The leader replaces them by itself.
-func omitBackups(r state.Reader, page *pb.DamagedAnswer) (*pb.DamagedAnswer, error) {
-	page.Objects = slices.DeleteFunc(page.Objects, func(h *pb.Holder) bool { return h.GetBucket() == protocol.BackupBucket })
-	if !slices.ContainsFunc(page.Blocks, (*pb.DamagedBlock).GetLost) {
-		return page, nil
+// omitBackups takes the lost blocks that only backups refer to out of a list of damaged blocks.
+func (a *API) omitBackups(r state.Reader, page *pb.DamagedAnswer) (*pb.DamagedAnswer, error) {
+	if lost, err := a.countLostBackupBlocks(r, struct{}{}); err != nil || lost == 0 {
+		return page, err
 	}
 	isOnlyInBackups, err := state.FindLostBackupBlocks(r)
 	page.Blocks = slices.DeleteFunc(page.Blocks, func(b *pb.DamagedBlock) bool { return isOnlyInBackups[protocol.Hash(b.GetHash())] })

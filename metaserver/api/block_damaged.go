@@ -58,8 +58,8 @@ func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAns
 			break
 		}
 	}
-	if len(q.GetWithout()) > 0 { // The cost of a removal includes the backups.
+	if len(answer.Blocks) == 0 {
 		return answer, nil
 	}
-	return read(ctx, a, level, nil, answer, omitBackups)
+	return read(ctx, a, level, nil, answer, a.omitBackups)
 }

@@ -182,7 +182,10 @@ func (j damageJudge) findObjects(after []byte, limit int) (HolderPage, error) {
 		}
 		return fate != Readable, err
 	}
-	return s.scanObjects(after)
+	page, err := s.scanObjects(after)
+	// Backups of the metadata are nobody's objects, and the leader replaces them.
+	page.Holders = slices.DeleteFunc(page.Holders, func(h *pb.Holder) bool { return h.GetBucket() == protocol.BackupBucket })
+	return page, err
 }
 
 func (j damageJudge) findBlocks(after []byte, limit int) (ans *pb.DamagedAnswer, err error) {

@@ -123,7 +123,7 @@ func (u *unreadable) printSums(a *app.App) {
 		a.Screen.Printf("No object is damaged: every block can be read.\n")
 		return
 	default:
-		a.Screen.Printf("%s cannot be read. No object has them, only unfinished uploads, running reads or objects that are being deleted.\n",
+		a.Screen.Printf("%s cannot be read. No object has them, only backups of the metadata, unfinished uploads, running reads or objects that are being deleted.\n",
 			text.Count(blocks, "block"))
 		return
 	}
