@@ -58,5 +58,8 @@ func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAns
 			break
 		}
 	}
-	return answer, nil
+	if len(answer.Blocks) == 0 {
+		return answer, nil
+	}
+	return read(ctx, a, level, nil, answer, a.omitBackups)
 }
