@@ -66,12 +66,15 @@ func (s *Server) Status() *pb.BlockserverStatus {
 			Number: d.Number, Disk: d.ID[:], Path: d.Path, CapacityBytes: d.Capacity, UsedBytes: d.Used,
 			FreeBytes: d.Free, Blocks: d.Blocks, Quarantined: d.Quarantined, Acks: d.Acks, Full: d.Full, SlowMs: uint32(d.Slow.Milliseconds()),
 			Inodes: d.Inodes, FreeInodes: d.FreeInodes, Shared: d.Shared, Device: s.devices[d.Path], Encryption: s.encryptionOf(d),
-			Operations: d.Operations, OperationsUs: d.OperationsUs,
+			Operations: d.Operations, OperationsUs: d.OperationsUs, NearlyFull: d.NearlyFull,
 		}
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()
 		} else {
-			status.Room = &pb.DiskRoom{Bytes: d.Room, FileSystem: s.fileSystems[d.Path], FileSystemFreeBytes: d.FileSystemFree, ReserveBytes: d.Reserve}
+			status.Room = &pb.DiskRoom{
+				Bytes: d.Room, FileSystem: s.fileSystems[d.Path], FileSystemFreeBytes: d.FileSystemFree, ReserveBytes: d.Reserve,
+				OrderMarginBytes: d.OrderMargin, BackupMarginBytes: d.BackupMargin,
+			}
 		}
 		response.Disks = append(response.Disks, status)
 	}

@@ -21,13 +21,13 @@ const segment = 4 << 20
 const maxWhole = protocol.MaxBucketBlockSize + 64<<10
 
 // copy executes the leader's order to replicate block h (Copy in reclamation.md). Afterwards the node has a file of h
-// stamped with metadata version o or later, which older delete orders cannot remove. If the node has an intact file,
+// stamped with metadata version v or later, which older delete orders cannot remove. If the node has an intact file,
 // copy only raises its version. Otherwise it fetches the block from one of the sources, verifies it and stores it. It
 // also fetches the block if only a missing disk may have it.
-func (w *Worker) copy(ctx context.Context, h protocol.Hash, o protocol.Version, sources []string) (*pb.OrderAnswer, error) {
-	claim, err := w.cfg.Store.Touch(ctx, h, o)
+func (w *Worker) copy(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (*pb.OrderAnswer, error) {
+	claim, err := w.cfg.Store.Touch(ctx, h, v)
 	if isAbsent(err) || store.MayBeOnMissingDisk(err) {
-		claim, err = w.fetch(ctx, h, o, sources)
+		claim, err = w.fetch(ctx, h, v, o)
 	}
 	if err != nil {
 		return nil, err
@@ -37,9 +37,14 @@ func (w *Worker) copy(ctx context.Context, h protocol.Hash, o protocol.Version, 
 
 // fetch fetches the block from one of the sources and stores it. If all of them fail, the
 // error is that of the last one.
-func (w *Worker) fetch(ctx context.Context, h protocol.Hash, o protocol.Version, sources []string) (protocol.Claim, error) {
+func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (protocol.Claim, error) {
+	sources := o.GetSources()
 	if len(sources) == 0 || len(sources) > protocol.MaxSources {
 		return protocol.Claim{}, protocol.Errorf(protocol.InvalidArgument, "a copy order must name 1 to %d sources, not %d", protocol.MaxSources, len(sources))
+	}
+	put := store.PutRequest{Hash: h, Version: v, Ordered: true, CanWait: o.GetCanWait()}
+	if err := w.checkRoom(&put, o); err != nil {
+		return protocol.Claim{}, err
 	}
 	f := &fetched{worker: w, path: protocol.PathBlocks + "/" + h.String(), size: -1}
 	defer f.release()
@@ -48,7 +53,8 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, o protocol.Version,
 		for resumed := f.size >= 0; ; resumed = false {
 			if failed = f.fetchFrom(ctx, source); failed == nil {
 				var claim protocol.Claim
-				claim, failed = w.cfg.Store.Put(ctx, store.PutRequest{Hash: h, Version: o, Body: f.body, Zstd: f.zstd, PlainSize: f.size, Ordered: true})
+				put.Body, put.Zstd, put.PlainSize = f.body, f.zstd, f.size
+				claim, failed = w.cfg.Store.Put(ctx, put)
 				if !isAboutBytes(failed) {
 					return claim, failed
 				}
@@ -64,6 +70,11 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, o protocol.Version,
 		}
 	}
 	return protocol.Claim{}, fmt.Errorf("fetch from %d sources: %w", len(sources), failed)
+}
+
+// checkRoom returns Full if the block of an order would be refused, so that it is not fetched in vain.
+func (w *Worker) checkRoom(put *store.PutRequest, o *pb.Order) error {
+	return w.cfg.Store.CheckRoomFor(put, int(min(o.GetSize(), protocol.MaxStoredSize)))
 }
 
 // isAboutBytes reports whether err means that a source has sent wrong bytes or a wrong

@@ -40,6 +40,10 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 	if len(o.GetSources()) == 0 && o.GetRecipe() == nil {
 		return nil, protocol.Errorf(protocol.NotFound, "this node has no good file of block %s, and the order names no source or stripe descriptor", h)
 	}
+	put := store.PutRequest{Hash: h, Version: v, Zstd: true, KeepForm: true, Ordered: true, CanWait: o.GetCanWait()}
+	if err := w.checkRoom(&put, o); err != nil {
+		return nil, err
+	}
 	q := pieces.Request{Hash: h, Form: o.GetForm(), Plain: len(o.GetForm()) == 0, Size: o.GetSize(), Sources: o.GetSources()}
 	if o.GetRecipe() != nil {
 		q.Recipes = []*pb.Recipe{o.GetRecipe()}
@@ -55,12 +59,9 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 	if !piece.Zstd { // Parity of compressed data does not compress.
 		piece.Content = blockzstd.AppendRaw(make([]byte, 0, blockzstd.RawSize(len(piece.Content))), piece.Content)
 	}
-	var form protocol.Form
-	isData := copy(form[:], o.GetForm()) > 0
-	claim, err = w.cfg.Store.Put(ctx, store.PutRequest{
-		Hash: h, Version: v, Body: piece.Content, Zstd: true, KeepForm: true, PlainSize: piece.PlainSize, Ordered: true,
-		WithForm: isData, Form: form, // A raw form raises the disk's format.
-	})
+	put.Body, put.PlainSize = piece.Content, piece.PlainSize
+	put.WithForm = copy(put.Form[:], o.GetForm()) > 0 // A raw form raises the disk's format.
+	claim, err = w.cfg.Store.Put(ctx, put)
 	if err != nil {
 		return nil, err
 	}

@@ -182,7 +182,7 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 	}
 	switch o.GetKind() {
 	case pb.OrderKind_ORDER_KIND_COPY:
-		return w.copy(ctx, h, v, o.GetSources())
+		return w.copy(ctx, h, v, o)
 	case pb.OrderKind_ORDER_KIND_DELETE:
 		return w.delete(ctx, h, v)
 	case pb.OrderKind_ORDER_KIND_VERIFY:

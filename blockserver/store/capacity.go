@@ -13,11 +13,12 @@ import (
 // takes no new blocks until it is below Low. The distance between them keeps a nearly full disk from changing its state
 // with every block. Touches and deletes always work. If all fields are zero, only the file system and the configured
 // capacity limit the disk.
+//
+// Background work stops some percent before clients are refused, so that it never causes that (PutRequest.CanWait).
 type Marks struct {
 	High, Low uint32
-	// Reserve is a share below High that is kept for copies which the leader orders. Lost
-	// copies must be replaced before new data is stored, so clients' blocks are refused at
-	// High - Reserve.
+	// Reserve is a share below High that is kept for blocks which one more failure would destroy. Clients' blocks are
+	// refused at High - Reserve.
 	Reserve uint32
 }
 
@@ -36,19 +37,54 @@ func (m Marks) Check() error {
 	return nil
 }
 
-// purpose says whether a new block is written for a client, or for a repair or move that the leader has ordered.
+// purpose says why a new block is written. Each has its own watermarks.
 type purpose int
 
 const (
 	forClient purpose = iota
+	// forLastCopy is an order of the leader that cannot wait, and forOrder any other.
+	forLastCopy
 	forOrder
+	forBackup
+	purposes
+)
+
+// These margins are in percent of the capacity. Backups get more space than orders, because a repair takes all that it
+// may, and would otherwise end the backups.
+const (
+	orderMargin  = 5
+	backupMargin = 3
+	// orderPause is how far a disk must fall below its limit for orders before it takes them again.
+	orderPause = 2
 )
 
 func (r *PutRequest) purpose() purpose {
-	if r.Ordered {
+	switch {
+	case r.Ordered && r.CanWait:
 		return forOrder
+	case r.Ordered:
+		return forLastCopy
+	case r.CanWait:
+		return forBackup
 	}
 	return forClient
+}
+
+func (why purpose) canWait() bool { return why == forOrder || why == forBackup }
+
+// limits returns the percentage above which a disk refuses blocks for a purpose, and the one below which it takes them again.
+func (m Marks) limits(why purpose) (high, low uint32) {
+	below := func(percent, margin uint32) uint32 { return percent - min(margin, percent/2) }
+	clients := m.High - m.Reserve
+	switch why {
+	case forLastCopy:
+		return m.High, m.Low
+	case forOrder:
+		return below(clients, orderMargin), below(clients, orderMargin+orderPause)
+	case forBackup:
+		return below(clients, backupMargin), below(clients, backupMargin)
+	}
+	return clients, m.Low
 }
 
 // checkCapacity refuses a configured capacity that is larger than the disk, because blocks
@@ -117,6 +153,14 @@ func (d *disk) roomForClients(space durable.Space) (room, reserve uint64) {
 	return room - min(reserve, room), reserve
 }
 
+// marginOf returns how many more bytes the disk keeps free of blocks for this purpose than of clients' blocks.
+func (d *disk) marginOf(why purpose, space durable.Space) uint64 {
+	capacity, _ := d.capacityAndRoomOf(space)
+	clients, _ := d.marks.limits(forClient)
+	high, _ := d.marks.limits(why)
+	return percentOf(capacity, clients-high)
+}
+
 // checkInodes returns Full once the number of free inodes drops below the threshold scarce, and keeps doing so until
 // twice that many are free.
 func (d *disk) checkInodes(why purpose, space durable.Space, scarce uint64) error {
@@ -135,11 +179,20 @@ func (d *disk) checkInodes(why purpose, space durable.Space, scarce uint64) erro
 	return nil
 }
 
-// scarceInodes is how many free inodes a disk must have to take clients' blocks. Copies
-// that the leader orders need half as many. A block takes up to two inodes: one for its
-// file and one for a new folder. File systems work well down to the last inode, so no
-// percentage is kept free.
+// scarceInodes is how many free inodes a disk must have to take clients' blocks. A block takes up to two inodes: one for
+// its file and one for a new folder. File systems work well down to the last inode, so no percentage is kept free.
 const scarceInodes = 8
+
+// inodesToKeep returns how many free inodes a disk must have to take blocks for a purpose. Background work leaves clients
+// the same share of the inodes as of the bytes.
+func (m Marks) inodesToKeep(why purpose, space durable.Space) uint64 {
+	if why == forLastCopy {
+		return scarceInodes / 2
+	}
+	clients, _ := m.limits(forClient)
+	high, _ := m.limits(why)
+	return scarceInodes + percentOf(space.Inodes, clients-high)
+}
 
 // refusalLasts is how long a disk counts as full after its file system has refused a write
 // for lack of space. Some file systems, such as those with quotas, still report free space
@@ -155,12 +208,18 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 	if err != nil {
 		return err
 	}
-	high, scarce := d.marks.High, uint64(scarceInodes/2)
-	if why == forClient {
-		high -= d.marks.Reserve
-		scarce = scarceInodes
+	if why.canWait() {
+		// While clients wait for the disk to fall below its low watermark, nothing else may take the freed space.
+		if err := d.checkMarks(forClient, 0, space); err != nil {
+			return err
+		}
 	}
-	if err := d.checkInodes(why, space, scarce); err != nil {
+	return d.checkMarks(why, size, space)
+}
+
+func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
+	high, low := d.marks.limits(why)
+	if err := d.checkInodes(why, space, d.marks.inodesToKeep(why, space)); err != nil {
 		return err
 	}
 	if at := d.refusedAt.Load(); at != nil && time.Since(*at) < refusalLasts {
@@ -172,15 +231,19 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 	switch {
 	case taken+uint64(size) > percentOf(capacity, high):
 		full.Store(true)
-	case taken < percentOf(capacity, d.marks.Low):
+	case taken < percentOf(capacity, low):
 		full.Store(false)
 	}
-	if full.Load() {
-		return protocol.Errorf(protocol.Full,
-			"%s is full: %d of %d bytes are used; above %d%% it accepts no new blocks until it is below %d%%; add a disk or a node, or delete objects (`ashlar gc run` frees their space at once)",
-			d.path, taken, capacity, high, d.marks.Low)
+	const remedy = "add a disk or a node, or delete objects (`ashlar gc run` frees their space at once)"
+	switch {
+	case !full.Load():
+		return nil
+	case why.canWait():
+		return protocol.Errorf(protocol.Full, "%s is nearly full: %d of %d bytes are used, and the space above %d%% is left for clients; "+remedy,
+			d.path, taken, capacity, high)
 	}
-	return nil
+	return protocol.Errorf(protocol.Full, "%s is full: %d of %d bytes are used; above %d%% it accepts no new blocks until it is below %d%%; "+remedy,
+		d.path, taken, capacity, high, low)
 }
 
 func percentOf(n uint64, percent uint32) uint64 {
@@ -252,13 +315,16 @@ func (d *disk) offeredRoom(why purpose, size int64, only bool) (room uint64, err
 // CheckRoom returns Full if Put would refuse h from a client: no disk takes new blocks, and
 // none has h. The caller can then refuse a request before its body is sent. The final
 // decision is Put's.
-func (s *Store) CheckRoom(h protocol.Hash) error {
+func (s *Store) CheckRoom(h protocol.Hash) error { return s.CheckRoomFor(&PutRequest{Hash: h}, 0) }
+
+// CheckRoomFor is CheckRoom for any request whose block will have about size stored bytes.
+func (s *Store) CheckRoomFor(r *PutRequest, size int) error {
 	if s.beginOperation(context.Background()) != nil {
 		return nil
 	}
 	defer s.endOperation()
-	_, err := s.chooseDisk(forClient, 0)
-	if protocol.KindOf(err) != protocol.Full || len(s.findCopies(h)) > 0 {
+	_, err := s.chooseDisk(r.purpose(), int64(size))
+	if protocol.KindOf(err) != protocol.Full || len(s.findCopies(r.Hash)) > 0 {
 		return nil
 	}
 	return err

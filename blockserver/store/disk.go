@@ -42,11 +42,10 @@ type disk struct {
 	share share
 	marks Marks
 	// full is true from the time when the disk gets above its high watermark until it is below its low one. There is
-	// one value for clients' blocks and one for copies that the leader orders.
-	full [2]atomic.Bool
-	// crowded is true while the disk is short of inodes. Like full, it has one value for clients' blocks and one for
-	// copies that the leader orders.
-	crowded [2]atomic.Bool
+	// one value for each purpose.
+	full [purposes]atomic.Bool
+	// crowded is true while the disk is short of inodes. It too has one value for each purpose.
+	crowded [purposes]atomic.Bool
 	// refusedAt is the time of the file system's last out-of-space error. It is nil if something was deleted since.
 	refusedAt atomic.Pointer[time.Time]
 	number    atomic.Uint32
@@ -202,8 +201,12 @@ func (d *disk) state() DiskState {
 		st.Failure = err
 	}
 	st.FileSystemFree = space.Free
-	if st.Full = d.checkRoom(forClient, 0) != nil; err == nil {
+	st.Full = d.checkRoom(forClient, 0) != nil
+	if err == nil {
 		st.Room, st.Reserve = d.roomForClients(space)
+		st.OrderMargin, st.BackupMargin = d.marginOf(forOrder, space), d.marginOf(forBackup, space)
+		refusesOrders := d.marks.High != 0 && d.checkMarks(forOrder, 0, space) != nil
+		st.NearlyFull = st.Full || refusesOrders
 	}
 	if st.Capacity == 0 {
 		st.Capacity, st.Shared = d.share.of(space.Total), !d.share.isWhole()

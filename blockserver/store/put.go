@@ -41,8 +41,11 @@ type PutRequest struct {
 	// protocol.MaxBlockSize.
 	PlainSize int
 	// Ordered means that the leader has ordered this copy. Then it may use the space that
-	// clients may not use (Marks.Reserve).
+	// clients may not use (Marks.Reserve), unless CanWait is set.
 	Ordered bool
+	// CanWait marks background work, which is refused well before clients are. Without Ordered, the block belongs to a
+	// backup of the metadata.
+	CanWait bool
 	// Written is called at most once, when Put no longer needs Body but has yet to return: a large block may have to
 	// wait long for the disk's sync, and its bytes need not stay in memory meanwhile. It may be nil.
 	Written func()
@@ -193,20 +196,25 @@ func (s *Store) storeNew(adm *admission, p encodedBlock, v protocol.Version, why
 		if err != nil {
 			return nil, err
 		}
-		held, err := s.storeOnDisk(d, adm, p, v)
+		held, err := s.storeOnDisk(d, adm, p, v, why)
 		if err == nil || d.checkUsable() == nil {
 			return held, err
 		}
 	}
 }
 
-func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.Version) (*held, error) {
+func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.Version, why purpose) (*held, error) {
 	head := d.newHeader(p, v, adm.cluster)
 	size := head.FileSize()
 	if err := d.reserve(size); err != nil {
 		return nil, err
 	}
 	defer d.reserved.Add(-size)
+	if why.canWait() { // Several writes may have chosen the disk at once, each without counting the others.
+		if err := d.checkRoom(why, 0); err != nil {
+			return nil, err
+		}
+	}
 	// A small shard in parity format 2 also raises the disk's format, although it has no index, because an older
 	// release would report it as lost.
 	if head.Indexed || s.writesIndexes.Load() && p.form != (protocol.Form{}) && p.form == parity.RawForm(p.hash) {

@@ -233,6 +233,8 @@ type DiskState struct {
 	// Room is how many more bytes of clients' blocks the folder takes. Reserve is how many it leaves free (Marks), and
 	// FileSystemFree the free space of the whole file system.
 	Room, Reserve, FileSystemFree uint64
+	// OrderMargin and BackupMargin are how many bytes more than Reserve it leaves free of such blocks (PutRequest.CanWait).
+	OrderMargin, BackupMargin uint64
 	// Blocks and Quarantined count files.
 	Blocks, Quarantined uint64
 	// QuarantinedBytes is the size of all copies in quarantine. FoundBad is how many copies
@@ -242,8 +244,8 @@ type DiskState struct {
 	// can take. Both are 0 if there is no such limit.
 	Inodes, FreeInodes uint64
 	// Full means that the disk takes no new blocks from clients (Marks), because it lacks
-	// bytes or inodes.
-	Full bool
+	// bytes or inodes. NearlyFull means that it takes no ordered copies that can wait.
+	Full, NearlyFull bool
 	// Slow is how long one read or sync takes, while the disk is slow; otherwise 0.
 	Slow time.Duration
 	// Operations counts the reads and writes of blocks, and OperationsUs sums their latencies in microseconds.

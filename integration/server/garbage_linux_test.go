@@ -15,10 +15,11 @@ import (
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestGarbageNeverFillsTheDisk replaces one object until several times the disk is written, and then adds objects until
-// the disk is really full.
+// the disk is really full. With a long grace period, the operator has to free the garbage.
 func TestGarbageNeverFillsTheDisk(t *testing.T) {
 	const diskSize, objectSize = 256 << 20, 16 << 20
 	needMachines(t)
@@ -52,10 +53,23 @@ func TestGarbageNeverFillsTheDisk(t *testing.T) {
 				slowest = max(slowest, time.Since(begun))
 				return a.Code()
 			}
+			refusals := 0
 			for i := range 3 * diskSize / objectSize {
-				if code := put("replaced"); code != "" {
+				code := put("replaced")
+				if c.grace == "48h" && code == "InsufficientStorage" {
+					// The operator has chosen to keep the garbage, so only the operator ends that.
+					refusals++
+					m.Run("gc", "run")
+					wait.Until(t, "the space is free", func() bool { return put("replaced") == "" })
+				} else if code != "" {
 					t.Fatalf("PUT %d: %s\n%s", i, code, m.Log())
 				}
+			}
+			if c.grace == "48h" {
+				if refusals == 0 {
+					t.Fatal("the full disk has ended the grace period")
+				}
+				m.Run("gc", "run")
 			}
 			t.Logf("the slowest PUT took %v", slowest)
 			a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/docs/replaced"})

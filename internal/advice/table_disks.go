@@ -42,6 +42,11 @@ var (
 		cause:  "Some disks of a blockserver are full.",
 		remedy: "Free space on them, or add a disk.",
 	})
+	WorkWaitsForSpace = define(Kind{
+		code: "work-waits-for-space", severity: warning, topic: topicDisks, page: "recover/disk.md",
+		cause:  "Repair, rebalancing or erasure coding has stopped, so that the remaining space is left for clients.",
+		remedy: "Bring lost disks back, add disks, or delete objects.",
+	})
 	DisksShared = define(Kind{
 		code: "disks-shared", severity: note, topic: topicDisks,
 		cause:  "Several data folders of a blockserver are on one file system.",

@@ -33,14 +33,21 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 		return nil, err
 	}
 	var known, responding disksOfNodes
+	forOrders, forBackups := disksOfNodes{margin: orderMarginOf}, disksOfNodes{margin: backupMarginOf}
 	for i, n := range placing.Nodes {
 		if seen := a.cfg.Observed(protocol.NodeID(i + 1)); state.IsMember(n) {
-			if known.add(uint32(i+1), seen.Disks); seen.Reachable {
+			known.add(uint32(i+1), seen.Disks)
+			forBackups.add(uint32(i+1), seen.Disks)
+			if seen.Reachable {
 				responding.add(uint32(i+1), seen.Disks)
+				forOrders.add(uint32(i+1), seen.Disks)
 			}
 		}
 	}
-	space := &pb.FreeSpace{FreeBytes: responding.sumFree()}
+	space := &pb.FreeSpace{FreeBytes: responding.sumFree(), Shortfalls: findShortfalls(placing, redundancies[0], forOrders.divideRoom())}
+	if a.cfg.Group().Refused == "" {
+		space.BackupFit = forBackups.findFit(sharesOfNodes(placing, placing.Redundancy))
+	}
 	for _, redundancy := range redundancies {
 		shares := sharesOfNodes(placing, redundancy)
 		if nodes := uint32(len(shares)); redundancy <= protocol.MaxRedundancy && nodes < redundancy {
@@ -97,13 +104,13 @@ func listRedundancies(r state.Reader, status *pb.ClusterStatus, p *state.Placing
 func sharesOfNodes(p *state.Placing, redundancy uint32) map[uint32]float64 {
 	shares, code := map[uint32]float64{}, protocol.Code(redundancy)
 	for partition := range uint32(protocol.Partitions) {
+		nodes := nodesOfPartition(p, partition, redundancy)
 		if redundancy <= protocol.MaxRedundancy {
-			for _, node := range p.WantedFor([]byte{byte(partition >> 4), byte(partition << 4)}, redundancy) {
+			for _, node := range nodes {
 				shares[node] += 1.0 / protocol.Partitions
 			}
 			continue
 		}
-		nodes := p.WantedForStripe(code, partition)
 		if len(nodes) < code.Pieces() {
 			return nil
 		}
@@ -114,10 +121,20 @@ func sharesOfNodes(p *state.Placing, redundancy uint32) map[uint32]float64 {
 	return shares
 }
 
+// nodesOfPartition returns the nodes that get a partition's copies or shards.
+func nodesOfPartition(p *state.Placing, partition, redundancy uint32) []uint32 {
+	if redundancy <= protocol.MaxRedundancy {
+		return p.WantedFor([]byte{byte(partition >> 4), byte(partition << 4)}, redundancy)
+	}
+	return p.WantedForStripe(protocol.Code(redundancy), partition)
+}
+
 // disksOfNodes has the working data folders of some nodes, by file system.
 type disksOfNodes struct {
 	all  []*fileSystem
 	byID map[uint64]*fileSystem
+	// margin, unless it is nil, returns how much of a folder's space for clients does not count.
+	margin func(*pb.DiskStatus) uint64
 }
 
 type fileSystem struct {
@@ -146,10 +163,14 @@ func (d *disksOfNodes) add(node uint32, disks []*pb.DiskStatus) {
 		}
 		free := room.GetFileSystemFreeBytes()
 		f.free, f.freeInFolders = min(f.free, free), f.freeInFolders+disk.GetFreeBytes()
-		if left := free - min(room.GetReserveBytes(), free); left < f.room {
+		var margin uint64
+		if d.margin != nil {
+			margin = d.margin(disk)
+		}
+		if left := free - min(room.GetReserveBytes()+margin, free); left < f.room {
 			f.room, f.first = left, node
 		}
-		f.roomOfNode[node] += room.GetBytes()
+		f.roomOfNode[node] += room.GetBytes() - min(margin, room.GetBytes())
 	}
 }
 

@@ -124,7 +124,13 @@ func (a *API) hasGarbageToCollect(r state.Reader) (bool, error) {
 		return false, nil
 	}
 	if paused&(1<<state.ClassCondemn) == 0 && n.GetUnreferenceLeft()+n.GetUnreferencedBlocks() > 0 {
-		return true, nil
+		if cluster.GetSettings().GetGraceMs() <= uint64(gc.DefaultGrace.Milliseconds()) {
+			return true, nil
+		}
+		// No lack of space ends a longer grace period. `ashlar gc run` does, and makes the blocks due at the time 0.
+		if due, err := state.ListDueWork(r, state.ClassCondemn, 0, 0, state.Place{}, 1); err != nil || len(due) > 0 {
+			return err == nil, err
+		}
 	}
 	if n.GetCondemnedBlocks() == 0 {
 		return false, nil

@@ -304,7 +304,7 @@ func newLeading(d *Dispatcher, term uint64) *leading {
 		s := l.sight.sightingOf(n)
 		return nodememory.Sight{
 			Reachable: s.Reachable, Full: s.Full, BadDisks: s.BadDisks, Acks: s.Acks, FoundBad: s.Scrub.GetBad(), LacksPieces: s.LacksPieces,
-			Room: s.intake.room, Filling: s.intake.isFilling(),
+			Room: s.intake.room, Filling: s.intake.isFilling(), NearlyFull: areNearlyFull(s.Disks),
 		}
 	})
 	return l

@@ -118,6 +118,15 @@ func (d *Dispatcher) DescribeNodes(ctx context.Context, nodes []*pb.NodeInfo) er
 		return nil
 	}
 	return d.readWithObservation(ctx, func(r state.Reader, obs schedule.Observation) error {
+		classes, err := schedule.FindClassesWithoutSpace(r, obs)
+		if err != nil {
+			return err
+		}
+		for _, n := range nodes {
+			if seen := d.Observed(protocol.NodeID(n.GetNode().GetNode())); seen.Reachable && areNearlyFull(seen.Disks) {
+				n.ClassesWithoutSpace = classes
+			}
+		}
 		return schedule.ExplainNodes(r, obs, nodes)
 	})
 }

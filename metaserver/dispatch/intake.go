@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/internal/gc"
@@ -52,4 +53,9 @@ func roomOf(d *pb.DiskStatus) uint64 {
 func (in *intake) isFilling() bool {
 	expected := in.recent * float64(gc.DefaultGrace/intakeWindow)
 	return !in.at.IsZero() && expected+protocol.MaxBlockSize > float64(in.room)
+}
+
+// areNearlyFull reports whether none of a node's working disks takes background work that can wait.
+func areNearlyFull(disks []*pb.DiskStatus) bool {
+	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *pb.DiskStatus) bool { return !d.GetNearlyFull() && !d.GetFull() })
 }

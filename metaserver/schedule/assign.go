@@ -24,7 +24,7 @@ func (p *planner) assignTargets(s *stripe) []uint32 {
 	if len(free) == 0 {
 		return make([]uint32, len(s.Pieces))
 	}
-	slices.SortStableFunc(free, func(x, y uint32) int { return compareFalseFirst(p.isFull(x), p.isFull(y)) })
+	slices.SortStableFunc(free, func(x, y uint32) int { return compareFalseFirst(p.lacksSpace(x), p.lacksSpace(y)) })
 	open, to := p.openPositions(s), make([]uint32, len(s.Pieces))
 	takeFirst := func(at int, fits func(node uint32) bool) {
 		if to[at] != 0 {
@@ -61,8 +61,10 @@ func (p *planner) assignTargets(s *stripe) []uint32 {
 		// A lost or draining shard does not wait for its best zone.
 		isUrgent := !p.isMember(s.Pieces[at].Node) || p.isAway(s.Pieces[at].Node)
 		for _, full := range []bool{false, true} {
-			takeFirst(at, func(node uint32) bool { return p.isFull(node) == full && mayHold(node) && isBest(at, node) })
-			takeFirst(at, func(node uint32) bool { return p.isFull(node) == full && mayHold(node) && isUrgent && isSafe(at, node) })
+			takeFirst(at, func(node uint32) bool { return p.lacksSpace(node) == full && mayHold(node) && isBest(at, node) })
+			takeFirst(at, func(node uint32) bool {
+				return p.lacksSpace(node) == full && mayHold(node) && isUrgent && isSafe(at, node)
+			})
 		}
 	}
 	return to
@@ -91,7 +93,7 @@ func (p *planner) assignFallbacks(s *stripe, to []uint32, onlyOrdered bool) {
 			}
 			// A node's copy of the block may be encoded differently from the shard, and the order to create the shard
 			// would then be retried forever.
-			takesShard := p.makesPieces(spare) && !p.isFull(spare) && !slices.Contains(to, spare) && copyOn(p.blocksOf(s)[at], spare) == nil
+			takesShard := p.makesPieces(spare) && !p.lacksSpace(spare) && !slices.Contains(to, spare) && copyOn(p.blocksOf(s)[at], spare) == nil
 			if takesShard && (isLost || p.keepsSpread(shard, spare, to)) && p.keepsZoneSurvival(shard, spare) {
 				usable = append(usable, spare)
 			}

@@ -179,7 +179,7 @@ func (c *coder) groupLane(lane uint32) error {
 func (c *coder) waitForLayout(code protocol.Code, h protocol.Hash, b *record.Block) verdict {
 	c.addWaiting(state.ClassCode, 0, 1, c.whyLayoutDoesNotFit(code))
 	switch {
-	case c.cluster.GetCounters().GetUnderReplicatedBlocks() >= uint64(c.obs.Limits.Marked) || slices.ContainsFunc(c.obs.Nodes, isFullAndReachable):
+	case c.cluster.GetCounters().GetUnderReplicatedBlocks() >= uint64(c.obs.Limits.Marked) || slices.ContainsFunc(c.obs.Nodes, respondsWithoutSpace):
 		return full
 	case state.IsCoded(b):
 		return blocked

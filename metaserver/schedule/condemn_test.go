@@ -55,7 +55,7 @@ func TestGarbageGoesBeforeANodeIsFull(t *testing.T) {
 		{"another node", usual, func(o *schedule.Observation) { o.Nodes[3].Filling = true }, false},
 		{"no room for metadata", usual, func(o *schedule.Observation) { o.MetadataFull = true }, true},
 		{"a longer grace", longer, func(o *schedule.Observation) { o.Nodes[0].Filling, o.MetadataFull = true, true }, false},
-		{"a longer grace on a full node", longer, func(o *schedule.Observation) { o.Nodes[0].Full = true }, true},
+		{"a longer grace on a full node", longer, func(o *schedule.Observation) { o.Nodes[0].Full = true }, false},
 	} {
 		b := newBed(t, 4, func(s *record.Settings) { s.GraceMs = uint64(c.grace.Milliseconds()) })
 		b.commitBlock("a", 1, 2, 3)

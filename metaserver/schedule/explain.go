@@ -61,7 +61,7 @@ func (p *planner) explainLive(h protocol.Hash, b *record.Block) (string, error) 
 				return fmt.Sprintf("%s; node %d was ordered to copy it", text, node), nil
 			}
 		}
-		if p.whyNoSource(b) != "" || !p.anyReachable(p.candidates(b, w)) {
+		if p.whyNoSource(b) != "" || !p.anyTakesBlocks(p.candidates(b, w)) && p.findReserve(b, w, p.isOnLastCopy(&p.obs, b)) == 0 {
 			return text + "; " + p.whyNoCopy(b, w), nil
 		}
 		return p.explainRow(h, state.ClassRedundancy, w.Lane, text)

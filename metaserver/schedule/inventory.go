@@ -169,19 +169,20 @@ func (w *walker) recopySuspect(h protocol.Hash, b *record.Block, n *Node) bool {
 	if b.GetPhase() != record.Block_LIVE || len(sources) == 0 || w.isPaused(state.ClassRedundancy) {
 		return false
 	}
-	if !n.Full && w.isWanted(h, b, w.node) {
-		w.addOrder(h, w.newCopyOrder(h, sources))
+	isUrgent := w.isOnLastCopy(&w.obs, b)
+	if n.takesRecopy(isUrgent) && w.isWanted(h, b, w.node) {
+		w.addOrder(h, w.newCopyOrder(h, b, sources, isUrgent))
 		return true
 	}
 	if w.countTrustedCopies(b) < w.redundancy(b) {
-		w.orderCopyElsewhere(h, b)
+		w.orderCopyElsewhere(h, b, isUrgent)
 	}
 	return true
 }
 
 // remakePiece orders this node to recreate a shard that may be on one of its missing disks.
 func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) bool {
-	if n.Full || w.isPaused(state.ClassRebuild) {
+	if !n.takesRecopy(w.isLastShard(&w.obs, s)) || w.isPaused(state.ClassRebuild) {
 		return false
 	}
 	o := w.newMakeOrder(&w.obs, s, b, w.node, true)
@@ -193,16 +194,16 @@ func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) 
 }
 
 // orderCopyElsewhere orders a copy on the first other node that can take one.
-func (w *walker) orderCopyElsewhere(h protocol.Hash, b *record.Block) {
+func (w *walker) orderCopyElsewhere(h protocol.Hash, b *record.Block, isUrgent bool) {
 	for _, id := range w.listRepairNodes(&w.obs, h, b) {
 		n := w.obs.node(id)
-		if n == nil || !n.Reachable || n.Full || n.Missing {
+		if n == nil || !n.Reachable || !n.takesRecopy(isUrgent) || n.Missing {
 			continue
 		}
 		if w.obs.isInFlight(h, id) {
 			return
 		}
-		o := w.newCopyOrder(h, w.sourcesOf(&w.obs, b, id, seedOf(h)))
+		o := w.newCopyOrder(h, b, w.sourcesOf(&w.obs, b, id, seedOf(h)), isUrgent)
 		at := slices.IndexFunc(w.out.Elsewhere, func(batch NodeOrders) bool { return batch.Node == n.ID })
 		if at < 0 {
 			at = len(w.out.Elsewhere)
@@ -285,7 +286,7 @@ func (w *walker) checkCountedCopy(h protocol.Hash, b *record.Block, c *record.He
 		w.checkPiece(h, b, item, open)
 	case open:
 		w.out.Open++
-		w.addOrder(h, w.newCopyOrder(h, w.sources(h, b)))
+		w.addOrder(h, w.newCopyOrder(h, b, w.sources(h, b), w.isOnLastCopy(&w.obs, b)))
 	}
 }
 
@@ -328,7 +329,7 @@ const (
 func (w *walker) claimOrDrop(h protocol.Hash, b *record.Block) {
 	if w.isWanted(h, b, w.node) || !w.canDrop(&w.obs, h, b, w.node) {
 		if !w.isPaused(state.ClassRedundancy) {
-			w.addOrder(h, w.newCopyOrder(h, w.sources(h, b)))
+			w.addOrder(h, w.newCopyOrder(h, b, w.sources(h, b), w.isOnLastCopy(&w.obs, b)))
 		}
 		return
 	}

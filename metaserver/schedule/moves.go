@@ -114,14 +114,18 @@ func (m *mover) orderLackingCopies(b *record.Block, w state.DueWork, s *state.St
 	if !m.hasCopySlot() {
 		return full, nil
 	}
-	result, targets := blocked, s.Lacking
+	result, targets, isUrgent := blocked, s.Lacking, m.isOnLastCopy(&m.obs, b)
 	if node := m.findSubstitute(w.Hash, b, s); node != 0 {
 		targets = []uint32{node}
 	}
 	for _, node := range targets {
-		if !m.isFull(node) {
-			result = addOutcome(result, m.orderCopy(b, w, node), busy)
+		if !m.lacksSpace(node) {
+			isFirst := result != acted
+			result = addOutcome(result, m.orderCopy(b, w, node, isFirst && isUrgent), busy)
 		}
+	}
+	if result == blocked {
+		result = m.orderIntoReserve(b, w, isUrgent)
 	}
 	if result != blocked {
 		return result, nil
@@ -151,7 +155,7 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 		switch n := p.obs.node(node); {
 		case n == nil || !n.Reachable:
 			silent = append(silent, fmt.Sprint(node))
-		case n.Full:
+		case n.LacksSpace():
 			full = append(full, fmt.Sprint(node))
 		}
 	}
@@ -164,10 +168,13 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 	return "these nodes have no slot free: " + strings.Join(formatNodes(s.Lacking), ", ")
 }
 
-// describeFullNodes includes a remedy for the operator, because this wait does not end by itself.
+// describeFullNodes names the nodes that have no space for background work. It includes a remedy for the operator,
+// because this wait does not end by itself.
 func describeFullNodes(list string) string {
-	return "these nodes are full: " + list + " (free space there, or change the layout: docs/operate/scale.md)"
+	return whyNoSpace + list + " (free space there, or change the layout: docs/operate/scale.md)"
 }
+
+const whyNoSpace = "these nodes are full: "
 
 func formatNodes(nodes []uint32) (out []string) {
 	for _, node := range nodes {
@@ -193,12 +200,6 @@ func (m *mover) flush() {
 	for _, hashes := range m.splitHashes(m.settled) {
 		m.addCommand(&record.Command{Body: &record.Command_MoveSettled{MoveSettled: &record.MoveSettled{Hashes: hashes}}})
 	}
-}
-
-// isFull reports whether the node accepts no more blocks.
-func (p *planner) isFull(node uint32) bool {
-	n := p.obs.node(node)
-	return n != nil && n.Full
 }
 
 // hasCopyOrder reports whether the batch has a copy order for the block.
@@ -240,7 +241,7 @@ func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) 
 
 // anyTakesBlocks reports whether any of the nodes responds and is not full.
 func (p *planner) anyTakesBlocks(nodes []uint32) bool {
-	return slices.ContainsFunc(nodes, func(node uint32) bool { return p.anyReachable([]uint32{node}) && !p.isFull(node) })
+	return slices.ContainsFunc(nodes, func(node uint32) bool { return p.anyReachable([]uint32{node}) && !p.lacksSpace(node) })
 }
 
 // explainUnmarked says why a misplaced block is not marked for rebalancing.

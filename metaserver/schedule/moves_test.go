@@ -206,8 +206,8 @@ func TestSweepWaitsForMoves(t *testing.T) {
 	b.wantInPlace(texts)
 }
 
-// TestFullTargetIsPassedOver: no copy is moved to a full node. But lost copies are made
-// there again if no other node can take them.
+// TestFullTargetIsPassedOver: no copy is moved to a full node. But a block on its last copy gets
+// another there if no other node can take it.
 func TestFullTargetIsPassedOver(t *testing.T) {
 	b, _ := bedInPlace(t, 4)
 	b.changeLayout(pb.NodeChange_DRAIN, 2)
@@ -222,6 +222,10 @@ func TestFullTargetIsPassedOver(t *testing.T) {
 		t.Errorf("planned:\n%s", p)
 	}
 	b.commitBlock("new", 1, 3)
+	if p := b.plan(obs); len(p.Orders) > 0 {
+		t.Errorf("a third copy is made from what full nodes keep in reserve:\n%s", p)
+	}
+	obs.Nodes[2].Reachable, obs.Nodes[2].Overdue = false, true
 	if p := b.plan(obs); len(p.Orders) != 1 || p.Orders[0].Node != 4 || len(p.Orders[0].Orders) != 1 {
 		t.Errorf("a lost copy is not made from what full nodes keep in reserve:\n%s", p)
 	}

@@ -63,8 +63,9 @@ type Node struct {
 	Reachable bool
 	// Overdue says that the node has not responded for as long as the cluster waits before it re-replicates.
 	Overdue bool
-	// Full says that the node reports that it accepts no more blocks.
-	Full bool
+	// Full says that the node reports that it accepts no more blocks from clients. NearlyFull says that it leaves the
+	// rest of its space to them, and to blocks that one more failure would destroy (reserve.go).
+	Full, NearlyFull bool
 	// Room is how many more bytes of clients' blocks the node accepts. Filling says that writes at their recent rate
 	// will use that up within the default grace period.
 	Room    uint64

@@ -88,10 +88,9 @@ func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.S
 	return result
 }
 
-// destinationOf returns the node to which a misplaced shard moves, or 0. A full node qualifies only if it already has
-// the block, because its remaining space is reserved for repairs.
+// destinationOf returns the node to which a misplaced shard moves, or 0.
 func (p *planner) destinationOf(s seat, b *record.Block) uint32 {
-	if node := p.assignNodes(s.stripe)[s.at]; !p.isFull(node) || copyOn(b, node) != nil {
+	if node := p.assignNodes(s.stripe)[s.at]; p.hasSpaceForShard(s, b, node) {
 		return node
 	}
 	return 0
@@ -103,7 +102,7 @@ func (p *planner) orderMake(s seat, b *record.Block, node uint32, w state.DueWor
 	switch {
 	case p.isOrdered(h, node):
 		return acted
-	case !p.makesPieces(node):
+	case !p.makesPieces(node) || !p.hasSpaceForShard(s, b, node):
 		return blocked
 	case !p.takesDescriptor(node) || at.hasDeleteOrder(h):
 		return full
@@ -159,7 +158,7 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
 			silent = append(silent, node)
 		case n.LacksPieces:
 			old = append(old, node)
-		case n.Full:
+		case n.LacksSpace():
 			filled = append(filled, node)
 		}
 	}

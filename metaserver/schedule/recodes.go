@@ -68,7 +68,7 @@ func (c *coder) replaceStripe(w state.DueWork) verdict {
 	// If a shard is on a full node, skip the initial delay before replacing the stripe, but never the backoff after a
 	// failure.
 	left := c.timeUntilDue(w)
-	if left > 0 && (w.Attempts > 0 || !slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return c.isFull(piece.Node) })) {
+	if left > 0 && (w.Attempts > 0 || !slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return c.refusesClients(piece.Node) })) {
 		return blocked
 	}
 	members, underWay := c.sortBlocks(s)

@@ -104,17 +104,23 @@ func (p *planner) repairBlock(w state.DueWork) (verdict, error) {
 	slices.SortStableFunc(candidates, func(x, y uint32) int {
 		return compareFalseFirst(!p.obs.isInFlight(w.Hash, x), !p.obs.isInFlight(w.Hash, y))
 	})
-	var someBusy bool
-	for _, node := range candidates {
-		if missing <= 0 {
-			break
-		}
-		switch p.orderCopy(b, w, node) {
+	someBusy, isUrgent := false, p.isOnLastCopy(&p.obs, b)
+	note := func(v verdict) {
+		switch v {
 		case acted:
 			missing--
-		case full:
+			isUrgent = false // One more copy is enough to end that.
+		case full, busy:
 			someBusy = true
 		}
+	}
+	for _, node := range candidates {
+		if missing > 0 && (!p.lacksSpace(node) || p.obs.isInFlight(w.Hash, node)) {
+			note(p.orderCopy(b, w, node, isUrgent))
+		}
+	}
+	if missing > 0 && !someBusy {
+		note(p.orderIntoReserve(b, w, isUrgent))
 	}
 	switch {
 	case missing <= 0:
@@ -147,12 +153,11 @@ func (p *planner) hasCopySlot() bool {
 }
 
 // candidates returns the nodes that may get a copy of the block, best first. The list is rotated by the number of
-// failed attempts, so that a retry uses another node. Full nodes come last, but are included because they reserve
-// some space for repairs.
+// failed attempts, so that a retry uses another node. Nodes that lack space come last.
 func (p *planner) candidates(b *record.Block, w state.DueWork) []uint32 {
 	var roomy, scarce []uint32
 	for _, node := range p.listRepairNodes(&p.obs, w.Hash, b) {
-		if p.isFull(node) {
+		if p.lacksSpace(node) {
 			scarce = append(scarce, node)
 		} else {
 			roomy = append(roomy, node)
@@ -163,8 +168,8 @@ func (p *planner) candidates(b *record.Block, w state.DueWork) []uint32 {
 
 // orderCopy orders a node to copy the block. It returns acted if the copy is or was
 // ordered, full if the node has no free slot now, and blocked if the node cannot copy the
-// block.
-func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32) verdict {
+// block. With usesReserve, the copy may take the space that is kept from other background work.
+func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32, usesReserve bool) verdict {
 	at := p.batchFor(node)
 	if p.isOrdered(w.Hash, node) {
 		return acted
@@ -182,7 +187,7 @@ func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32) verdi
 	if len(at.orders) >= at.copySlots(p.obs.Chance) || at.hasDeleteOrder(w.Hash) {
 		return full
 	}
-	at.orders = append(at.orders, p.newCopyOrder(w.Hash, sources))
+	at.orders = append(at.orders, p.newCopyOrder(w.Hash, b, sources, usesReserve))
 	p.actions++
 	return acted
 }
@@ -201,8 +206,11 @@ func (b *batch) hasDeleteOrder(h protocol.Hash) bool {
 
 // newCopyOrder returns an order for a node to copy a block. The order carries the version of the metadata from which it
 // was planned (`o` in reclamation.md, Where versions come from).
-func (p *planningState) newCopyOrder(h protocol.Hash, sources []string) *pb.Order {
-	return &pb.Order{Kind: pb.OrderKind_ORDER_KIND_COPY, Hash: h[:], Version: state.VersionToPB(p.version), Sources: sources}
+func (p *planningState) newCopyOrder(h protocol.Hash, b *record.Block, sources []string, usesReserve bool) *pb.Order {
+	return &pb.Order{
+		Kind: pb.OrderKind_ORDER_KIND_COPY, Hash: h[:], Version: state.VersionToPB(p.version), Sources: sources,
+		Size: b.GetStoredSize(), PlainSize: b.GetPlainSize(), CanWait: !usesReserve,
+	}
 }
 
 // whyNoCopy says why a block cannot be copied now.
@@ -210,11 +218,17 @@ func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
 	if why := p.whyNoSource(b); why != "" {
 		return why
 	}
-	var silent []string
+	var silent, filled []string
 	for _, node := range p.candidates(b, w) {
-		if n := p.obs.node(node); n == nil || !n.Reachable {
+		switch n := p.obs.node(node); {
+		case n == nil || !n.Reachable:
 			silent = append(silent, fmt.Sprint(node))
+		case n.LacksSpace():
+			filled = append(filled, fmt.Sprint(node))
 		}
+	}
+	if len(filled) > 0 {
+		return describeFullNodes(strings.Join(filled, ", "))
 	}
 	if len(silent) > 0 {
 		return "these nodes do not respond: " + strings.Join(silent, ", ")

@@ -75,16 +75,23 @@ func (o *Observation) outage() (out state.Outage) {
 
 // readableStrength returns the readable and the wanted redundancy of a block, as equivalent numbers of copies.
 func (p *planningState) readableStrength(obs *Observation, b *record.Block) (strength, wanted int) {
-	strength, wanted = p.countReadableCopies(obs, b), p.redundancy(b)
+	return p.strengthOn(obs, b, func(n *Node) bool { return n.Reachable })
+}
+
+// strengthOn is readableStrength for the files on the nodes that count. It leaves out those that may be on a missing disk.
+func (p *planningState) strengthOn(obs *Observation, b *record.Block, counts func(*Node) bool) (strength, wanted int) {
+	for _, c := range b.GetCopies() {
+		if n := obs.node(c.Node); n != nil && counts(n) && p.isMember(c.Node) && (!n.Missing || p.isTrusted(c)) {
+			strength++
+		}
+	}
+	wanted = p.redundancy(b)
 	weakest := math.MaxInt
 	for _, s := range p.seatsOf(b.Stripes) {
 		if s.isForming() || s.Unchecked {
 			continue
 		}
-		worth := s.strengthBy(func(piece *record.Piece) bool {
-			n := obs.node(piece.Node)
-			return n != nil && n.Reachable && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
-		})
+		worth := s.strengthBy(func(piece *record.Piece) bool { return p.isShardOn(obs, piece, counts) })
 		if strength = max(strength, worth); s.replacesCopies() {
 			weakest = min(weakest, int(state.CopiesLike(s.code)))
 		}
@@ -95,14 +102,10 @@ func (p *planningState) readableStrength(obs *Observation, b *record.Block) (str
 	return strength, wanted
 }
 
-// countReadableCopies counts the readable copies of a block.
-func (p *planningState) countReadableCopies(obs *Observation, b *record.Block) (count int) {
-	for _, c := range b.Copies {
-		if n := obs.node(c.Node); n != nil && n.Reachable && p.isMember(c.Node) && (!n.Missing || p.isTrusted(c)) {
-			count++
-		}
-	}
-	return count
+// isShardOn reports whether a shard is on a node that counts, and cannot be on a missing disk.
+func (p *planningState) isShardOn(obs *Observation, piece *record.Piece, counts func(*Node) bool) bool {
+	n := obs.node(piece.Node)
+	return n != nil && counts(n) && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
 }
 
 // IsUnreliable reports whether copies on the node may not be readable, because it does not

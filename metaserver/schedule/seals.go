@@ -52,7 +52,7 @@ func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why string)
 	case !p.placing.IsSpread(p.cluster, s.Stripe):
 		return blocked, "the stripe would not survive the loss of a zone; it is dissolved when its blocks have their copies"
 	case !p.isBackedUp(s):
-		if p.hasTooManyForming() || slices.ContainsFunc(p.obs.Nodes, isFullAndReachable) {
+		if p.hasTooManyForming() || slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) {
 			p.needBackup(BackupNow)
 		} else {
 			p.needBackup(BackupSoon)
@@ -88,7 +88,7 @@ func (p *planner) isHopeless(s *stripe, w state.DueWork) bool {
 	onlyParityLacks := !slices.ContainsFunc(s.Pieces[:s.code.Data()], func(piece *record.Piece) bool { return !slices.Contains(wanted, piece.Node) })
 	return slices.ContainsFunc(free, func(node uint32) bool {
 		n := p.obs.node(node)
-		return n != nil && n.Reachable && (n.Full || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
+		return n != nil && n.Reachable && (n.LacksSpace() || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
 	})
 }
 

@@ -19,9 +19,11 @@ const shortGraceMs = 5_000
 
 // listShortOfSpace returns the responding nodes whose garbage must not wait for its whole grace period.
 func (p *planner) listShortOfSpace() (nodes []uint32) {
-	mayShorten := p.cluster.GetSettings().GetGraceMs() <= uint64(gc.DefaultGrace.Milliseconds())
+	if p.cluster.GetSettings().GetGraceMs() > uint64(gc.DefaultGrace.Milliseconds()) {
+		return nil
+	}
 	for _, n := range p.obs.Nodes {
-		if n.Reachable && (n.Full || mayShorten && (p.obs.MetadataFull || p.isCrowded(n))) {
+		if n.Reachable && (n.Full || p.obs.MetadataFull || p.isCrowded(n)) {
 			nodes = append(nodes, uint32(n.ID))
 		}
 	}

@@ -56,7 +56,7 @@ func (p *planningState) isWeak(obs *Observation, b *record.Block) bool {
 // is no good file, so every second attempt is a verify order, which can prove that nothing is left to delete.
 func (p *planningState) newSpareOrder(w state.DueWork, t protocol.Version) *pb.Order {
 	if w.Attempts%2 == 0 {
-		return p.newCopyOrder(w.Hash, nil)
+		return p.newCopyOrder(w.Hash, nil, nil, false)
 	}
 	return &pb.Order{Kind: pb.OrderKind_ORDER_KIND_VERIFY, Hash: w.Hash[:], Version: state.VersionToPB(t)}
 }

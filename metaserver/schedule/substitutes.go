@@ -35,7 +35,7 @@ func (o *Observation) skipsTarget(node uint32, isLost bool) bool {
 	if n == nil {
 		return isLost
 	}
-	return n.Full || isLost && !n.Reachable
+	return n.LacksSpace() || isLost && !n.Reachable
 }
 
 // allowsSubstitutes reports whether, at the cluster's feature level, a copy on a fallback node (used while the target
@@ -100,7 +100,7 @@ func (p *planner) findSubstitute(h protocol.Hash, b *record.Block, s *state.Stan
 // listSubstituted lists the draining nodes whose copies of a block can be dropped, because fallback nodes hold copies
 // in place of full target nodes.
 func (p *planner) listSubstituted(h protocol.Hash, b *record.Block, s *state.Standing) (nodes []uint32) {
-	if !p.allowsSubstitutes() || !slices.ContainsFunc(p.obs.Nodes, isFullAndReachable) {
+	if !p.allowsSubstitutes() || !slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) {
 		return nil
 	}
 	// IsSubstituted checks whether the shards' nodes respond only if the stripe is degraded.
@@ -136,5 +136,5 @@ func (p *planner) keepsSpread(s seat, node uint32, to []uint32) bool {
 
 // waitsForRoom reports whether a shard cannot move to this node now, because the node is full.
 func (p *planner) waitsForRoom(s seat, node uint32) bool {
-	return p.isFull(node) && copyOn(p.blocksOf(s.stripe)[s.at], node) == nil && !p.isOrdered(s.hashAt(s.at), node)
+	return p.lacksSpace(node) && copyOn(p.blocksOf(s.stripe)[s.at], node) == nil && !p.isOrdered(s.hashAt(s.at), node)
 }

@@ -825,7 +825,9 @@ type DiskStatus struct {
 	OperationsUs uint64            `protobuf:"varint,771,opt,name=operations_us,json=operationsUs,proto3" json:"operations_us,omitempty"`
 	Encryption   *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// Absent if the disk has failed, and from earlier releases.
-	Room          *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
+	Room *DiskRoom `protobuf:"bytes,460,opt,name=room,proto3" json:"room,omitempty"`
+	// The disk takes no copies or shards that can wait (Order.can_wait). Earlier releases set only full.
+	NearlyFull    bool `protobuf:"varint,1150,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1014,6 +1016,13 @@ func (x *DiskStatus) GetRoom() *DiskRoom {
 	return nil
 }
 
+func (x *DiskStatus) GetNearlyFull() bool {
+	if x != nil {
+		return x.NearlyFull
+	}
+	return false
+}
+
 // DiskRoom says how many more bytes of clients' blocks a data folder takes before it is full.
 type DiskRoom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1023,8 +1032,11 @@ type DiskRoom struct {
 	// The free bytes of the whole file system, and how many of them this folder leaves free.
 	FileSystemFreeBytes uint64 `protobuf:"varint,3,opt,name=file_system_free_bytes,json=fileSystemFreeBytes,proto3" json:"file_system_free_bytes,omitempty"`
 	ReserveBytes        uint64 `protobuf:"varint,4,opt,name=reserve_bytes,json=reserveBytes,proto3" json:"reserve_bytes,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// How many more bytes than reserve_bytes it leaves free of orders that can wait, and of backups of the metadata.
+	OrderMarginBytes  uint64 `protobuf:"varint,1150,opt,name=order_margin_bytes,json=orderMarginBytes,proto3" json:"order_margin_bytes,omitempty"`
+	BackupMarginBytes uint64 `protobuf:"varint,1151,opt,name=backup_margin_bytes,json=backupMarginBytes,proto3" json:"backup_margin_bytes,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DiskRoom) Reset() {
@@ -1081,6 +1093,20 @@ func (x *DiskRoom) GetFileSystemFreeBytes() uint64 {
 func (x *DiskRoom) GetReserveBytes() uint64 {
 	if x != nil {
 		return x.ReserveBytes
+	}
+	return 0
+}
+
+func (x *DiskRoom) GetOrderMarginBytes() uint64 {
+	if x != nil {
+		return x.OrderMarginBytes
+	}
+	return 0
+}
+
+func (x *DiskRoom) GetBackupMarginBytes() uint64 {
+	if x != nil {
+		return x.BackupMarginBytes
 	}
 	return 0
 }
@@ -1407,8 +1433,13 @@ type Order struct {
 	// survey: only the data blocks, with hashes and sources; hash is the first of them. make: all pieces,
 	// or absent if the block must come from sources.
 	Recipe *Recipe `protobuf:"bytes,101,opt,name=recipe,proto3" json:"recipe,omitempty"`
-	// make: the size of the piece, as in RecipePiece, so that the node can reserve memory. 0: unknown.
-	Size          uint32 `protobuf:"varint,120,opt,name=size,proto3" json:"size,omitempty"`
+	// make: the size of the piece, as in RecipePiece, so that the node can reserve memory. copy: the stored size of the
+	// block. 0: unknown.
+	Size uint32 `protobuf:"varint,120,opt,name=size,proto3" json:"size,omitempty"`
+	// copy, make: one more failure would not destroy the block, so the new file must leave space for clients.
+	CanWait bool `protobuf:"varint,1150,opt,name=can_wait,json=canWait,proto3" json:"can_wait,omitempty"`
+	// copy: the uncompressed size of the block. 0: unknown.
+	PlainSize     uint32 `protobuf:"varint,1151,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1509,6 +1540,20 @@ func (x *Order) GetRecipe() *Recipe {
 func (x *Order) GetSize() uint32 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *Order) GetCanWait() bool {
+	if x != nil {
+		return x.CanWait
+	}
+	return false
+}
+
+func (x *Order) GetPlainSize() uint32 {
+	if x != nil {
+		return x.PlainSize
 	}
 	return 0
 }
@@ -1643,7 +1688,9 @@ type OrderAnswer struct {
 	// All pieces, without sources.
 	Surveyed *Recipe `protobuf:"bytes,100,opt,name=surveyed,proto3" json:"surveyed,omitempty"`
 	// A failed survey: the hash of the block that no source gave, if that was the cause.
-	Unreadable    []byte `protobuf:"bytes,120,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Unreadable []byte `protobuf:"bytes,120,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// With OUTCOME_HANDED_BACK: the node is still receiving the bytes. The same order in a later batch gets the result.
+	Running       bool `protobuf:"varint,1150,opt,name=running,proto3" json:"running,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1725,6 +1772,13 @@ func (x *OrderAnswer) GetUnreadable() []byte {
 		return x.Unreadable
 	}
 	return nil
+}
+
+func (x *OrderAnswer) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
 }
 
 type OrdersAnswer struct {
@@ -1864,7 +1918,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12<\n" +
 	"\x0funchanged_below\x18\x80\x05 \x01(\v2\x12.ashlar.v1.VersionR\x0eunchangedBelow\x12\x13\n" +
-	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xa1\x05\n" +
+	"\x04busy\x18\x81\x05 \x01(\bR\x04busy\"\xc3\x05\n" +
 	"\n" +
 	"DiskStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -1896,13 +1950,17 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
 	"encryption\x12(\n" +
-	"\x04room\x18\xcc\x03 \x01(\v2\x13.ashlar.v1.DiskRoomR\x04room\"\x9b\x01\n" +
+	"\x04room\x18\xcc\x03 \x01(\v2\x13.ashlar.v1.DiskRoomR\x04room\x12 \n" +
+	"\vnearly_full\x18\xfe\b \x01(\bR\n" +
+	"nearlyFull\"\xfb\x01\n" +
 	"\bDiskRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vfile_system\x18\x02 \x01(\x04R\n" +
 	"fileSystem\x123\n" +
 	"\x16file_system_free_bytes\x18\x03 \x01(\x04R\x13fileSystemFreeBytes\x12#\n" +
-	"\rreserve_bytes\x18\x04 \x01(\x04R\freserveBytes\"H\n" +
+	"\rreserve_bytes\x18\x04 \x01(\x04R\freserveBytes\x12-\n" +
+	"\x12order_margin_bytes\x18\xfe\b \x01(\x04R\x10orderMarginBytes\x12/\n" +
+	"\x13backup_margin_bytes\x18\xff\b \x01(\x04R\x11backupMarginBytes\"H\n" +
 	"\x11ForgetDiskRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
@@ -1932,7 +1990,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\bidentity\x18\xce\x04 \x01(\fR\bidentity\x12\x15\n" +
 	"\x05start\x18\xcf\x04 \x01(\fR\x05start\x12\"\n" +
 	"\fhears_leader\x18\xd0\x04 \x01(\bR\vhearsLeader\x12&\n" +
-	"\x0eleader_address\x18\xd1\x04 \x01(\tR\rleaderAddress\"\xac\x02\n" +
+	"\x0eleader_address\x18\xd1\x04 \x01(\tR\rleaderAddress\"\xe8\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.ashlar.v1.OrderKindR\x04kind\x12\x12\n" +
@@ -1943,7 +2001,10 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\vincarnation\x18\a \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04form\x18d \x01(\fR\x04form\x12)\n" +
 	"\x06recipe\x18e \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\x12\x12\n" +
-	"\x04size\x18x \x01(\rR\x04size\"\x97\x02\n" +
+	"\x04size\x18x \x01(\rR\x04size\x12\x1a\n" +
+	"\bcan_wait\x18\xfe\b \x01(\bR\acanWait\x12\x1e\n" +
+	"\n" +
+	"plain_size\x18\xff\b \x01(\rR\tplainSize\"\x97\x02\n" +
 	"\rOrdersRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
@@ -1955,7 +2016,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\x12\x1c\n" +
 	"\tmay_yield\x18\xa0\x01 \x01(\bR\bmayYield\x12\x0f\n" +
 	"\x02id\x18\xce\x04 \x01(\fR\x02id\x12(\n" +
-	"\x0freplaces_leader\x18\xcf\x04 \x01(\bR\x0ereplacesLeader\"\xe8\x01\n" +
+	"\x0freplaces_leader\x18\xcf\x04 \x01(\bR\x0ereplacesLeader\"\x83\x02\n" +
 	"\vOrderAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.ashlar.v1.OutcomeR\aoutcome\x12 \n" +
@@ -1965,7 +2026,8 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\bsurveyed\x18d \x01(\v2\x11.ashlar.v1.RecipeR\bsurveyed\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18x \x01(\fR\n" +
-	"unreadable\"\x95\x01\n" +
+	"unreadable\x12\x19\n" +
+	"\arunning\x18\xfe\b \x01(\bR\arunning\"\x95\x01\n" +
 	"\fOrdersAnswer\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.ashlar.v1.OrderAnswerR\aanswers\x12\x1d\n" +
 	"\n" +

@@ -582,6 +582,18 @@ func (m *DiskStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NearlyFull {
+		i--
+		if m.NearlyFull {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.OperationsUs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OperationsUs))
 		i--
@@ -774,6 +786,20 @@ func (m *DiskRoom) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.BackupMarginBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackupMarginBytes))
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf8
+	}
+	if m.OrderMarginBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OrderMarginBytes))
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf0
 	}
 	if m.ReserveBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReserveBytes))
@@ -1120,6 +1146,25 @@ func (m *Order) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PlainSize != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.PlainSize))
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf8
+	}
+	if m.CanWait {
+		i--
+		if m.CanWait {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.Size != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Size))
 		i--
@@ -1334,6 +1379,18 @@ func (m *OrderAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Running {
+		i--
+		if m.Running {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf0
 	}
 	if len(m.Unreadable) > 0 {
 		i -= len(m.Unreadable)
@@ -1745,6 +1802,9 @@ func (m *DiskStatus) SizeVT() (n int) {
 	if m.OperationsUs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.OperationsUs))
 	}
+	if m.NearlyFull {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1766,6 +1826,12 @@ func (m *DiskRoom) SizeVT() (n int) {
 	}
 	if m.ReserveBytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReserveBytes))
+	}
+	if m.OrderMarginBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.OrderMarginBytes))
+	}
+	if m.BackupMarginBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackupMarginBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1922,6 +1988,12 @@ func (m *Order) SizeVT() (n int) {
 	if m.Size != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Size))
 	}
+	if m.CanWait {
+		n += 3
+	}
+	if m.PlainSize != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.PlainSize))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1997,6 +2069,9 @@ func (m *OrderAnswer) SizeVT() (n int) {
 	l = len(m.Unreadable)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Running {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4025,6 +4100,26 @@ func (m *DiskStatus) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1150:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NearlyFull", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NearlyFull = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4148,6 +4243,44 @@ func (m *DiskRoom) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ReserveBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1150:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OrderMarginBytes", wireType)
+			}
+			m.OrderMarginBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OrderMarginBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1151:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackupMarginBytes", wireType)
+			}
+			m.BackupMarginBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BackupMarginBytes |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -5196,6 +5329,45 @@ func (m *Order) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1150:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CanWait", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CanWait = bool(v != 0)
+		case 1151:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PlainSize", wireType)
+			}
+			m.PlainSize = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.PlainSize |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5696,6 +5868,26 @@ func (m *OrderAnswer) UnmarshalVT(dAtA []byte) error {
 				m.Unreadable = []byte{}
 			}
 			iNdEx = postIndex
+		case 1150:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Running", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Running = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -181,7 +181,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type Finding_Severity int32
@@ -235,7 +235,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -2644,7 +2644,11 @@ type FreeSpace struct {
 	// On the disks of the nodes that respond. Each file system counts once.
 	FreeBytes uint64 `protobuf:"varint,1,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	// One for each replication factor and code in use. That of new buckets is first.
-	Fits          []*Fit `protobuf:"bytes,2,rep,name=fits,proto3" json:"fits,omitempty"`
+	Fits []*Fit `protobuf:"bytes,2,rep,name=fits,proto3" json:"fits,omitempty"`
+	// The machines whose loss could not be repaired for lack of space, the largest shortfall first.
+	Shortfalls []*Shortfall `protobuf:"bytes,1150,rep,name=shortfalls,proto3" json:"shortfalls,omitempty"`
+	// What fits of backups of the metadata, which leave space for clients.
+	BackupFit     *Fit `protobuf:"bytes,1151,opt,name=backup_fit,json=backupFit,proto3" json:"backup_fit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2693,6 +2697,81 @@ func (x *FreeSpace) GetFits() []*Fit {
 	return nil
 }
 
+func (x *FreeSpace) GetShortfalls() []*Shortfall {
+	if x != nil {
+		return x.Shortfalls
+	}
+	return nil
+}
+
+func (x *FreeSpace) GetBackupFit() *Fit {
+	if x != nil {
+		return x.BackupFit
+	}
+	return nil
+}
+
+// Shortfall compares the bytes on a machine with how many of them repair could store on the others.
+type Shortfall struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Machine        string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	NeededBytes    uint64                 `protobuf:"varint,2,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"`
+	AvailableBytes uint64                 `protobuf:"varint,3,opt,name=available_bytes,json=availableBytes,proto3" json:"available_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Shortfall) Reset() {
+	*x = Shortfall{}
+	mi := &file_wire_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shortfall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shortfall) ProtoMessage() {}
+
+func (x *Shortfall) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
+func (*Shortfall) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Shortfall) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Shortfall) GetNeededBytes() uint64 {
+	if x != nil {
+		return x.NeededBytes
+	}
+	return 0
+}
+
+func (x *Shortfall) GetAvailableBytes() uint64 {
+	if x != nil {
+		return x.AvailableBytes
+	}
+	return 0
+}
+
 // Fit says how much more data fits until a node is full, if none of it is compressed or deduplicated.
 type Fit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2707,7 +2786,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2798,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2811,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2774,7 +2853,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2865,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2878,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Survival) GetText() string {
@@ -2850,7 +2929,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +2941,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2875,7 +2954,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -2922,7 +3001,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3013,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3026,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -3039,7 +3118,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3130,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3143,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Step) GetAction() string {
@@ -3418,11 +3497,20 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\x03R\x03run\x12%\n" +
 	"\x0eobjects_before\x18\x03 \x01(\x03R\robjectsBefore\x12#\n" +
 	"\robjects_after\x18\x04 \x01(\x03R\fobjectsAfter\x12&\n" +
-	"\x0fnoticed_unix_ms\x18\x05 \x01(\x03R\rnoticedUnixMs\"N\n" +
+	"\x0fnoticed_unix_ms\x18\x05 \x01(\x03R\rnoticedUnixMs\"\xb5\x01\n" +
 	"\tFreeSpace\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x01 \x01(\x04R\tfreeBytes\x12\"\n" +
-	"\x04fits\x18\x02 \x03(\v2\x0e.ashlar.v1.FitR\x04fits\"O\n" +
+	"\x04fits\x18\x02 \x03(\v2\x0e.ashlar.v1.FitR\x04fits\x125\n" +
+	"\n" +
+	"shortfalls\x18\xfe\b \x03(\v2\x14.ashlar.v1.ShortfallR\n" +
+	"shortfalls\x12.\n" +
+	"\n" +
+	"backup_fit\x18\xff\b \x01(\v2\x0e.ashlar.v1.FitR\tbackupFit\"q\n" +
+	"\tShortfall\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12!\n" +
+	"\fneeded_bytes\x18\x02 \x01(\x04R\vneededBytes\x12'\n" +
+	"\x0favailable_bytes\x18\x03 \x01(\x04R\x0eavailableBytes\"O\n" +
 	"\x03Fit\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -3487,7 +3575,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_wire_cluster_proto_goTypes = []any{
 	(AccessFlags_Value)(0),        // 0: ashlar.v1.AccessFlags.Value
 	(Upgrade_State)(0),            // 1: ashlar.v1.Upgrade.State
@@ -3515,77 +3603,80 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*LastExport)(nil),            // 23: ashlar.v1.LastExport
 	(*ShrunkBucket)(nil),          // 24: ashlar.v1.ShrunkBucket
 	(*FreeSpace)(nil),             // 25: ashlar.v1.FreeSpace
-	(*Fit)(nil),                   // 26: ashlar.v1.Fit
-	(*Survival)(nil),              // 27: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 28: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 29: ashlar.v1.Finding
-	(*Step)(nil),                  // 30: ashlar.v1.Step
-	(Level)(0),                    // 31: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 32: ashlar.v1.FolderEncryption
-	(Link_Reason)(0),              // 33: ashlar.v1.Link.Reason
-	(*Link)(nil),                  // 34: ashlar.v1.Link
-	(*Version)(nil),               // 35: ashlar.v1.Version
-	(*BlockNode)(nil),             // 36: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 37: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 38: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 39: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 40: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 41: ashlar.v1.WrongParity
+	(*Shortfall)(nil),             // 26: ashlar.v1.Shortfall
+	(*Fit)(nil),                   // 27: ashlar.v1.Fit
+	(*Survival)(nil),              // 28: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 29: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 30: ashlar.v1.Finding
+	(*Step)(nil),                  // 31: ashlar.v1.Step
+	(Level)(0),                    // 32: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 33: ashlar.v1.FolderEncryption
+	(Link_Reason)(0),              // 34: ashlar.v1.Link.Reason
+	(*Link)(nil),                  // 35: ashlar.v1.Link
+	(*Version)(nil),               // 36: ashlar.v1.Version
+	(*BlockNode)(nil),             // 37: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 38: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 39: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 40: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 41: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 42: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	31, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	32, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	33, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
-	34, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
-	35, // 4: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	35, // 5: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	35, // 6: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	32, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	33, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	34, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
+	35, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
+	36, // 4: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	36, // 5: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	36, // 6: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	5,  // 7: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	6,  // 8: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	36, // 9: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	35, // 10: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	37, // 11: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	38, // 12: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	39, // 13: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	40, // 14: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	41, // 15: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	37, // 9: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	36, // 10: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	38, // 11: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	39, // 12: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	40, // 13: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	41, // 14: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	42, // 15: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
 	10, // 16: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
 	8,  // 17: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
 	0,  // 18: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
 	0,  // 19: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
 	1,  // 20: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	40, // 21: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	41, // 21: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	1,  // 22: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
 	13, // 23: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	13, // 24: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	35, // 25: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	40, // 26: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	36, // 25: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	41, // 26: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
 	10, // 27: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	31, // 28: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	32, // 28: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	6,  // 29: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
 	16, // 30: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
 	9,  // 31: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	31, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	29, // 33: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	35, // 34: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	27, // 35: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	27, // 36: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	32, // 32: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	30, // 33: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	36, // 34: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	28, // 35: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	28, // 36: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
 	25, // 37: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
 	23, // 38: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
 	24, // 39: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	26, // 40: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	28, // 41: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	28, // 42: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	28, // 43: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	28, // 44: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 45: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 46: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	30, // 47: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	27, // 40: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	26, // 41: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
+	27, // 42: ashlar.v1.FreeSpace.backup_fit:type_name -> ashlar.v1.Fit
+	29, // 43: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	29, // 44: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	29, // 45: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	29, // 46: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 47: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 48: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	31, // 49: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3607,7 +3698,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1293,10 +1293,13 @@ type NodeInfo struct {
 	// What its drain, rebuild or removal is waiting for; empty: nothing.
 	WaitsFor string `protobuf:"bytes,14,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// Blocks that a drain still has to move, or that must still be copied elsewhere.
-	LeftBlocks    uint64 `protobuf:"varint,15,opt,name=left_blocks,json=leftBlocks,proto3" json:"left_blocks,omitempty"`
-	LeftBytes     uint64 `protobuf:"varint,16,opt,name=left_bytes,json=leftBytes,proto3" json:"left_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LeftBlocks uint64 `protobuf:"varint,15,opt,name=left_blocks,json=leftBlocks,proto3" json:"left_blocks,omitempty"`
+	LeftBytes  uint64 `protobuf:"varint,16,opt,name=left_bytes,json=leftBytes,proto3" json:"left_bytes,omitempty"`
+	// Set if the node responds and is full or nearly full: the classes of work in the cluster that wait for space, as
+	// bits like those of paused classes.
+	ClassesWithoutSpace uint32 `protobuf:"varint,1150,opt,name=classes_without_space,json=classesWithoutSpace,proto3" json:"classes_without_space,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *NodeInfo) Reset() {
@@ -1437,6 +1440,13 @@ func (x *NodeInfo) GetLeftBlocks() uint64 {
 func (x *NodeInfo) GetLeftBytes() uint64 {
 	if x != nil {
 		return x.LeftBytes
+	}
+	return 0
+}
+
+func (x *NodeInfo) GetClassesWithoutSpace() uint32 {
+	if x != nil {
+		return x.ClassesWithoutSpace
 	}
 	return 0
 }
@@ -1942,7 +1952,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x13recovery_public_key\x18\xb6\x02 \x01(\fR\x11recoveryPublicKey\"S\n" +
 	"\x0fNodeListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xa8\x04\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xdd\x04\n" +
 	"\bNodeInfo\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.ashlar.v1.BlockNodeR\x04node\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\fR\bidentity\x12\x16\n" +
@@ -1962,7 +1972,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vleft_blocks\x18\x0f \x01(\x04R\n" +
 	"leftBlocks\x12\x1d\n" +
 	"\n" +
-	"left_bytes\x18\x10 \x01(\x04R\tleftBytes\"i\n" +
+	"left_bytes\x18\x10 \x01(\x04R\tleftBytes\x123\n" +
+	"\x15classes_without_space\x18\xfe\b \x01(\rR\x13classesWithoutSpace\"i\n" +
 	"\x0eNodeListAnswer\x12)\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x13.ashlar.v1.NodeInfoR\x05nodes\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\";\n" +

@@ -1052,6 +1052,13 @@ func (m *NodeInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ClassesWithoutSpace != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ClassesWithoutSpace))
+		i--
+		dAtA[i] = 0x47
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.LeftBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LeftBytes))
 		i--
@@ -1968,6 +1975,9 @@ func (m *NodeInfo) SizeVT() (n int) {
 	}
 	if m.LeftBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.LeftBytes))
+	}
+	if m.ClassesWithoutSpace != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ClassesWithoutSpace))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5127,6 +5137,25 @@ func (m *NodeInfo) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LeftBytes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1150:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ClassesWithoutSpace", wireType)
+			}
+			m.ClassesWithoutSpace = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ClassesWithoutSpace |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

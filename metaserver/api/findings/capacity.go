@@ -1,8 +1,12 @@
 package findings
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -35,4 +39,43 @@ func (j *judge) noteUnusableCapacity() {
 			"copies can fill only %s of the %s of all nodes: they must be on different nodes and zones, so node %d is full first",
 			text.Size(usable), text.Size(capacity), first.GetNode())
 	}
+}
+
+// waitsForSpace reports whether work of one of these classes waits for space.
+func (j *judge) waitsForSpace(classes ...uint32) bool {
+	return slices.ContainsFunc(j.nodes, func(n *pb.NodeInfo) bool {
+		return slices.ContainsFunc(classes, func(class uint32) bool { return n.GetClassesWithoutSpace()&(1<<class) != 0 })
+	})
+}
+
+// repairWaitsForSpace reports whether lost copies or shards wait for space. Those of a node that is away are replaced by moves.
+func (j *judge) repairWaitsForSpace() bool {
+	hasLostNode := slices.ContainsFunc(j.silentNodes(), (*pb.NodeInfo).GetAway)
+	return j.waitsForSpace(state.ClassRedundancy, state.ClassRebuild) || hasLostNode && j.waitsForSpace(state.ClassMove)
+}
+
+// judgeWorkWithoutSpace says which background work has stopped in favour of clients.
+func (j *judge) judgeWorkWithoutSpace() {
+	var work []string
+	if j.repairWaitsForSpace() {
+		work = append(work, "repair")
+	} else if j.waitsForSpace(state.ClassMove) {
+		work = append(work, "rebalancing")
+	}
+	if j.waitsForSpace(state.ClassCode, state.ClassRecode, state.ClassSeal) {
+		work = append(work, "erasure coding")
+	}
+	if len(work) == 0 {
+		return
+	}
+	verb := "waits"
+	if len(work) > 1 {
+		verb = "wait"
+	}
+	filled := slices.DeleteFunc(slices.Clone(j.nodes), func(n *pb.NodeInfo) bool { return n.GetClassesWithoutSpace() == 0 })
+	next := either(steps{advice.InsertDisk("add disks or blockservers", "")},
+		steps{advice.Run("or delete objects that you no longer need, and then free their space at once", "gc", "run")})
+	j.add(advice.WorkWaitsForSpace, "", next,
+		"%s %s for space on %s; the rest is left for clients, and for blocks that one more failure would destroy",
+		strings.Join(work, " and "), verb, names(filled))
 }

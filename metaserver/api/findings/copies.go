@@ -105,9 +105,11 @@ func (j *judge) whyTooFew() (why string, next steps) {
 	switch {
 	case len(silent) > 0:
 		why = ", because " + names(silent) + " " + doNotRespond(len(silent))
-		if away < len(silent) || !j.hasPlaceForAllBuckets() {
+		if away < len(silent) || !j.hasPlaceForAllBuckets() || j.repairWaitsForSpace() {
 			next = j.reviveNodes(silent).likely
 		}
+	case j.repairWaitsForSpace():
+		why, next = ", because their repair waits for space", steps{advice.InsertDisk("add disks or blockservers", "")}
 	case len(broken) > 0:
 		why = ", because of failed or missing disks on " + names(broken)
 	case !j.hasPlaceForCopies():

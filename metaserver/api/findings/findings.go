@@ -212,6 +212,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeMetadataSize()
 	j.judgeSyncs()
 	j.judgeRoom()
+	j.judgeWorkWithoutSpace()
 	j.judgeScrub()
 	j.judgeInventories()
 	j.judgeClocks()

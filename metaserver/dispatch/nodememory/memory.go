@@ -68,9 +68,9 @@ type Timing struct {
 // Sight is a node's health, as pings have shown it.
 type Sight struct {
 	Reachable, Full bool
-	// Room and Filling are as in schedule.Node.
-	Room    uint64
-	Filling bool
+	// Room, Filling and NearlyFull are as in schedule.Node.
+	Room                uint64
+	Filling, NearlyFull bool
 	// BadDisks is how many of its disks are missing or have failed.
 	BadDisks int
 	// Acks is the total of the acknowledgement counters of the node's disks, which grow whenever a block is stored or
@@ -188,7 +188,7 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.unplanned.list), (free+1)/2),
 			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0, LacksPieces: seen.LacksPieces,
-			Room: seen.Room, Filling: seen.Filling,
+			Room: seen.Room, Filling: seen.Filling, NearlyFull: seen.NearlyFull,
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)
 		obs.Surveyed = append(obs.Surveyed, at.computed...)

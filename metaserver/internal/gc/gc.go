@@ -9,8 +9,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// DefaultGrace is a new cluster's grace period. An operator chooses a longer one to keep blocks for restores, so only a
-// full node ends that early.
+// DefaultGrace is a new cluster's grace period. An operator chooses a longer one to keep blocks for restores, so no lack
+// of space ends that early.
 const DefaultGrace = 10 * time.Minute
 
 // nearlyFullBytes and nearlyFullInodes exceed a metaserver's largest reserve by what may be written between two pings.

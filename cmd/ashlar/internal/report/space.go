@@ -53,6 +53,15 @@ type FreeSpace struct {
 	RawBytes uint64 `json:"raw_bytes"`
 	// Fits has one entry for each replication factor and erasure code in use. That of new buckets is first.
 	Fits []Fit `json:"fits"`
+	// Shortfalls has the machines whose loss could not be repaired for lack of space, the largest shortfall first.
+	Shortfalls []Shortfall `json:"shortfalls,omitempty"`
+}
+
+// Shortfall compares the bytes on a machine with how many of them repair could store on the others.
+type Shortfall struct {
+	Machine        string `json:"machine"`
+	NeededBytes    uint64 `json:"needed_bytes"`
+	AvailableBytes uint64 `json:"available_bytes"`
 }
 
 // Fit says how much more data fits until a node is full, if none of it is compressed or deduplicated.
@@ -78,7 +87,24 @@ func freeSpaceOf(wire *pb.FreeSpace) *FreeSpace {
 		}
 		space.Fits = append(space.Fits, fit)
 	}
+	for _, s := range wire.GetShortfalls() {
+		space.Shortfalls = append(space.Shortfalls, Shortfall{s.GetMachine(), s.GetNeededBytes(), s.GetAvailableBytes()})
+	}
 	return space
+}
+
+// RepairText formats the "repair" line of the status output. It is empty if no loss of a machine would lack space.
+func (s *FreeSpace) RepairText() string {
+	if s == nil || len(s.Shortfalls) == 0 {
+		return ""
+	}
+	worst := s.Shortfalls[0]
+	line := fmt.Sprintf("would lack space after the loss of machine %s: it holds %s, and the others can take %s",
+		worst.Machine, text.Size(worst.NeededBytes), text.Size(worst.AvailableBytes))
+	if more := len(s.Shortfalls) - 1; more > 0 {
+		line += "; likewise for " + text.Count(uint64(more), "other machine")
+	}
+	return line
 }
 
 // Text formats the remaining capacity for the "fits" line of the status output.

@@ -235,6 +235,11 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 		},
 		{"saved", s.Savings.Text()},
 		{"fits", fitsText(s)},
+	}...)
+	if line := s.FreeSpace.RepairText(); line != "" {
+		rows = append(rows, []string{"repair", line})
+	}
+	rows = append(rows, [][]string{
 		{"garbage", garbageText(n)},
 		{"at risk", atRiskText(s)},
 		{"to move", cmdutil.NumberText(n.MovingBlocks) + " blocks, " + text.Size(n.MovingStoredBytes)},

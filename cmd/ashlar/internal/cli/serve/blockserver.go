@@ -115,7 +115,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 	f.BoolVar(&cfg.Format, "format", false, "use empty data folders: their disks are new, not missing")
 	f.Uint32Var(&cfg.Marks.High, "high-watermark", store.DefaultMarks.High, "`percent` of its capacity at which a disk stops taking new blocks")
 	f.Uint32Var(&cfg.Marks.Low, "low-watermark", store.DefaultMarks.Low, "`percent` below which it takes new blocks again")
-	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for repairs")
+	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for blocks on their last copy")
 	f.DurationVar(&cfg.ScrubWithin, "scrub-within", scrub.DefaultWithin, "`time` within which every block file is verified, see ashlar scrub")
 	f.StringVar(&maxMemory, "max-memory", "", "`size` of the memory for blocks in flight (default: 256MiB, or half of what the process may use)")
 	bindNotify(f, &receivers)

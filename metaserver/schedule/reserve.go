@@ -1,0 +1,115 @@
+package schedule
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A node stops taking background work well before it refuses clients, so that the loss of a machine does not end all
+// writes. The rest of its space is its reserve. The node enforces this for each order (Order.CanWait), because the
+// leader's view of its space is seconds old.
+
+// LacksSpace reports whether the node has no space for background work that can wait.
+func (n *Node) LacksSpace() bool { return n.Full || n.NearlyFull }
+
+func respondsWithoutSpace(n Node) bool { return n.Reachable && n.LacksSpace() }
+
+func (p *planner) lacksSpace(node uint32) bool {
+	n := p.obs.node(node)
+	return n != nil && n.LacksSpace()
+}
+
+func (p *planner) refusesClients(node uint32) bool {
+	n := p.obs.node(node)
+	return n != nil && n.Full
+}
+
+// takesRecopy reports whether the node has space to replace a file that may be on a missing disk.
+func (n *Node) takesRecopy(isUrgent bool) bool { return !n.Full && (isUrgent || !n.NearlyFull) }
+
+// keepsItsFiles returns a test for nodes that are not given up. One that only restarts opens no reserve.
+func (p *planningState) keepsItsFiles(obs *Observation) func(*Node) bool {
+	return func(n *Node) bool { return !n.Overdue && !p.isNodeLost(obs, uint32(n.ID)) }
+}
+
+// isOnLastCopy reports whether one more failure would destroy a block that is meant to survive it.
+func (p *planningState) isOnLastCopy(obs *Observation, b *record.Block) bool {
+	if b.GetPhase() != record.Block_LIVE {
+		return false
+	}
+	strength, wanted := p.strengthOn(obs, b, p.keepsItsFiles(obs))
+	return strength <= 1 && wanted > 1
+}
+
+// isLastShard reports whether a shard is lost, and its stripe would not survive the loss of another.
+func (p *planningState) isLastShard(obs *Observation, s seat) bool {
+	survives := func(piece *record.Piece) bool { return p.isShardOn(obs, piece, p.keepsItsFiles(obs)) }
+	return !s.isForming() && !survives(s.piece()) && s.strengthBy(survives) <= 1
+}
+
+// hasSpaceForShard reports whether a shard may be ordered to the node. A node that has the block needs no space for it.
+func (p *planner) hasSpaceForShard(s seat, b *record.Block, node uint32) bool {
+	return !p.lacksSpace(node) || copyOn(b, node) != nil || p.isLastShard(&p.obs, s)
+}
+
+// orderIntoReserve orders one copy of a block that no node with space takes, if the block may use a reserve.
+func (p *planner) orderIntoReserve(b *record.Block, w state.DueWork, isUrgent bool) verdict {
+	node := p.findReserve(b, w, isUrgent)
+	if node == 0 {
+		return blocked
+	}
+	return addOutcome(blocked, p.orderCopy(b, w, node, true), busy)
+}
+
+// findReserve returns the node whose reserve takes a copy of the block, or 0. Besides an urgent block, one that leaves a
+// stripe may use the reserve of a node that refuses clients already, because the end of the stripe frees space.
+func (p *planner) findReserve(b *record.Block, w state.DueWork, isUrgent bool) uint32 {
+	leavesStripe := slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_ENDING })
+	if !isUrgent && !leavesStripe {
+		return 0
+	}
+	nodes := p.listRepairNodes(&p.obs, w.Hash, b)
+	if p.allowsSubstitutes() {
+		nodes = append(nodes, p.listUpNodes(w.Hash)...)
+	}
+	var nearlyFull, full []uint32
+	for _, node := range nodes {
+		switch n := p.obs.node(node); {
+		case n == nil || !respondsWithoutSpace(*n) || copyOn(b, node) != nil:
+		case p.obs.isInFlight(w.Hash, node):
+			return node
+		case n.Full:
+			full = append(full, node)
+		case isUrgent:
+			nearlyFull = append(nearlyFull, node)
+		}
+	}
+	if usable := slices.Concat(rotate(nearlyFull, uint64(w.Attempts)), rotate(full, uint64(w.Attempts))); len(usable) > 0 {
+		return usable[0]
+	}
+	return 0
+}
+
+// FindClassesWithoutSpace returns the classes that have work which waits for space, with the bit 1<<class for each. It
+// costs one plan if a node lacks space, and nothing otherwise.
+func FindClassesWithoutSpace(r state.Reader, obs Observation) (classes uint32, err error) {
+	if !slices.ContainsFunc(obs.Nodes, respondsWithoutSpace) {
+		return 0, nil
+	}
+	// A plan ends early if all nodes are busy.
+	obs.Nodes, obs.SkipsCoding = slices.Clone(obs.Nodes), false
+	for i := range obs.Nodes {
+		obs.Nodes[i].FreeSlots = DefaultOrdersPerNode
+	}
+	plan, err := NextPlan(r, obs)
+	for _, w := range plan.Waiting {
+		if strings.HasPrefix(w.Why, whyNoSpace) {
+			classes |= 1 << w.Class
+		}
+	}
+	return classes, err
+}
