@@ -169,7 +169,7 @@ func isPlaced(s pb.NodeState) bool {
 }
 
 // hasPlaceForCopies reports whether enough blockservers respond to hold all copies of a block. Otherwise missing copies
-// cannot be repaired. Full blockservers count, because they reserve some space for repairs.
+// cannot be repaired. A lack of space is judged separately (repairWaitsForSpace).
 func (j *judge) hasPlaceForCopies() bool { return j.countUp() >= int(j.Status.GetRedundancy()) }
 
 // hasPlaceForAllBuckets is hasPlaceForCopies, also for the buckets that have their own replication factor or a code.
@@ -192,7 +192,7 @@ func (j *judge) countUp() (up int) {
 func (j *judge) addSilent(n *pb.NodeInfo) {
 	s := j.describeSilentNode(n)
 	what, evidence := j.describeSilence(s)
-	if n.GetAway() && j.hasPlaceForAllBuckets() {
+	if n.GetAway() && j.hasPlaceForAllBuckets() && !j.repairWaitsForSpace() {
 		what += "; its blocks are re-replicated"
 	}
 	f := j.add(advice.BlockserverSilent, nodeSubject(n.GetNode()), j.chooseRemedy(s).all(), "%s %s", nodeName(n.GetNode()), what)
