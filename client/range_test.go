@@ -57,7 +57,7 @@ func TestVerifiedRanges(t *testing.T) {
 	}
 }
 
-// Only a range read or the scrub sees a damaged index. The read succeeds, and the copy is replaced.
+// Only a range read or the scrub sees a damaged index. The read succeeds, and the index is rewritten.
 func TestDamagedIndexIsRepaired(t *testing.T) {
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	content := randomBytes(w.rng, 300_000)

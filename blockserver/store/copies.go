@@ -171,7 +171,7 @@ func shortFileError() error {
 }
 
 // verifyCopy reads h's file on d and checks everything about it. A bad file is
-// Corrupt, an unreadable one Disk.
+// Corrupt, an unreadable one Disk. It repairs a damaged index, so the caller holds h's lock.
 func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error {
 	file, head, err := d.openBlock(h, false)
 	if err != nil {
@@ -190,10 +190,11 @@ func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error 
 	if buf.Data, err = d.appendAt(buf.Data, file, 0, int(size)); err != nil {
 		return err
 	}
-	return s.verifyContent(ctx, d, h, head, buf.Data)
+	return d.repairIndex(h, s.verifyContent(ctx, d, h, head, buf.Data))
 }
 
-// verifyContent verifies the bytes of a whole file, which it may overwrite.
+// verifyContent verifies the bytes of a whole file, which it may overwrite. If only the index is damaged, the error has
+// a damagedIndex.
 func (s *Store) verifyContent(ctx context.Context, d *disk, h protocol.Hash, head blockfile.Header, content []byte) error {
 	index, frames, err := blockfile.OpenBody(d.key(), h, head, content)
 	if err != nil {
@@ -204,5 +205,9 @@ func (s *Store) verifyContent(ctx context.Context, d *disk, h protocol.Hash, hea
 		return err
 	}
 	defer s.codecs.put(codec)
-	return codec.CheckBody(h, index, frames, head.PlainSize)
+	repaired, err := codec.RecomputeIndex(h, index, frames, head.PlainSize)
+	if repaired != nil {
+		return protocol.Errorf(protocol.Corrupt, "%w", &damagedIndex{repaired})
+	}
+	return err
 }

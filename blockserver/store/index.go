@@ -33,6 +33,47 @@ func (d *disk) markIndexed() error {
 	return d.writeMarker(m)
 }
 
+// damagedIndex is the error for a file whose frames are intact. It has the index that they should have.
+type damagedIndex struct{ repaired []byte }
+
+func (*damagedIndex) Error() string { return "the block index does not match the frames" }
+
+// repairIndex rewrites the index of h's file if found, the result of verifying it, is a damagedIndex. Otherwise it
+// returns found. The caller holds h's lock. The write is in place, so it needs no space, and if it is torn, the next
+// verification repeats it. An encrypted index shares its authentication tag with frames, so it is never damaged alone.
+func (d *disk) repairIndex(h protocol.Hash, found error) error {
+	damaged, ok := errors.AsType[*damagedIndex](found)
+	if !ok || d.key() != nil {
+		return found
+	}
+	err := d.writeIndex(h, damaged.repaired)
+	if err == nil {
+		d.log.Warn("the index of a block file was damaged, and is rewritten; the content is intact", "path", d.path, "hash", h.String())
+		return nil
+	}
+	// Readers of a range fall back to the whole block, so the copy is good while its disk works.
+	d.log.Warn("the index of a block file is damaged, and cannot be rewritten now; the content is intact", "path", d.path, "hash", h.String(), "err", err)
+	return d.checkUsable()
+}
+
+func (d *disk) writeIndex(h protocol.Hash, index []byte) error {
+	if err := d.checkUsable(); err != nil {
+		return err
+	}
+	file, _, err := d.openBlock(h, true)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if _, err := file.WriteAt(index, blockfile.HeaderSize); err != nil {
+		return d.wrapWriteError("write an index", err)
+	}
+	if err := file.Datasync(); err != nil {
+		return d.markFailed("sync an index", err)
+	}
+	return nil
+}
+
 // HasIndex reports whether ReadRange works for this copy.
 func (b *Block) HasIndex() bool { return b.head.Indexed }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -147,7 +148,12 @@ func TestFlippedBitInAnIndexedFile(t *testing.T) {
 					t.Fatalf("byte %d: the read has not seen the damage", at)
 				}
 				noError(t, block.Close())
-				if _, err := s.Scrub(t.Context(), 0, put.Hash, new([]byte)); protocol.KindOf(err) != protocol.Quarantined {
+				_, err = s.Scrub(t.Context(), 0, put.Hash, new([]byte))
+				if inIndex := at - blockfile.HeaderSize; keys.Root == nil && inIndex >= 0 && inIndex < blockindex.Size(len(plain)) {
+					if after, _ := durable.ReadFile(disk, name, 1<<20); err != nil || !bytes.Equal(after, content) {
+						t.Fatalf("byte %d: the scrub has not restored the index: %v", at, err)
+					}
+				} else if protocol.KindOf(err) != protocol.Quarantined {
 					t.Fatalf("byte %d of %d: the scrub returns %v", at, size, err)
 				}
 			}

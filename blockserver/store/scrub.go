@@ -59,8 +59,8 @@ func (s *Store) ListFolderHashes(disk, folder int) ([]protocol.Hash, error) {
 // Scrub verifies h's file on one disk and returns its size. It reads the file from the
 // device, not from the page cache. It reads into *buf, and replaces *buf if it needs a
 // larger buffer. A bad file, or one that cannot be read although the disk works, is moved
-// to quarantine, durably, and the error is Quarantined. Other errors: NotFound if the file
-// was removed meanwhile, Unsupported for a later format, Disk, Canceled.
+// to quarantine, durably, and the error is Quarantined. A damaged index is rewritten instead. Other errors: NotFound
+// if the file was removed meanwhile, Unsupported for a later format, Disk, Canceled.
 func (s *Store) Scrub(ctx context.Context, disk int, h protocol.Hash, buf *[]byte) (size int64, err error) {
 	if err := s.beginOperation(ctx); err != nil {
 		return 0, err
@@ -82,6 +82,7 @@ func (s *Store) Scrub(ctx context.Context, disk int, h protocol.Hash, buf *[]byt
 	// The file was read without the lock, so it may have been replaced or deleted
 	// meanwhile.
 	head, size, err = s.verifyPastCache(ctx, d, h, buf)
+	err = d.repairIndex(h, err)
 	switch {
 	case err == nil:
 		s.removeReplaced(h, head.Version())

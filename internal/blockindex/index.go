@@ -67,6 +67,23 @@ func Encode(frames []byte, layout Layout, ends []int, hashes Hashes) []byte {
 	return b
 }
 
+// ShowsChangedFrames reports whether a stored index differs from the one computed now because the frames have changed,
+// and not the index. Then only the checksum differs, and in more than one byte. Both must have the same length.
+func ShowsChangedFrames(stored, computed []byte) bool {
+	const checksumAt = fixedSize - crc32.Size
+	inChecksum := 0
+	for i := range stored {
+		switch {
+		case stored[i] == computed[i]:
+		case i < checksumAt || i >= fixedSize:
+			return false
+		default:
+			inChecksum++
+		}
+	}
+	return inChecksum > 1
+}
+
 // Index is a parsed index. It refers to the bytes that were parsed.
 type Index struct {
 	plainSize int

@@ -71,15 +71,32 @@ func findCompressedSegments(frames []byte) (ends []int) {
 // CheckBody verifies the frames of a file as Check does. If the file has an index, it also recomputes the index from
 // the frames and compares the two.
 func (c *Codec) CheckBody(h protocol.Hash, index, frames []byte, plainSize uint32) error {
+	repaired, err := c.RecomputeIndex(h, index, frames, plainSize)
+	if repaired != nil {
+		return wrongIndexError()
+	}
+	return err
+}
+
+// RecomputeIndex is like CheckBody, but if only the index is damaged, it returns the right one and no error.
+func (c *Codec) RecomputeIndex(h protocol.Hash, index, frames []byte, plainSize uint32) (repaired []byte, err error) {
 	if len(index) == 0 {
-		return c.Check(h, frames, plainSize)
+		return nil, c.Check(h, frames, plainSize)
 	}
 	v, err := c.Verify(h, frames, int(plainSize))
 	if err != nil {
-		return corrupt(err)
+		return nil, corrupt(err)
 	}
-	if !bytes.Equal(index, NewIndex(frames, v.PlainSize, v.Hashes)) {
-		return protocol.Errorf(protocol.Corrupt, "the block index does not match the frames")
+	switch computed := NewIndex(frames, v.PlainSize, v.Hashes); {
+	case bytes.Equal(index, computed):
+		return nil, nil
+	case len(index) != len(computed) || blockindex.ShowsChangedFrames(index, computed):
+		return nil, wrongIndexError()
+	default:
+		return computed, nil
 	}
-	return nil
+}
+
+func wrongIndexError() error {
+	return protocol.Errorf(protocol.Corrupt, "the block index does not match the frames")
 }
