@@ -86,6 +86,8 @@ type Entry struct {
 	Size int64
 	// Type is the file type, without permissions: 0 for a regular file.
 	Type fs.FileMode
+	// Inode is the number of the inode, if ReadDir learns it without reading the inode; otherwise 0.
+	Inode uint64
 }
 
 // Space describes the size and the free space of a file system.

@@ -120,13 +120,9 @@ func (r *real) ReadDir(name string) ([]Entry, error) {
 		return nil, err
 	}
 	defer d.Close()
-	found, err := d.ReadDir(-1)
+	entries, err := r.readEntries(d, name)
 	if err != nil {
 		return nil, err
-	}
-	entries := make([]Entry, len(found))
-	for i, e := range found {
-		entries[i] = Entry{Name: e.Name(), Type: e.Type()}
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil

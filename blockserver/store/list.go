@@ -93,7 +93,7 @@ func (s *Store) listLeafHashes(leaf uint16, bad map[uint16][]protocol.Hash, atOn
 	found, errs := make([][]protocol.Hash, len(s.disks)), make([]error, len(s.disks))
 	runInOrder(len(s.disks), atOnce, func(i int) bool {
 		if d := s.disks[i]; !d.retired.Load() {
-			found[i], errs[i] = d.listLeafHashes(leafDigits(d.names.Folder(leaf)))
+			found[i], errs[i] = d.listLeafHashes(leafDigits(d.names.Folder(leaf)), byName)
 		}
 		return errs[i] == nil
 	})
@@ -102,9 +102,17 @@ func (s *Store) listLeafHashes(leaf uint16, bad map[uint16][]protocol.Hash, atOn
 	return slices.Compact(all), cmp.Or(errs...)
 }
 
+// fileOrder is the order in which a folder's files are listed.
+type fileOrder bool
+
+const (
+	byName  fileOrder = false
+	byInode fileOrder = true
+)
+
 // listLeafHashes returns the hashes in the leaf folder with these four digits; none if the
 // folder is absent. It skips files that do not belong there.
-func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
+func (d *disk) listLeafHashes(leaf string, order fileOrder) ([]protocol.Hash, error) {
 	dir := leafPath(leaf)
 	entries, err := d.fs.ReadDir(dir)
 	if durable.IsAbsent(err) {
@@ -112,6 +120,9 @@ func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
 	}
 	if err != nil {
 		return nil, d.wrapError("list "+dir, err)
+	}
+	if order == byInode {
+		slices.SortStableFunc(entries, func(a, b durable.Entry) int { return cmp.Compare(a.Inode, b.Inode) })
 	}
 	hashes := make([]protocol.Hash, 0, len(entries))
 	for _, e := range entries {

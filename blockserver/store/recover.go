@@ -106,7 +106,7 @@ func (d *disk) countFiles(top string) error {
 		if _, ok := parseLeafEntry(leaf); !ok {
 			continue
 		}
-		hashes, err := d.listLeafHashes(top + leaf.Name)
+		hashes, err := d.listLeafHashes(top+leaf.Name, byName)
 		if err != nil {
 			return err
 		}

@@ -47,13 +47,14 @@ func (d *disk) listFolders(top byte) (folders []uint16, err error) {
 	return folders, nil
 }
 
-// ListFolderHashes lists the blocks in one folder of a disk.
+// ListFolderHashes lists the blocks in one folder of a disk, in the order of their inodes. That is about the order of
+// their bytes, so a hard disk reads them in one sweep of short seeks.
 func (s *Store) ListFolderHashes(disk, folder int) ([]protocol.Hash, error) {
 	if err := s.beginOperation(context.Background()); err != nil {
 		return nil, err
 	}
 	defer s.endOperation()
-	return s.disks[disk].listLeafHashes(leafDigits(uint16(folder)))
+	return s.disks[disk].listLeafHashes(leafDigits(uint16(folder)), byInode)
 }
 
 // Scrub verifies h's file on one disk and returns its size. It reads the file from the
