@@ -275,9 +275,6 @@ func New(cfg Config) *Dispatcher {
 // term was applied. Then the state has everything that earlier leaders have done.
 func (d *Dispatcher) Run(ctx context.Context, term uint64) {
 	l := newLeading(d, term)
-	l.health = health.New(health.Config{
-		Look: d.readUnlessRolledBack, Propose: d.propose, See: l.healthSight, Changed: d.StartRound, Every: d.cfg.Timing.PingEvery, Logger: d.cfg.Logger,
-	})
 	d.leading.Store(l)
 	defer d.forgetLeadership()
 	var loops sync.WaitGroup
@@ -297,6 +294,9 @@ func (d *Dispatcher) Run(ctx context.Context, term uint64) {
 
 func newLeading(d *Dispatcher, term uint64) *leading {
 	l := &leading{Dispatcher: d, term: term, evictor: newSessionEvictor()}
+	l.health = health.New(health.Config{
+		Look: d.readUnlessRolledBack, Propose: d.propose, See: l.healthSight, Changed: d.StartRound, Every: d.cfg.Timing.PingEvery, Logger: d.cfg.Logger,
+	})
 	t := d.cfg.Timing
 	l.memory = nodememory.New(nodememory.Timing{
 		Rest: t.Rest, MaxRest: t.MaxRest, EffectWait: t.EffectWait, WriterWait: t.WriterWait, WalkRest: t.WalkRest,

@@ -164,6 +164,7 @@ func (l *leading) observe(r state.Reader) (schedule.Observation, error) {
 	l.withMemory(func(m *nodememory.Memory) { err = m.Observe(r, time.Now(), &obs) })
 	for i, n := range obs.Nodes {
 		obs.Nodes[i].Overdue = l.healthSight(n.ID).Silent >= health.AwayAfter(cluster.GetSettings())
+		obs.Nodes[i].Flaps = l.health.IsFlapping(n.ID)
 	}
 	return obs, err
 }

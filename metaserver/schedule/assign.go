@@ -213,5 +213,5 @@ func (p *planner) usableFreeNodes(s *stripe) []uint32 {
 // makesPieces reports whether the node is reachable and supports erasure coding orders.
 func (p *planner) makesPieces(node uint32) bool {
 	n := p.obs.node(node)
-	return n != nil && n.Reachable && !n.LacksPieces && p.isMember(node)
+	return n != nil && n.Reachable && !n.Flaps && !n.LacksPieces && p.isMember(node)
 }

@@ -63,6 +63,9 @@ type Node struct {
 	Reachable bool
 	// Overdue says that the node has not responded for as long as the cluster waits before it re-replicates.
 	Overdue bool
+	// Flaps says that the node keeps coming back for seconds. Each start of it undoes its being away in the log, but must
+	// not undo the repair of its blocks.
+	Flaps bool
 	// Full says that the node reports that it accepts no more blocks from clients. NearlyFull says that it leaves the
 	// rest of its space to them, and to blocks that one more failure would destroy (reserve.go).
 	Full, NearlyFull bool

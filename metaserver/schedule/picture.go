@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -143,7 +144,11 @@ func (p *planningState) whyDropWaits(obs *Observation, b *record.Block, targets 
 	}
 	var doubtful []uint32
 	for _, node := range targets {
-		if n := obs.node(node); n == nil || n.IsUnreliable() || p.node(node).GetState() != pb.NodeState_NODE_STATE_UP {
+		n := obs.node(node)
+		if n != nil && n.Flaps {
+			return fmt.Sprintf("node %d has not responded steadily", node)
+		}
+		if n == nil || n.IsUnreliable() || p.node(node).GetState() != pb.NodeState_NODE_STATE_UP {
 			doubtful = append(doubtful, node)
 		}
 	}

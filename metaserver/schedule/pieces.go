@@ -154,7 +154,7 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
 	var silent, old, filled []uint32
 	for _, node := range nodes {
 		switch n := p.obs.node(node); {
-		case n == nil || !n.Reachable:
+		case n == nil || !n.Reachable || n.Flaps:
 			silent = append(silent, node)
 		case n.LacksPieces:
 			old = append(old, node)

@@ -25,6 +25,8 @@ type Sight struct {
 	Answers bool
 	// Silent is how long the node has not responded.
 	Silent time.Duration
+	// Flaps means that the node keeps coming back for seconds (flaps.go). The Loop sets it.
+	Flaps bool
 }
 
 // View is the input of [Decide].
@@ -60,16 +62,18 @@ func Decide(v View) (commands []*record.SetNodeState) {
 // nextState returns the command that changes one node's state; nil if the state stays.
 func (v View) nextState(id protocol.NodeID, n *record.Node) *record.SetNodeState {
 	seen := v.See(id)
+	hasWaited := func(limit time.Duration) bool { return seen.Silent >= limit || seen.Flaps }
 	switch n.State {
 	case pb.NodeState_NODE_STATE_UP:
-		if !seen.Answers && (seen.Silent >= DownAfter(v.Settings) || v.hasSuccessor(id, n)) {
+		if !seen.Answers && (hasWaited(DownAfter(v.Settings)) || v.hasSuccessor(id, n)) {
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_DOWN}
 		}
 	case pb.NodeState_NODE_STATE_DOWN:
 		switch {
+		case seen.Answers && seen.Flaps && n.Away && v.canRebuildElsewhere(id): // The repair goes on.
 		case seen.Answers:
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_UP}
-		case !n.Away && (seen.Silent >= AwayAfter(v.Settings) && v.canRebuildElsewhere(id) || v.hasSuccessor(id, n)):
+		case !n.Away && (hasWaited(AwayAfter(v.Settings)) && v.canRebuildElsewhere(id) || v.hasSuccessor(id, n)):
 			return &record.SetNodeState{State: pb.NodeState_NODE_STATE_DOWN, Away: true}
 		}
 	case pb.NodeState_NODE_STATE_MAINTENANCE:

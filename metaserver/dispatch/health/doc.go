@@ -1,6 +1,7 @@
 // Package health records in the log which blockservers work, as the leader observes it. A
 // node that has not responded for a while is down. A node that has not responded for long is
 // away, and its blocks are re-replicated on other nodes. When a node responds again, it is up.
+// One that keeps coming back for seconds counts as silent for long.
 // A draining node with nothing left on it is drained. If the settings say so, a joining
 // node is added to the layout.
 //

@@ -33,6 +33,7 @@ type Config struct {
 type Loop struct {
 	cfg   Config
 	paces paces
+	flaps flaps
 }
 
 // New returns a Loop that has observed nothing yet.
@@ -93,6 +94,12 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 	}
 	l.paces.observe(time.Now(), jobs)
 	v := View{Nodes: nodes, Settings: cluster.GetSettings(), See: l.cfg.See}
+	l.flaps.observe(time.Now(), v)
+	v.See = func(id protocol.NodeID) Sight {
+		seen := l.cfg.See(id)
+		seen.Flaps = l.IsFlapping(id)
+		return seen
+	}
 	for _, q := range Decide(v) {
 		commands = append(commands, &record.Command{Body: &record.Command_SetNodeState{SetNodeState: q}})
 	}
