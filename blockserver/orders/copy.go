@@ -8,8 +8,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // segment is how many bytes of a large block one request fetches. If a source fails, the
@@ -20,14 +22,17 @@ const segment = 4 << 20
 // covers the largest block size that a bucket can have, plus the header of a parity block.
 const maxWhole = protocol.MaxBucketBlockSize + 64<<10
 
+// maxSmall is the size of the largest block whose order does not keep a worker while the disk syncs (maxSyncing).
+const maxSmall = 64 << 10
+
 // copy executes the leader's order to replicate block h (Copy in reclamation.md). Afterwards the node has a file of h
 // stamped with metadata version v or later, which older delete orders cannot remove. If the node has an intact file,
 // copy only raises its version. Otherwise it fetches the block from one of the sources, verifies it and stores it. It
 // also fetches the block if only a missing disk may have it.
-func (w *Worker) copy(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (*pb.OrderAnswer, error) {
+func (w *Worker) copy(ctx context.Context, h protocol.Hash, v protocol.Version, t task) (*pb.OrderAnswer, error) {
 	claim, err := w.cfg.Store.Touch(ctx, h, v)
 	if isAbsent(err) || store.MayBeOnMissingDisk(err) {
-		claim, err = w.fetch(ctx, h, v, o)
+		claim, err = w.fetch(ctx, h, v, t)
 	}
 	if err != nil {
 		return nil, err
@@ -37,8 +42,8 @@ func (w *Worker) copy(ctx context.Context, h protocol.Hash, v protocol.Version, 
 
 // fetch fetches the block from one of the sources and stores it. If all of them fail, the
 // error is that of the last one.
-func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (protocol.Claim, error) {
-	sources := o.GetSources()
+func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version, t task) (protocol.Claim, error) {
+	o, sources := t.order, t.order.GetSources()
 	if len(sources) == 0 || len(sources) > protocol.MaxSources {
 		return protocol.Claim{}, protocol.Errorf(protocol.InvalidArgument, "a copy order must name 1 to %d sources, not %d", protocol.MaxSources, len(sources))
 	}
@@ -48,10 +53,18 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 	}
 	f := &fetched{worker: w, path: protocol.PathBlocks + "/" + h.String(), size: -1}
 	defer f.release()
+	if size := o.GetPlainSize(); size > 0 && size <= protocol.MaxBlockSize { // This saves the source a read.
+		if err := f.reserve(int(size)); err != nil {
+			return protocol.Claim{}, err
+		}
+	}
 	var failed error
 	for _, source := range sources {
 		for resumed := f.size >= 0; ; resumed = false {
 			if failed = f.fetchFrom(ctx, source); failed == nil {
+				if f.size <= maxSmall {
+					t.letNextStart()
+				}
 				var claim protocol.Claim
 				put.Body, put.Zstd, put.PlainSize = f.body, f.zstd, f.size
 				claim, failed = w.cfg.Store.Put(ctx, put)
@@ -66,7 +79,7 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 			if !resumed {
 				break
 			}
-			// Bytes of an earlier source may be wrong: fetch the whole block from this one.
+			// The size, or the bytes of an earlier source, may be wrong: fetch the whole block from this one.
 		}
 	}
 	return protocol.Claim{}, fmt.Errorf("fetch from %d sources: %w", len(sources), failed)
@@ -123,13 +136,17 @@ func (f *fetched) fetchSize(ctx context.Context, source string) error {
 		if size < 0 || size > protocol.MaxBlockSize {
 			return protocol.Errorf(protocol.TooLarge, "%s says that the block has %d bytes; the limit is %d", source, size, protocol.MaxBlockSize)
 		}
-		discharge, err := f.worker.cfg.Charge(size)
-		if err != nil {
-			return err
-		}
-		f.size, f.discharge = size, discharge
-		return nil
+		return f.reserve(size)
 	})
+}
+
+// reserve records the block's uncompressed size, and reserves memory for it.
+func (f *fetched) reserve(size int) error {
+	discharge, err := f.worker.cfg.Charge(size)
+	if err == nil {
+		f.size, f.discharge = size, discharge
+	}
+	return err
 }
 
 // fetchWhole fetches a block in its stored form, with one request.
@@ -161,7 +178,13 @@ func (f *fetched) sendRequest(ctx context.Context, source string, ask func(*fast
 	defer fasthttp.ReleaseResponse(resp)
 	req.Header.Set(protocol.HeaderOwnFile, "1")
 	ask(req)
-	if err := f.worker.cfg.Client.Do(ctx, source, f.path, req, resp); err != nil {
+	bounded, end := inflight.BoundByProgress(ctx, rpc.DefaultTimeout, max(f.size, 0))
+	defer end()
+	switch err := f.worker.cfg.Client.Do(bounded, source, f.path, req, resp); {
+	case err != nil && ctx.Err() == nil && bounded.Err() != nil:
+		return protocol.Errorf(protocol.Unavailable, "%s has stopped sending, or sends less than %d KiB per second; check the link and its disks",
+			source, rpc.MinBodyRate>>10)
+	case err != nil:
 		return err
 	}
 	return take(resp)

@@ -6,6 +6,9 @@
 // are returned to the leader, so a slow disk gets fewer orders and the node needs no queue. An order that fails changes
 // nothing, and its response has the kind of the error.
 //
+// An order that fetches bytes goes on for as long as they arrive, even after its batch (transfer.go). The slower the
+// link is, the fewer of them run at once.
+//
 // While client load is high, copies, parity computations and shard writes are throttled (package yield), if the leader
 // allows that. They run after the other orders of their batch.
 //

@@ -24,6 +24,9 @@ const (
 	maxSlice     = 10 * time.Second
 	// workers is how many orders of a batch run at once, unless Config.Workers is higher.
 	workers = 4
+	// maxSyncing is how many more orders may run that have fetched a small block, and only wait for the disk. They share
+	// the syncs of its journal.
+	maxSyncing = 64
 	// maxBatches bounds the batches that run at once. One more is refused as Busy.
 	maxBatches = 4
 )
@@ -31,7 +34,7 @@ const (
 // Config is what a Worker needs.
 type Config struct {
 	Store *store.Store
-	// Client fetches blocks from other nodes.
+	// Client fetches blocks from other nodes. Each request is bounded by its progress, so its timeout should be long.
 	Client *rpc.Client
 	// Pieces fetches and reconstructs the shards of stripes.
 	Pieces *pieces.Fetcher
@@ -47,8 +50,9 @@ type Config struct {
 
 // Worker carries out orders. It is safe for concurrent use.
 type Worker struct {
-	cfg     Config
-	batches chan struct{}
+	cfg       Config
+	batches   chan struct{}
+	transfers *transfers
 
 	mu sync.Mutex
 	// met is the highest fencing token (a leader's recovery generation and Raft term) seen in any request. Orders with
@@ -64,8 +68,11 @@ type Worker struct {
 // such as leaders from before a restore.
 func New(cfg Config) *Worker {
 	seen := place{generation: cfg.Store.HighestSeen().Generation}
-	return &Worker{cfg: cfg, batches: make(chan struct{}, maxBatches), met: seen, admitted: seen}
+	return &Worker{cfg: cfg, batches: make(chan struct{}, maxBatches), transfers: newTransfers(), met: seen, admitted: seen}
 }
+
+// Close aborts the transfers that have outlasted their batches, and waits for them. No batch may run or follow.
+func (w *Worker) Close() { w.transfers.close() }
 
 // CarryOut carries out a batch of orders. Its errors concern the whole batch: TooLarge, and
 // those of AdmitLeader.
@@ -112,46 +119,74 @@ func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.
 	return results
 }
 
-// carryOutUntil executes the orders of q at the given indexes, several at once, and stores their responses in results.
-// It starts no more orders after end, or after a request from a newer leader has arrived.
+// task is one order of a running batch.
+type task struct {
+	batch *pb.OrdersRequest
+	order *pb.Order
+	// end is when the order may no longer start.
+	end time.Time
+	// letNextStart frees the order's worker before the order has ended.
+	letNextStart func()
+}
+
+// carryOutUntil executes the orders of q at the given indexes, and stores their responses in results. It starts no more
+// orders after end, or after a request from a newer leader has arrived. Transfers have their own workers, so that a
+// slow link delays no deletes or verifications.
 func (w *Worker) carryOutUntil(ctx context.Context, q *pb.OrdersRequest, indexes []int, end time.Time, results []*pb.OrderAnswer) {
-	next := make(chan int, len(indexes))
-	for _, i := range indexes {
-		next <- i
-	}
-	close(next)
 	var group sync.WaitGroup
-	for range min(max(workers, w.cfg.Workers), len(indexes)) {
+	for _, transfers := range []bool{false, true} {
 		group.Go(func() {
-			for i := range next {
-				o := q.GetOrders()[i]
-				if ctx.Err() != nil || time.Now().After(end) {
-					results[i] = handedBackResult(o)
+			working := make(chan struct{}, max(workers, w.cfg.Workers))
+			running := make(chan struct{}, cap(working)+maxSyncing)
+			for _, i := range indexes {
+				if isTransfer(q.Orders[i]) != transfers {
 					continue
 				}
-				results[i] = w.carryOutInTurn(ctx, q, o)
+				running <- struct{}{}
+				working <- struct{}{}
+				t := task{batch: q, order: q.Orders[i], end: end, letNextStart: sync.OnceFunc(func() { <-working })}
+				group.Go(func() {
+					results[i] = w.carryOutTask(ctx, t)
+					t.letNextStart()
+					<-running
+				})
 			}
 		})
 	}
 	group.Wait()
 }
 
+func (w *Worker) carryOutTask(ctx context.Context, t task) *pb.OrderAnswer {
+	if isTransfer(t.order) {
+		return w.carryOutTransfer(ctx, t)
+	}
+	if t.isLate(ctx) {
+		return handedBackResult(t.order)
+	}
+	leave := w.awaitTurn(ctx, t)
+	defer leave()
+	return w.carryOutOne(ctx, t)
+}
+
+func (t task) isLate(ctx context.Context) bool { return ctx.Err() != nil || time.Now().After(t.end) }
+
 func handedBackResult(o *pb.Order) *pb.OrderAnswer {
 	return &pb.OrderAnswer{Id: o.GetId(), Outcome: pb.Outcome_OUTCOME_HANDED_BACK}
 }
 
-// carryOutOne executes one order of q and returns its response. The order is returned unexecuted if a newer leader has
+// carryOutOne executes one order and returns its response. The order is returned unexecuted if a newer leader has
 // been seen. Running deletes are tracked, because a delete from before a restore must not run while the restored
 // cluster lists the node's blocks. Other orders remove no intact file, so they are not tracked.
-func (w *Worker) carryOutOne(ctx context.Context, q *pb.OrdersRequest, o *pb.Order) *pb.OrderAnswer {
+func (w *Worker) carryOutOne(ctx context.Context, t task) *pb.OrderAnswer {
+	o := t.order
 	isDelete := o.GetKind() == pb.OrderKind_ORDER_KIND_DELETE
-	if !w.beginOrder(placeOf(q), isDelete) {
+	if !w.beginOrder(placeOf(t.batch), isDelete) {
 		return handedBackResult(o)
 	}
 	if isDelete {
 		defer w.endDelete()
 	}
-	result, err := w.dispatch(ctx, o)
+	result, err := w.dispatch(ctx, t)
 	if err != nil {
 		result = w.failedResult(o, err)
 	}
@@ -165,7 +200,8 @@ func (w *Worker) failedResult(o *pb.Order, err error) *pb.OrderAnswer {
 	return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_FAILED, Kind: uint32(e.Kind), Detail: e.Detail}
 }
 
-func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, error) {
+func (w *Worker) dispatch(ctx context.Context, t task) (*pb.OrderAnswer, error) {
+	o := t.order
 	if o.GetKind() == pb.OrderKind_ORDER_KIND_SURVEY {
 		return w.computeParity(ctx, o)
 	}
@@ -182,7 +218,7 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 	}
 	switch o.GetKind() {
 	case pb.OrderKind_ORDER_KIND_COPY:
-		return w.copy(ctx, h, v, o)
+		return w.copy(ctx, h, v, t)
 	case pb.OrderKind_ORDER_KIND_DELETE:
 		return w.delete(ctx, h, v)
 	case pb.OrderKind_ORDER_KIND_VERIFY:

@@ -29,11 +29,10 @@ func (w *Worker) splitOrders(q *pb.OrdersRequest) (atOnce, inTurns []int) {
 	return atOnce, inTurns
 }
 
-// carryOutInTurn is carryOutOne after the order has waited for the throttle, if that applies to it.
-func (w *Worker) carryOutInTurn(ctx context.Context, q *pb.OrdersRequest, o *pb.Order) *pb.OrderAnswer {
-	if yields(q, o) {
-		leave := w.cfg.Users.Enter(ctx)
-		defer leave()
+// awaitTurn waits for the throttle, if that applies to the order. The caller must call leave after the order.
+func (w *Worker) awaitTurn(ctx context.Context, t task) (leave func()) {
+	if yields(t.batch, t.order) {
+		return w.cfg.Users.Enter(ctx)
 	}
-	return w.carryOutOne(ctx, q, o)
+	return func() {}
 }

@@ -199,6 +199,12 @@ func (m Marks) inodesToKeep(why purpose, space durable.Space) uint64 {
 // then.
 const refusalLasts = 10 * time.Second
 
+// tooLargeLasts is how long a small disk counts as nearly full after one ordered block was too large for it. The leader
+// must see that, or it would never order the block elsewhere.
+const tooLargeLasts = time.Minute
+
+func isWithin(since *time.Time, d time.Duration) bool { return since != nil && time.Since(*since) < d }
+
 // checkRoom returns Full if size more bytes would exceed the disk's watermarks, or if the disk has too few free inodes.
 func (d *disk) checkRoom(why purpose, size int64) error {
 	if d.marks.High == 0 {
@@ -222,7 +228,7 @@ func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
 	if err := d.checkInodes(why, space, d.marks.inodesToKeep(why, space)); err != nil {
 		return err
 	}
-	if at := d.refusedAt.Load(); at != nil && time.Since(*at) < refusalLasts {
+	if isWithin(d.refusedAt.Load(), refusalLasts) {
 		return protocol.Errorf(protocol.Full,
 			"%s is full: its file system refused a write for lack of space, though it shows %d free bytes; is there a quota?", d.path, space.Free)
 	}
@@ -231,6 +237,10 @@ func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
 	switch {
 	case taken+uint64(size) > percentOf(capacity, high):
 		full.Store(true)
+		if why == forOrder && taken < percentOf(capacity, low) {
+			d.tooLargeAt.Store(new(time.Now()))
+		}
+	case why == forOrder && isWithin(d.tooLargeAt.Load(), tooLargeLasts):
 	case taken < percentOf(capacity, low):
 		full.Store(false)
 	}

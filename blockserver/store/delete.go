@@ -94,6 +94,7 @@ func (s *Store) removeCopy(c copyOf, h protocol.Hash, below protocol.Version) er
 			return d.wrapWriteError("remove", err)
 		}
 		d.refusedAt.Store(nil)
+		d.tooLargeAt.Store(nil)
 		if d.journal.makesDurable() {
 			return nil
 		}

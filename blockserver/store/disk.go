@@ -48,9 +48,11 @@ type disk struct {
 	crowded [purposes]atomic.Bool
 	// refusedAt is the time of the file system's last out-of-space error. It is nil if something was deleted since.
 	refusedAt atomic.Pointer[time.Time]
-	number    atomic.Uint32
-	acks      *acks
-	committer *committer
+	// tooLargeAt is when an ordered block last exceeded the limit of a disk that was well below it. A delete clears it.
+	tooLargeAt atomic.Pointer[time.Time]
+	number     atomic.Uint32
+	acks       *acks
+	committer  *committer
 	// journal is nil on a disk that works without one.
 	journal *journal
 	fresh   fresh

@@ -9,8 +9,15 @@ const watchedPart = 256 << 10
 type progressKey struct{}
 
 // OnProgress returns a context for Client.Do that calls moved whenever bytes were written
-// or read. With it a caller can tell a slow server from a hanging one.
+// or read. With it a caller can tell a slow server from a hanging one. The functions that ctx has already are
+// called too.
 func OnProgress(ctx context.Context, moved func()) context.Context {
+	if outer, inner := progressOf(ctx), moved; outer != nil && inner != nil {
+		moved = func() {
+			outer()
+			inner()
+		}
+	}
 	return context.WithValue(ctx, progressKey{}, moved)
 }
 

@@ -158,14 +158,14 @@ func TestSilentNodesAreNotAwaited(t *testing.T) {
 			if inLine {
 				p.Body = make([]byte, smallUpload) // A small block would pass.
 				up := w.fleet.up
-				up.acquire(t.Context(), firstUp)
+				up.Acquire(t.Context(), firstUp)
 				ended.Go(run)
 				synctest.Wait()
 				w.silence()
 				if _, err := w.fleet.fetchLayout(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				up.release(firstUp, time.Now(), false)
+				up.Release(firstUp, time.Now(), false)
 			} else {
 				w.silence()
 				ended.Go(run)

@@ -11,7 +11,7 @@ type Capacity struct {
 }
 
 // Capacity returns the capacity according to the newest layout.
-func (f *Fleet) Capacity() Capacity { return Capacity{Disks: f.disks.Load(), Link: f.up.gate.Limit()} }
+func (f *Fleet) Capacity() Capacity { return Capacity{Disks: f.disks.Load(), Link: f.up.Limit()} }
 
 // NoteNodes counts the disks of the cluster's nodes.
 func (f *Fleet) NoteNodes(nodes []*pb.BlockNode) {

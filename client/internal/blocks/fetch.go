@@ -56,11 +56,11 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 	}
 	size := max(r.Size, 0)
 	// The first request has a context of its own, which would learn too late that ctx is done already.
-	if ctx.Err() != nil || !f.down.acquire(ctx, size) {
+	if ctx.Err() != nil || !f.down.Acquire(ctx, size) {
 		return nil, fetchError(ctx, r.Hash, false, nil)
 	}
 	begun := time.Now()
-	defer func() { f.down.release(size, begun, err == nil) }()
+	defer func() { f.down.Release(size, begun, err == nil) }()
 	race, cancel := context.WithCancel(ctx)
 	defer cancel()
 	first := newLeadRequest(ctx, line[0])

@@ -13,10 +13,10 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/meta"
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -76,7 +76,7 @@ type Fleet struct {
 	local   map[string]bool
 	pace    pace
 	// up and down limit the bytes in flight to and from the nodes.
-	up, down *flow
+	up, down *inflight.Flow
 	windows  nodeWindows
 	disks    atomic.Int64
 	asks     queries[Prepared]
@@ -108,9 +108,9 @@ func NewFleet(cfg Config) *Fleet {
 	}
 	f := &Fleet{LateShard: lateWrite, cfg: cfg, meta: cfg.Meta, roster: newRoster(), local: localHosts()}
 	f.ctx, f.stop = context.WithCancel(context.Background())
-	f.up = newFlow(cfg.ExchangeTimeout, firstUp, smallUpload)
-	f.up.changed = cfg.CapacityChanged
-	f.down = newFlow(cfg.ExchangeTimeout, firstDown, smallBlock)
+	f.up = inflight.NewFlow(cfg.ExchangeTimeout, firstUp, smallUpload)
+	f.up.Changed = cfg.CapacityChanged
+	f.down = inflight.NewFlow(cfg.ExchangeTimeout, firstDown, smallBlock)
 	f.windows.of = map[protocol.NodeID]*nodeWindow{}
 	f.layouts.asking = make(chan struct{}, 1)
 	f.asks.maxWait = liveQueryWait
@@ -176,16 +176,13 @@ func (f *Fleet) sendWithShortcut(
 		defer trace.Begin(ctx, trace.Blockservers).End()
 	}
 	size = max(size, 0)
-	timed, cancel := context.WithTimeout(ctx, f.cfg.ExchangeTimeout+time.Duration(size/rpc.MinBodyRate)*time.Second)
-	defer cancel()
-	still := f.cfg.ExchangeTimeout + time.Duration(size>>20)*time.Second
-	hangs := time.AfterFunc(still, cancel)
-	defer hangs.Stop()
+	timed, end := inflight.BoundByProgress(ctx, f.cfg.ExchangeTimeout, size)
+	defer end()
 	f.roster.beginExchange(n)
 	begun := time.Now()
 	done, err := f.tryShortcut(timed, node.GetAddress(), short)
 	if !done && err == nil {
-		err = f.cfg.Doer.Do(rpc.OnProgress(timed, func() { hangs.Reset(still) }), node.GetAddress(), path, req, resp)
+		err = f.cfg.Doer.Do(timed, node.GetAddress(), path, req, resp)
 	}
 	took := time.Since(begun)
 	if took > lateResponse {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,7 +24,8 @@ func TestSlowLink(t *testing.T) {
 		const count, size = 20, 256 << 10
 		w := newWorld(t, 3)
 		exchange := 500 * time.Millisecond
-		w.fleet.cfg.ExchangeTimeout, w.fleet.up.exchange, w.fleet.down.exchange = exchange, exchange, exchange
+		w.fleet.cfg.ExchangeTimeout = exchange
+		w.fleet.up, w.fleet.down = inflight.NewFlow(exchange, firstUp, smallUpload), inflight.NewFlow(exchange, firstDown, smallBlock)
 		for _, n := range w.nodes {
 			n.setGet(func(ctx *fasthttp.RequestCtx) error {
 				n.mu.Lock()
@@ -65,52 +67,6 @@ func TestSlowLink(t *testing.T) {
 			})
 		}
 		all.Wait()
-	})
-}
-
-// TestFlow: transfers above the limit wait in order, quick transfers raise the limit, and
-// several slow ones at the same time halve it only once.
-func TestFlow(t *testing.T) {
-	w := newFlow(time.Minute, 3<<20, 0)
-	ctx, cancel := context.WithCancel(t.Context())
-	for range 3 {
-		w.acquire(ctx, 1<<20)
-	}
-	cancel()
-	if w.acquire(ctx, 1) {
-		t.Fatal("one too many got in")
-	}
-	entered := make(chan bool)
-	go func() { entered <- w.acquire(t.Context(), 1<<20) }()
-	w.release(1<<20, time.Now(), true)
-	if !<-entered || w.gate.Limit() != 5<<20 || w.gate.Held() != 3<<20 {
-		t.Fatalf("after a quick one: limit %d, held %d", w.gate.Limit(), w.gate.Held())
-	}
-	long := time.Now().Add(-time.Hour)
-	for range 3 {
-		w.release(1<<20, long, false)
-	}
-	if w.gate.Limit() != 3<<19 || w.gate.Held() != 0 {
-		t.Fatalf("after three slow ones: limit %d, held %d", w.gate.Limit(), w.gate.Held())
-	}
-}
-
-// TestFlowOfLargeBlocks: blocks above the initial limit come to overlap on a link with 2 MiB/s for each connection.
-func TestFlowOfLargeBlocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const count, size, each = 40, protocol.NewClusterBlockSize, 2 * time.Second
-		w, start := newFlow(DefaultExchangeTimeout, firstDown, smallBlock), time.Now()
-		var all sync.WaitGroup
-		for range count {
-			all.Go(func() {
-				w.acquire(t.Context(), size)
-				defer w.release(size, time.Now(), true)
-				<-time.After(each)
-			})
-		}
-		if all.Wait(); time.Since(start) > count*each/3 {
-			t.Errorf("%d transfers of %v each took %v", count, each, time.Since(start))
-		}
 	})
 }
 

@@ -4,9 +4,20 @@ import (
 	"context"
 	"sync"
 
-	"github.com/ashlar/ashlar/client/internal/inflight"
+	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// firstUp and firstDown are the initial limits on bytes in flight to and from the nodes, before the link's speed is
+	// known. firstUp is enough for two 1 MiB blocks with three copies each, firstDown for three blocks.
+	firstUp   = 6 << 20
+	firstDown = 3 << 20
+	// smallBlock is the size of the largest block that may pass waiting larger ones, and smallUpload that of its three
+	// copies.
+	smallBlock  = 512 << 10
+	smallUpload = 3 * smallBlock
 )
 
 const (

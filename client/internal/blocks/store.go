@@ -174,11 +174,11 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 		return false, err
 	}
 	size := len(d.encoded.Body) * d.need.withDefaults(l).Redundancy
-	if !d.fleet.up.acquire(ctx, size) {
+	if !d.fleet.up.Acquire(ctx, size) {
 		return false, nil
 	}
 	begun := time.Now()
-	defer func() { d.fleet.up.release(size, begun, done) }()
+	defer func() { d.fleet.up.Release(size, begun, done) }()
 	// Reload the layout: while this upload waited, earlier ones may have found unreachable nodes and fetched a newer
 	// layout.
 	d.layout = d.fleet.layouts.current.Load()

@@ -126,11 +126,11 @@ func (f *Fleet) StoreStripe(ctx context.Context, at Placement, pieces []*Encoded
 	for _, p := range pieces {
 		size += len(p.Body)
 	}
-	if !f.up.acquire(ctx, size) {
+	if !f.up.Acquire(ctx, size) {
 		return nil, protocol.Errorf(protocol.Canceled, "storing a stripe: %w", context.Cause(ctx))
 	}
 	begun := time.Now()
-	defer func() { f.up.release(size, begun, err == nil) }()
+	defer func() { f.up.Release(size, begun, err == nil) }()
 	// Check the nodes again: while this write waited, earlier stripe writes may have found one of them failing.
 	if i := slices.IndexFunc(at.nodes, func(n protocol.NodeID) bool { return !f.roster.takesPieces(n) }); i >= 0 {
 		return nil, protocol.Errorf(protocol.Unavailable, "node %d accepts no shards now", at.nodes[i])

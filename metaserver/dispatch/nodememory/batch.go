@@ -1,6 +1,7 @@
 package nodememory
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/schedule"
@@ -82,7 +83,7 @@ func (m *Memory) beginBatch(now time.Time, n schedule.Node, planned []*pb.Order,
 			b.Orders = append(b.Orders, o)
 		}
 	}
-	at.unplanned.endForbidden(t)
+	at.unplanned.endIf(func(one unplannedOrder) bool { return !t.canSend(one) })
 	at.pausedDeletes = at.pausedDeletes || t.pauseDeletes
 	b.unplanned = at.unplanned.takeFirst(at.unplanned.countFitting(at.freeSlots(now, t.most) - len(b.Orders)))
 	for _, e := range b.unplanned {
@@ -103,7 +104,8 @@ func (m *Memory) beginBatch(now time.Time, n schedule.Node, planned []*pb.Order,
 
 // EndBatch records the result of a batch of block operations, and frees its node for the next. err is set if the whole
 // batch failed; otherwise ans is the node's response. The node gets no work for the duration rest. Completed operations
-// are not resent until their results have had time to reach the metadata; unstarted ones may be resent at once.
+// are not resent until their results have had time to reach the metadata; unstarted ones may be resent at once. A
+// transfer that is still running stays in flight, and goes into the next batch, which gets its result.
 // failures counts the node's consecutive failed batches.
 func (m *Memory) EndBatch(now time.Time, b *Batch, ans *pb.OrdersAnswer, err error, rest time.Duration) (failures int) {
 	at := m.link(b.Node.ID)
@@ -127,14 +129,17 @@ func (m *Memory) EndBatch(now time.Time, b *Batch, ans *pb.OrdersAnswer, err err
 	planned := len(b.Orders) - len(b.unplanned)
 	for i, order := range b.Orders {
 		switch {
-		case order.Kind == pb.OrderKind_ORDER_KIND_SURVEY:
 		case !back[order.Id]:
-			at.answered.add(order, now.Add(m.timing.EffectWait))
+			if order.Kind != pb.OrderKind_ORDER_KIND_SURVEY {
+				at.answered.add(order, now.Add(m.timing.EffectWait))
+			}
 			if i >= planned {
 				b.unplanned[i-planned].lot.endOne()
 			}
 		case i >= planned:
 			at.unplanned.add(b.unplanned[i-planned])
+		case isRunning(order, ans.GetAnswers()):
+			at.unplanned.add(unplannedOrder{order: order, lot: &lot{left: 1}, generation: b.Generation, wasRunning: true})
 		}
 	}
 	return 0
@@ -152,6 +157,10 @@ func handedBack(sent []*pb.Order, answers []*pb.OrderAnswer) map[uint64]bool {
 		}
 	}
 	return back
+}
+
+func isRunning(o *pb.Order, answers []*pb.OrderAnswer) bool {
+	return slices.ContainsFunc(answers, func(a *pb.OrderAnswer) bool { return a.GetId() == o.Id && a.GetRunning() })
 }
 
 // isNodeInTrouble reports whether a block operation failed for a reason that affects the whole node.

@@ -184,6 +184,9 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 			continue
 		}
 		at, seen := m.link(id), m.see(id)
+		if !seen.Reachable || at.failures > 0 { // Their blocks must be free to go to other nodes.
+			at.unplanned.endIf(func(one unplannedOrder) bool { return one.wasRunning })
+		}
 		free := at.freeSlots(now, most)
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.unplanned.list), (free+1)/2),
@@ -192,6 +195,9 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)
 		obs.Surveyed = append(obs.Surveyed, at.computed...)
+		for _, e := range at.unplanned.list {
+			obs.Surveyed = append(obs.Surveyed, schedule.SurveyedBlocks(e.order)...)
+		}
 		obs.StrayAbove = obs.StrayAbove.Max(at.stray)
 	}
 	schedule.SortRefs(obs.InFlight)

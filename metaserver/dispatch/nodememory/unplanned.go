@@ -15,6 +15,8 @@ type unplannedOrder struct {
 	order      *pb.Order
 	lot        *lot
 	generation uint32
+	// wasRunning marks a planned transfer that has outlasted its batch.
+	wasRunning bool
 }
 
 // lot tracks the block operations that one call of GiveErrands has queued. ended is called when all have finished or
@@ -66,10 +68,10 @@ func (e *unplannedQueue) takeFirst(n int) []unplannedOrder {
 	return out
 }
 
-// endForbidden drops the queued operations that t forbids sending, and marks them as finished.
-func (e *unplannedQueue) endForbidden(t terms) {
+// endIf drops the queued operations that match, and marks them as finished.
+func (e *unplannedQueue) endIf(matches func(unplannedOrder) bool) {
 	e.list = slices.DeleteFunc(e.list, func(one unplannedOrder) bool {
-		if t.canSend(one) {
+		if !matches(one) {
 			return false
 		}
 		delete(e.of, protocol.Hash(one.order.Hash))
@@ -87,7 +89,7 @@ func (m *Memory) GiveErrands(n protocol.NodeID, orders []*pb.Order, generation u
 	for _, o := range orders {
 		if !at.hasOrderAbout(schedule.Ref{Hash: protocol.Hash(o.Hash), Node: n}) {
 			lot.left++
-			at.unplanned.add(unplannedOrder{o, lot, generation})
+			at.unplanned.add(unplannedOrder{order: o, lot: lot, generation: generation})
 		}
 	}
 	lot.endOne()

@@ -1,4 +1,5 @@
 // Package inflight limits the bytes that a client has in flight: in its memory, on its link, and at one blockserver.
+// Blockservers use it for the blocks that they fetch from each other.
 //
 // Invariants, by name:
 //
