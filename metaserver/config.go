@@ -91,6 +91,11 @@ type Config struct {
 	// lost, and changes nothing, unless nothing is lost: the server was one of two voters. The recovery is done once. To do it again, the server must
 	// first be started without this setting.
 	RecoverFromSurvivor, AcceptLoss bool
+	// FindReadableBackup returns a backup after a version that these blockservers can read in full. RecoverFromSurvivor is
+	// then refused. If it is nil, a newer backup only needs AcceptLoss.
+	FindReadableBackup func(
+		ctx context.Context, cluster protocol.ID, addresses []string, certificate *trust.Source, after protocol.Version,
+	) (protocol.Manifest, bool)
 	// RecoverAgain repeats RecoverFromSurvivor even if the previous start already recovered, because the majority has
 	// been lost again.
 	RecoverAgain bool
@@ -147,6 +152,8 @@ type Config struct {
 	// Beside, if it is set, is called when the server has started, and runs as long as the
 	// server. It must return soon after ctx is done.
 	Beside func(ctx context.Context, s *Server)
+	// SharedDisk, if it is set, describes the disk that this server shares with a node. It must not block.
+	SharedDisk func() *pb.SharedDisk
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// Timing holds the intervals and timeouts of the leader's background work.

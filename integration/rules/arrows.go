@@ -44,7 +44,7 @@ var rooms = []room{
 		"blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory",
 		program+"bench", program+"blockmap", program+"encryptcluster", program+"drill", program+"giveup", program+"heal", program+"lossreport",
 		program+"server/control", program+"server/diagnosis", program+"server/monitor",
-		program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair", program+"server/role",
+		program+"server/disks", program+"server/ports", program+"server/repair", program+"server/role",
 	)},
 	{program + "cli", withSDK(program+"app", program+"cli/...", program+"config", program+"spell")},
 	{program + "manual", withSDK(program+"app", program+"cli")},
@@ -57,7 +57,7 @@ var rooms = []room{
 	{program + "encryptcluster", withSDK("metaserver", "metaserver/state")},
 	{program + "drill", withSDK("cmd/backup", "cmd/internal/spill", "cmd/inventory", "metaserver/authority", "metaserver/replica/sealed", "metaserver/state")},
 	{program + "estimate", withSDK("blockserver/store/blockfile", "metaserver/state", program+"terminal", program+"transfer/...")},
-	{program + "giveup", withSDK(program + "server/verdict")},
+	{program + "giveup", withSDK()},
 	{program + "heal", withSDK("blockserver/store/...", program+"export")},
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minioimport", withSDK(program + "apply")},
@@ -73,31 +73,29 @@ var rooms = []room{
 	{
 		program + "server/machine",
 		withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"encryptcluster", program+"giveup",
-			program+"server/disks", program+"server/installation", program+"server/ports", program+"server/repair",
+			program+"server/disks", program+"server/ports", program+"server/repair",
 			program+"server/diagnosis", program+"server/lostlines", program+"server/monitor", program+"server/peers",
-			program+"server/recovery", program+"server/verdict"),
+			program+"server/recovery"),
 	},
 	{
-		program + "server/installation",
-		withSDK("blockserver/durable", "metaserver",
-			program+"server/aside", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
+		program + "server/monitor",
+		withSDK("blockserver/durable", "metaserver", "metaserver/replica",
+			program+"server/aside", program+"server/control", program+"server/diagnosis", program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
 	{
 		program + "server/repair",
-		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports",
-			program+"server/verdict"),
+		withSDK("blockserver/store", "metaserver/...", "cmd/backup", "cmd/inventory", program+"lossreport", program+"server/disks", program+"server/ports"),
 	},
 	{program + "server/disks", withSDK("blockserver/durable", "blockserver/store", "metaserver", "metaserver/replica", program+"server/ports")},
-	{program + "server/monitor", withSDK("metaserver/replica", program+"server/aside", program+"server/diagnosis", program+"server/disks", program+"server/installation")},
 	{
 		program + "server/role",
-		withSDK("blockserver", "blockserver/durable", "metaserver", program+"report", program+"server/aside", program+"server/control",
-			program+"server/diagnosis", program+"server/disks", program+"server/installation", program+"server/monitor", program+"server/notify"),
+		withSDK("blockserver", "blockserver/durable", "metaserver", "metaserver/replica", program+"report", program+"server/control",
+			program+"server/diagnosis", program+"server/disks", program+"server/monitor", program+"server/notify"),
 	},
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},
 	{program + "server/control", []string{"protocol"}},
-	{program + "server/diagnosis", withSDK(program+"server/aside", program+"server/verdict")},
+	{program + "server/diagnosis", withSDK(program + "server/aside")},
 	{program + "server/gateway", withSDK()},
 	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
@@ -106,9 +104,8 @@ var rooms = []room{
 	{
 		program + "server/recovery",
 		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
-			program+"server/disks", program+"server/ports", program+"server/repair", program+"server/verdict"),
+			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server/verdict", []string{"protocol"}},
 	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
@@ -153,7 +150,9 @@ var rooms = []room{
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
-	{"internal/advice", []string{"protocol", "protocol/pb"}},
+	{"internal/advice", []string{"protocol", "protocol/pb", "protocol/trust"}},
+	{"internal/links", []string{"protocol/pb"}},
+	{"internal/relay", []string{"protocol/pb"}},
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
@@ -193,7 +192,12 @@ var rooms = []room{
 	{"metaserver/state", []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/pb", "protocol/retention", "metaserver/state/..."}},
 	{"metaserver/schedule", []string{"protocol", "protocol/pb", "metaserver/state/...", "metaserver/internal/gc"}},
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
-	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/internal/catchup"}},
+	{
+		"metaserver/replica", []string{
+			"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/...", "metaserver/internal/catchup",
+			"metaserver/internal/succession",
+		},
+	},
 	{
 		"metaserver/dispatch", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/...",
@@ -215,6 +219,7 @@ var rooms = []room{
 	{"metaserver/internal/reservation", []string{"protocol"}},
 	{"metaserver/internal/gc", []string{"protocol/pb"}},
 	{"metaserver/internal/catchup", nil},
+	{"metaserver/internal/succession", nil},
 	{"metaserver/internal/suffrage", nil},
 	{
 		"metaserver/internal/credentials",

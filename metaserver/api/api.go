@@ -54,6 +54,8 @@ type Group struct {
 	// Syncs says how long a write to each member's log took lately. Only the leader knows
 	// this about other members.
 	Syncs map[string]time.Duration
+	// BadLinks has the links that each member finds broken or slow.
+	BadLinks map[string][]*pb.Link
 	// HandedOver says when and why each member last handed leadership over. A member that
 	// never did is not in it.
 	HandedOver map[string]string
@@ -73,8 +75,9 @@ type Group struct {
 // Silence says since when a member does not respond, and why (dispatch.WhySilent). The zero time means that it was silent
 // before this server started.
 type Silence struct {
-	Since time.Time
-	Why   string
+	Since  time.Time
+	Reason pb.Link_Reason
+	Why    string
 	// Away means that the silence has lasted so long that a spare should replace the member.
 	Away bool
 }
@@ -95,6 +98,8 @@ type Config struct {
 	// Observed returns what the leader's pings have shown about a blockserver. nil means
 	// that all respond.
 	Observed func(protocol.NodeID) dispatch.Sighting
+	// ResolveLinks is [dispatch.Dispatcher.ResolveLinks]. If it is nil, gateways are not judged.
+	ResolveLinks func([]*pb.Link) []*pb.Link
 	// AskNode, if it is set, asks the blockserver at addr for its status, within dispatch.DefaultPingTimeout.
 	AskNode func(ctx context.Context, addr string) (*pb.BlockserverStatus, error)
 	// HasSent, if it is set, reports whether this server waits for a blockserver's response to the request with this id.
@@ -118,6 +123,8 @@ type Config struct {
 	// Clock asks the server at addr for its time, accurate to a second. A metaserver also returns the id of its disk
 	// (see Device). If Clock is nil, clock skew is not checked.
 	Clock func(ctx context.Context, role Role, addr string) (now time.Time, device uint64, err error)
+	// SharedDisk returns the disk of the metaserver id at addr, which may be this one; nil if that does not respond. It may be nil.
+	SharedDisk func(ctx context.Context, id, addr string) *pb.SharedDisk
 	// Repairs returns what the metaserver id at addr, which may be this one, has repaired in its folder. It may be nil.
 	Repairs func(ctx context.Context, id, addr string) []*pb.MetadataRepair
 	// Release asks the metaserver at addr which release it runs. If it is nil, releases are not compared.
@@ -194,6 +201,7 @@ type API struct {
 	// registeredAt is when a blockserver has last registered through this server.
 	registeredAt  atomic.Pointer[time.Time]
 	gateways      gatewayList
+	gatewayWatch  gatewayWatch
 	refusedParity refusedParity
 	load          load.Collector
 	garbage       garbageWait

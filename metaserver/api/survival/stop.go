@@ -31,7 +31,7 @@ func WhyNotStop(c Cluster, id uint32) string {
 	return ""
 }
 
-// nameSilentNodes returns a clause for each node that is down.
+// nameSilentNodes returns a clause for each node that is down, and for each gateway that misses one.
 func (c *Cluster) nameSilentNodes() string {
 	var text strings.Builder
 	for _, n := range c.Nodes {
@@ -39,15 +39,23 @@ func (c *Cluster) nameSilentNodes() string {
 			fmt.Fprintf(&text, "; node %d does not respond", n.ID)
 		}
 	}
+	for _, g := range c.Gateways {
+		fmt.Fprintf(&text, "; the gateway on %s cannot reach node %d", g.Host, g.Misses[0])
+	}
 	return text.String()
 }
 
-// nameSilentVoters returns a clause for each voter that is down.
+// nameSilentVoters returns a clause for each voter that is down, and for each broken link between two that are not.
 func (c *Cluster) nameSilentVoters() string {
 	var text strings.Builder
 	for _, m := range c.Metaservers {
 		if m.Down && m.Voter {
 			fmt.Fprintf(&text, "; a metaserver on %s does not respond", cmp.Or(m.Machine, m.Host))
+		}
+	}
+	for _, pair := range c.BrokenLinks {
+		if a, b := c.Metaservers[pair[0]], c.Metaservers[pair[1]]; !a.Down && !b.Down {
+			fmt.Fprintf(&text, "; the metaservers on %s and %s cannot reach each other", cmp.Or(a.Machine, a.Host), cmp.Or(b.Machine, b.Host))
 		}
 	}
 	return text.String()
