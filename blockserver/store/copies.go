@@ -108,11 +108,36 @@ func (c *copyOf) rank() protocol.Version {
 // openBlock opens h's file and reads its header. If the file does not exist,
 // durable.IsAbsent is true for the error. Other errors are Corrupt, Unsupported or Disk.
 func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.Header, error) {
-	defer d.watcher.EndRead(d.watcher.Begin(), 0)
-	open := d.fs.Open
 	if update {
-		open = d.fs.OpenUpdate
+		return d.openBlockWith(h, d.fs.OpenUpdate, readHeader)
 	}
+	return d.openBlockWith(h, d.fs.Open, readHeader)
+}
+
+// headerReader fills header with the beginning of a file, like ReadAt.
+type headerReader func(file durable.File, header []byte) (int, error)
+
+func readHeader(file durable.File, header []byte) (int, error) { return file.ReadAt(header, 0) }
+
+// maxReadAhead is the size of the largest file that readAhead reads whole.
+const maxReadAhead = 80 << 10
+
+// readAhead brings all of a small file into the page cache, for a caller that will read the content. Otherwise a hard disk
+// may seek to the file twice.
+func readAhead(file durable.File, header []byte) (int, error) {
+	size, err := file.Size()
+	if err != nil || size > maxReadAhead {
+		return readHeader(file, header)
+	}
+	buf := buffers.Get(int(size))
+	defer buffers.Put(buf)
+	buf.Data = slices.Grow(buf.Data[:0], int(size))
+	n, err := file.ReadAt(buf.Data[:size], 0)
+	return copy(header, buf.Data[:n]), err
+}
+
+func (d *disk) openBlockWith(h protocol.Hash, open func(string) (durable.File, error), read headerReader) (durable.File, blockfile.Header, error) {
+	defer d.watcher.EndRead(d.watcher.Begin(), 0)
 	file, err := open(d.blockName(h))
 	if err != nil {
 		if durable.IsAbsent(err) {
@@ -121,7 +146,7 @@ func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.
 		return nil, blockfile.Header{}, d.wrapError("open", err)
 	}
 	var b [blockfile.HeaderSize]byte
-	n, err := file.ReadAt(b[:], 0)
+	n, err := read(file, b[:])
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, blockfile.Header{}, errors.Join(d.wrapError("read", err), file.Close())
 	}

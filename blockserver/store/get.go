@@ -50,7 +50,7 @@ func (s *Store) openNewestCopy(ctx context.Context, h protocol.Hash) (*Block, er
 	var best *Block
 	var unknown error
 	for _, d := range s.disks {
-		file, head, err := d.openBlock(h, false)
+		file, head, err := d.openBlockWith(h, d.fs.Open, readAhead)
 		switch {
 		case durable.IsAbsent(err):
 			continue

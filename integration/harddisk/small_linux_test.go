@@ -46,10 +46,11 @@ func TestSmallBlocks(t *testing.T) {
 	})
 	wait.Until(t, "the repair has ended", func() bool { return len(blockFiles(fresh)) >= count })
 	must(t, run("sync", "-f", fresh.Dir))
-	written := fresh.Counts().Since(first)
-	t.Logf("repair, source: %s", describe(old.Counts().Since(before)))
+	read, written := old.Counts().Since(before), fresh.Counts().Since(first)
+	b.Stop()
+	t.Logf("repair, source: %s", describe(read))
 	t.Logf("repair, target: %s", describe(written))
-	if written.Flushes > count/4 {
-		t.Errorf("%d flushes for %d blocks", written.Flushes, count)
+	if read.Reads > count*5/4 {
+		t.Errorf("%d reads for %d blocks", read.Reads, count)
 	}
 }
