@@ -75,3 +75,18 @@ func TestBackgroundWorkWaitsWhileClientsAreRefused(t *testing.T) {
 		t.Errorf("%d blocks were taken", len(f.held)-before)
 	}
 }
+
+func TestBackgroundWorkLeavesNoSpaceForClientsThatAreNotServed(t *testing.T) {
+	dir := store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{Capacity: 1 << 30}), Capacity: 1 << 20}
+	holds := false
+	f := newFiller(t, store.Config{Dirs: []store.Dir{dir}, Marks: store.DefaultMarks, HoldsClients: func() bool { return holds }}, 2000)
+	f.fillInBackground(true)
+	holds = true
+	if f.store.Disk(0).NearlyFull {
+		t.Error("the leader would order nothing")
+	}
+	f.fillInBackground(true)
+	if percent := f.store.Disk(0).Used * 100 >> 20; percent < 91 || percent > 93 {
+		t.Errorf("%d%% are used", percent)
+	}
+}

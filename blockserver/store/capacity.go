@@ -224,6 +224,9 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 }
 
 func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
+	if why.canWait() && d.holdsClients != nil && d.holdsClients() {
+		why = forClient
+	}
 	high, low := d.marks.limits(why)
 	if err := d.checkInodes(why, space, d.marks.inodesToKeep(why, space)); err != nil {
 		return err
