@@ -177,6 +177,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
+	s.cfg.Machine.HoldsClients = func() bool { return s.obstacle() != nil }
 	if err := s.openMachine(ctx, address); err != nil {
 		return err
 	}
