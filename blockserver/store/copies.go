@@ -108,11 +108,36 @@ func (c *copyOf) rank() protocol.Version {
 // openBlock opens h's file and reads its header. If the file does not exist,
 // durable.IsAbsent is true for the error. Other errors are Corrupt, Unsupported or Disk.
 func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.Header, error) {
-	defer d.watcher.EndRead(d.watcher.Begin(), 0)
-	open := d.fs.Open
 	if update {
-		open = d.fs.OpenUpdate
+		return d.openBlockWith(h, d.fs.OpenUpdate, readHeader)
 	}
+	return d.openBlockWith(h, d.fs.Open, readHeader)
+}
+
+// headerReader fills header with the beginning of a file, like ReadAt.
+type headerReader func(file durable.File, header []byte) (int, error)
+
+func readHeader(file durable.File, header []byte) (int, error) { return file.ReadAt(header, 0) }
+
+// maxReadAhead is the size of the largest file that readAhead reads whole.
+const maxReadAhead = 80 << 10
+
+// readAhead brings all of a small file into the page cache, for a caller that will read the content. Otherwise a hard disk
+// may seek to the file twice.
+func readAhead(file durable.File, header []byte) (int, error) {
+	size, err := file.Size()
+	if err != nil || size > maxReadAhead {
+		return readHeader(file, header)
+	}
+	buf := buffers.Get(int(size))
+	defer buffers.Put(buf)
+	buf.Data = slices.Grow(buf.Data[:0], int(size))
+	n, err := file.ReadAt(buf.Data[:size], 0)
+	return copy(header, buf.Data[:n]), err
+}
+
+func (d *disk) openBlockWith(h protocol.Hash, open func(string) (durable.File, error), read headerReader) (durable.File, blockfile.Header, error) {
+	defer d.watcher.EndRead(d.watcher.Begin(), 0)
 	file, err := open(d.blockName(h))
 	if err != nil {
 		if durable.IsAbsent(err) {
@@ -121,7 +146,7 @@ func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.
 		return nil, blockfile.Header{}, d.wrapError("open", err)
 	}
 	var b [blockfile.HeaderSize]byte
-	n, err := file.ReadAt(b[:], 0)
+	n, err := read(file, b[:])
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, blockfile.Header{}, errors.Join(d.wrapError("read", err), file.Close())
 	}
@@ -171,7 +196,7 @@ func shortFileError() error {
 }
 
 // verifyCopy reads h's file on d and checks everything about it. A bad file is
-// Corrupt, an unreadable one Disk.
+// Corrupt, an unreadable one Disk. It repairs a damaged index, so the caller holds h's lock.
 func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error {
 	file, head, err := d.openBlock(h, false)
 	if err != nil {
@@ -190,10 +215,11 @@ func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error 
 	if buf.Data, err = d.appendAt(buf.Data, file, 0, int(size)); err != nil {
 		return err
 	}
-	return s.verifyContent(ctx, d, h, head, buf.Data)
+	return d.repairIndex(h, s.verifyContent(ctx, d, h, head, buf.Data))
 }
 
-// verifyContent verifies the bytes of a whole file, which it may overwrite.
+// verifyContent verifies the bytes of a whole file, which it may overwrite. If only the index is damaged, the error has
+// a damagedIndex.
 func (s *Store) verifyContent(ctx context.Context, d *disk, h protocol.Hash, head blockfile.Header, content []byte) error {
 	index, frames, err := blockfile.OpenBody(d.key(), h, head, content)
 	if err != nil {
@@ -204,5 +230,9 @@ func (s *Store) verifyContent(ctx context.Context, d *disk, h protocol.Hash, hea
 		return err
 	}
 	defer s.codecs.put(codec)
-	return codec.CheckBody(h, index, frames, head.PlainSize)
+	repaired, err := codec.RecomputeIndex(h, index, frames, head.PlainSize)
+	if repaired != nil {
+		return protocol.Errorf(protocol.Corrupt, "%w", &damagedIndex{repaired})
+	}
+	return err
 }

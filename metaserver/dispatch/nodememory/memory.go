@@ -68,9 +68,9 @@ type Timing struct {
 // Sight is a node's health, as pings have shown it.
 type Sight struct {
 	Reachable, Full bool
-	// Room and Filling are as in schedule.Node.
-	Room    uint64
-	Filling bool
+	// Room, Filling and NearlyFull are as in schedule.Node.
+	Room                uint64
+	Filling, NearlyFull bool
 	// BadDisks is how many of its disks are missing or have failed.
 	BadDisks int
 	// Acks is the total of the acknowledgement counters of the node's disks, which grow whenever a block is stored or
@@ -184,14 +184,20 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 			continue
 		}
 		at, seen := m.link(id), m.see(id)
+		if !seen.Reachable || at.failures > 0 { // Their blocks must be free to go to other nodes.
+			at.unplanned.endIf(func(one unplannedOrder) bool { return one.wasRunning })
+		}
 		free := at.freeSlots(now, most)
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.unplanned.list), (free+1)/2),
 			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0, LacksPieces: seen.LacksPieces,
-			Room: seen.Room, Filling: seen.Filling,
+			Room: seen.Room, Filling: seen.Filling, NearlyFull: seen.NearlyFull,
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)
 		obs.Surveyed = append(obs.Surveyed, at.computed...)
+		for _, e := range at.unplanned.list {
+			obs.Surveyed = append(obs.Surveyed, schedule.SurveyedBlocks(e.order)...)
+		}
 		obs.StrayAbove = obs.StrayAbove.Max(at.stray)
 	}
 	schedule.SortRefs(obs.InFlight)
