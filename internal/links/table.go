@@ -22,8 +22,10 @@ type PortError struct {
 	Err     error
 }
 
+// Error names the port and the cause.
 func (e *PortError) Error() string { return e.Address + ": " + e.Err.Error() }
 
+// Unwrap returns the cause.
 func (e *PortError) Unwrap() error { return e.Err }
 
 // IsBroken reports whether either of two metaservers says that it cannot reach the other. Neither an election nor a client
