@@ -8,7 +8,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
-	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -178,7 +177,7 @@ func (f *fetched) sendRequest(ctx context.Context, source string, ask func(*fast
 	defer fasthttp.ReleaseResponse(resp)
 	req.Header.Set(protocol.HeaderOwnFile, "1")
 	ask(req)
-	bounded, end := inflight.BoundByProgress(ctx, rpc.DefaultTimeout, max(f.size, 0))
+	bounded, end := rpc.BoundByProgress(ctx, rpc.DefaultTimeout, max(f.size, 0))
 	defer end()
 	switch err := f.worker.cfg.Client.Do(bounded, source, f.path, req, resp); {
 	case err != nil && ctx.Err() == nil && bounded.Err() != nil:

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const (
@@ -76,16 +74,3 @@ func (w *Flow) adapt(size int64, begun time.Time, moved bool) (changed bool) {
 
 // Limit returns the current limit on the bytes in flight.
 func (w *Flow) Limit() int64 { return w.gate.Limit() }
-
-// BoundByProgress returns the context for a request of an rpc.Client that moves size bytes. It ends if nothing moves for
-// the time exchange plus one second per MiB, or if the request is slower than a server would accept (rpc.MinBodyRate).
-// The caller must call end.
-func BoundByProgress(ctx context.Context, exchange time.Duration, size int) (bounded context.Context, end func()) {
-	timed, cancel := context.WithTimeout(ctx, exchange+time.Duration(size/rpc.MinBodyRate)*time.Second)
-	still := exchange + time.Duration(size>>20)*time.Second
-	hangs := time.AfterFunc(still, cancel)
-	return rpc.OnProgress(timed, func() { hangs.Reset(still) }), func() {
-		hangs.Stop()
-		cancel()
-	}
-}

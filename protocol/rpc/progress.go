@@ -1,6 +1,9 @@
 package rpc
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // watchedPart is how many bytes are written between two calls of OnProgress's function. At MinBodyRate this
 // takes four seconds.
@@ -24,4 +27,17 @@ func OnProgress(ctx context.Context, moved func()) context.Context {
 func progressOf(ctx context.Context) func() {
 	moved, _ := ctx.Value(progressKey{}).(func())
 	return moved
+}
+
+// BoundByProgress returns the context for a request of a Client that moves size bytes. It ends if nothing moves for
+// the time exchange plus one second per MiB, or if the request is slower than a server would accept (MinBodyRate).
+// The caller must call end.
+func BoundByProgress(ctx context.Context, exchange time.Duration, size int) (bounded context.Context, end func()) {
+	timed, cancel := context.WithTimeout(ctx, exchange+time.Duration(size/MinBodyRate)*time.Second)
+	still := exchange + time.Duration(size>>20)*time.Second
+	hangs := time.AfterFunc(still, cancel)
+	return OnProgress(timed, func() { hangs.Reset(still) }), func() {
+		hangs.Stop()
+		cancel()
+	}
 }

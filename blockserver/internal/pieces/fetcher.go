@@ -13,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/internal/direct"
-	"github.com/ashlar/ashlar/internal/inflight"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -270,7 +269,7 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 	if w.pages.Len() > 0 {
 		req.Header.Set(blockindex.HeaderRange, w.pages.String())
 	}
-	bounded, end := inflight.BoundByProgress(ctx, rpc.DefaultTimeout, w.expectedSize())
+	bounded, end := rpc.BoundByProgress(ctx, rpc.DefaultTimeout, w.expectedSize())
 	err := f.send(bounded, source, protocol.PathBlocks+"/"+w.hash.String(), req, resp, r)
 	end()
 	if ctx.Err() == nil {

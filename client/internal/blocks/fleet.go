@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -176,7 +177,7 @@ func (f *Fleet) sendWithShortcut(
 		defer trace.Begin(ctx, trace.Blockservers).End()
 	}
 	size = max(size, 0)
-	timed, end := inflight.BoundByProgress(ctx, f.cfg.ExchangeTimeout, size)
+	timed, end := rpc.BoundByProgress(ctx, f.cfg.ExchangeTimeout, size)
 	defer end()
 	f.roster.beginExchange(n)
 	begun := time.Now()
