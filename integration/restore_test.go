@@ -32,12 +32,14 @@ func TestRestoreMetadata(t *testing.T) {
 	sdk := openClient(t, ctx, c)
 	stay := putMany(t, ctx, sdk, "stay", seed, 40)
 	putMany(t, ctx, sdk, "gone", seed+1, 30)
+	awaitThreeCopies(t, ctx, sdk, 70)
 	_ = sdk.Close()
 	file := filepath.Join(t.TempDir(), "backup")
 	t.Logf("%s", runCommand(t, ctx, c, "cluster", "backup", file))
 
 	sdk = openClient(t, ctx, c)
 	putMany(t, ctx, sdk, "after", seed+2, 30)
+	awaitThreeCopies(t, ctx, sdk, 100)
 	_ = sdk.Close()
 	runCommand(t, ctx, c, "rm", "-r", "gone/")
 	sdk = openClient(t, ctx, c)
@@ -93,6 +95,16 @@ func TestRestoreMetadata(t *testing.T) {
 	wait.Within(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
 	_ = sdk.Close()
 	checkNoDrift(t, ctx, c)
+}
+
+// awaitThreeCopies waits for the copies that follow a put's quorum. A delete would leave one that the log does not count yet.
+func awaitThreeCopies(t *testing.T, ctx context.Context, sdk *client.Client, blocks uint64) {
+	t.Helper()
+	wait.Within(t, ctx, "every copy to be counted", func() bool {
+		status, _ := sdk.Status(ctx)
+		copies := status.GetCounters().GetReferencedByCopies()
+		return len(copies) > 3 && copies[3] == blocks
+	})
 }
 
 // checkLost: an object that was deleted after the backup has a name but no data. An object
