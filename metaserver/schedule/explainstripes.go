@@ -48,7 +48,7 @@ func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, 
 		return text + " in " + p.waitText(w), nil
 	}
 	if _, holders := p.choosePartition(code, []member{{hash: w.Hash, row: b}}, p.obs.Chance); holders == nil {
-		return text + "; it waits: " + p.whyNoPartition(code), nil
+		return text + "; it waits: " + p.whyNoPartition(code, false), nil
 	}
 	if b.LeftOver {
 		return fmt.Sprintf("%s when %d more blocks of about its size wait", text, code.Data()-1), nil

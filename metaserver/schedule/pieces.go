@@ -132,7 +132,7 @@ func (b *batch) addOrder(o *pb.Order) {
 func (p *planner) whyNoMove(s seat) string {
 	free := p.placing.FreeNodes(s.Stripe)
 	isUnsafe := func(node uint32) bool { return !p.keepsZoneSurvival(s, node) }
-	if p.whyNodesTakeNoPiece(free) == "" && slices.ContainsFunc(free, isUnsafe) && p.assignNodes(s.stripe)[s.at] == 0 {
+	if p.whyNodesTakeNoPiece(free, false) == "" && slices.ContainsFunc(free, isUnsafe) && p.assignNodes(s.stripe)[s.at] == 0 {
 		return whyZoneIsKept
 	}
 	return p.whyNoPiece(s.stripe)
@@ -140,7 +140,7 @@ func (p *planner) whyNoMove(s seat) string {
 
 // whyNoPiece says why the shards of a stripe that need a node do not get one.
 func (p *planner) whyNoPiece(s *stripe) string {
-	if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe)); why != "" {
+	if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.freesSpace(s)); why != "" {
 		return why
 	}
 	if len(p.placing.WantedForStripe(s.code, s.Partition)) < s.code.Pieces() {
@@ -150,7 +150,7 @@ func (p *planner) whyNoPiece(s *stripe) string {
 }
 
 // whyNodesTakeNoPiece names the nodes that take no new shard, or returns "" if all do.
-func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
+func (p *planner) whyNodesTakeNoPiece(nodes []uint32, freesSpace bool) string {
 	var silent, old, filled []uint32
 	for _, node := range nodes {
 		switch n := p.obs.node(node); {
@@ -158,7 +158,7 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
 			silent = append(silent, node)
 		case n.LacksPieces:
 			old = append(old, node)
-		case n.LacksSpace():
+		case n.lacksSpaceFor(freesSpace):
 			filled = append(filled, node)
 		}
 	}

@@ -28,6 +28,29 @@ func (p *planner) refusesClients(node uint32) bool {
 	return n != nil && n.Full
 }
 
+// lacksSpaceFor is LacksSpace for work that may free space. Such work goes on until clients are refused.
+func (n *Node) lacksSpaceFor(freesSpace bool) bool { return n.Full || n.NearlyFull && !freesSpace }
+
+// freesSpace reports whether the work on a stripe lets deleted blocks go: it ends with such blocks, or it is forming to
+// replace another of its code.
+func (p *planningState) freesSpace(s *stripe) bool {
+	if s.State == pb.StripeState_STRIPE_STATE_ENDING {
+		return slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return piece.Use == pb.PieceUse_PIECE_USE_UNUSED })
+	}
+	isReplaced := func(l *record.StripeLink) bool { return l.Code == s.Code && !isFormingLink(l) }
+	return s.isForming() && slices.ContainsFunc(p.blocksOf(s), func(b *record.Block) bool { return slices.ContainsFunc(b.Stripes, isReplaced) })
+}
+
+// mayFreeSpace is freesSpace, but reads no block records while all nodes have space.
+func (p *planner) mayFreeSpace(s *stripe) bool {
+	return !slices.ContainsFunc(p.obs.Nodes, respondsWithoutSpace) || p.freesSpace(s)
+}
+
+// replacesStripe reports whether a block of the group comes from a stripe that has deleted blocks.
+func replacesStripe(group []member) bool {
+	return slices.ContainsFunc(group, func(m member) bool { return m.replaces })
+}
+
 // takesRecopy reports whether the node has space to replace a file that may be on a missing disk.
 func (n *Node) takesRecopy(isUrgent bool) bool { return !n.Full && (isUrgent || !n.NearlyFull) }
 
@@ -53,7 +76,7 @@ func (p *planningState) isLastShard(obs *Observation, s seat) bool {
 
 // hasSpaceForShard reports whether a shard may be ordered to the node. A node that has the block needs no space for it.
 func (p *planner) hasSpaceForShard(s seat, b *record.Block, node uint32) bool {
-	return !p.lacksSpace(node) || copyOn(b, node) != nil || p.isLastShard(&p.obs, s)
+	return !p.lacksSpace(node) || copyOn(b, node) != nil || p.isLastShard(&p.obs, s) || !p.refusesClients(node) && p.freesSpace(s.stripe)
 }
 
 // orderIntoReserve orders one copy of a block that no node with space takes, if the block may use a reserve.
@@ -66,9 +89,10 @@ func (p *planner) orderIntoReserve(b *record.Block, w state.DueWork, isUrgent bo
 }
 
 // findReserve returns the node whose reserve takes a copy of the block, or 0. Besides an urgent block, one that leaves a
-// stripe may use the reserve of a node that refuses clients already, because the end of the stripe frees space.
+// stripe with deleted blocks may use it, because the end of the stripe frees space.
 func (p *planner) findReserve(b *record.Block, w state.DueWork, isUrgent bool) uint32 {
-	leavesStripe := slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_ENDING })
+	ending := slices.DeleteFunc(slices.Clone(b.Stripes), func(l *record.StripeLink) bool { return l.State != pb.StripeState_STRIPE_STATE_ENDING })
+	leavesStripe := slices.ContainsFunc(p.seatsOf(ending), func(s seat) bool { return p.freesSpace(s.stripe) })
 	if !isUrgent && !leavesStripe {
 		return 0
 	}
@@ -84,7 +108,7 @@ func (p *planner) findReserve(b *record.Block, w state.DueWork, isUrgent bool) u
 			return node
 		case n.Full:
 			full = append(full, node)
-		case isUrgent:
+		default:
 			nearlyFull = append(nearlyFull, node)
 		}
 	}

@@ -40,7 +40,7 @@ func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why string)
 		// Wait until all of the stripe's nodes can take shards. Otherwise only a parity shard might be left for the
 		// node that computed the parity, and a different node must recompute each parity shard to verify it
 		// (ParityTwice).
-		if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe)); why != "" {
+		if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe), p.mayFreeSpace(s)); why != "" {
 			return blocked, why
 		}
 		if !p.hasCopySlot() {
@@ -85,10 +85,11 @@ func (p *planner) isHopeless(s *stripe, w state.DueWork) bool {
 	if w.Attempts >= maxStripeAttempts || 4*spent >= s.code.Data() || !p.canHoldStripe(s.code, wanted) {
 		return true
 	}
+	freesSpace := p.mayFreeSpace(s)
 	onlyParityLacks := !slices.ContainsFunc(s.Pieces[:s.code.Data()], func(piece *record.Piece) bool { return !slices.Contains(wanted, piece.Node) })
 	return slices.ContainsFunc(free, func(node uint32) bool {
 		n := p.obs.node(node)
-		return n != nil && n.Reachable && (n.LacksSpace() || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
+		return n != nil && n.Reachable && (n.lacksSpaceFor(freesSpace) || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
 	})
 }
 

@@ -147,7 +147,7 @@ func (p *planningState) newMakeOrder(obs *Observation, s seat, b *record.Block, 
 	piece := s.piece()
 	o := &pb.Order{
 		Kind: pb.OrderKind_ORDER_KIND_MAKE, Hash: piece.Hash, Version: state.VersionToPB(p.version), Form: piece.Form, Size: piece.Size,
-		Sources: p.sourcesFrom(obs, b, piece.Node, node), CanWait: !p.isLastShard(obs, s),
+		Sources: p.sourcesFrom(obs, b, piece.Node, node), CanWait: !p.isLastShard(obs, s) && !p.freesSpace(s.stripe),
 	}
 	hasCopy := len(o.Sources) > 0 || copyOn(b, node) != nil
 	if !hasCopy || doubtful {
