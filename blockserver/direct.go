@@ -55,7 +55,7 @@ func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err e
 		}
 		claim, err := s.putWithChecksum(ctx, store.PutRequest{
 			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true, Warm: b.Warm,
-			WithForm: b.Form != protocol.Form{}, Form: b.Form, PageHashes: b.PageHashes, CanWait: b.CanWait,
+			WithForm: b.Form != protocol.Form{}, Form: b.Form, PageHashes: b.PageHashes,
 		}, parity.ShardKind(b.Shard))
 		if err != nil {
 			return err

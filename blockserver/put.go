@@ -32,7 +32,7 @@ func (s *Server) checkPut(ctx *fasthttp.RequestCtx, h protocol.Hash) (store.PutR
 	if err := s.checkConditions(ctx, h); err != nil {
 		return r, err
 	}
-	return r, s.store.CheckRoomFor(&r, 0)
+	return r, s.store.CheckRoom(h)
 }
 
 // putBlock handles PUT /v1/blocks/{hash}. It reads the body only after checkPut has
@@ -99,7 +99,6 @@ func (s *Server) postBlock(ctx *fasthttp.RequestCtx) error {
 func (s *Server) readPutHeaders(ctx *fasthttp.RequestCtx) (store.PutRequest, error) {
 	r := store.PutRequest{Version: s.highestSeen(), PlainSize: -1, Warm: len(ctx.Request.Header.Peek(protocol.HeaderWarm)) > 0}
 	r.WithForm = len(ctx.Request.Header.Peek(protocol.HeaderForm)) > 0
-	r.CanWait = len(ctx.Request.Header.Peek(protocol.HeaderCanWait)) > 0
 	var err error
 	if v := ctx.Request.Header.Peek(protocol.HeaderVersion); len(v) > 0 {
 		if r.Version, err = protocol.ParseVersion(string(v)); err != nil {

@@ -73,7 +73,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		} else {
 			status.Room = &pb.DiskRoom{
 				Bytes: d.Room, FileSystem: s.fileSystems[d.Path], FileSystemFreeBytes: d.FileSystemFree, ReserveBytes: d.Reserve,
-				OrderMarginBytes: d.OrderMargin, BackupMarginBytes: d.BackupMargin,
+				OrderMarginBytes: d.OrderMargin,
 			}
 		}
 		response.Disks = append(response.Disks, status)

@@ -45,15 +45,13 @@ const (
 	// forLastCopy is an order of the leader that cannot wait, and forOrder any other.
 	forLastCopy
 	forOrder
-	forBackup
 	purposes
 )
 
-// These margins are in percent of the capacity. Backups get more space than orders, because a repair takes all that it
-// may, and would otherwise end the backups.
+// These margins are in percent of the capacity. Backups of the metadata have none: as long as clients' writes are
+// acknowledged, their metadata must be backed up.
 const (
-	orderMargin  = 5
-	backupMargin = 3
+	orderMargin = 5
 	// orderPause is how far a disk must fall below its limit for orders before it takes them again.
 	orderPause = 2
 )
@@ -64,13 +62,9 @@ func (r *PutRequest) purpose() purpose {
 		return forOrder
 	case r.Ordered:
 		return forLastCopy
-	case r.CanWait:
-		return forBackup
 	}
 	return forClient
 }
-
-func (why purpose) canWait() bool { return why == forOrder || why == forBackup }
 
 // limits returns the percentage above which a disk refuses blocks for a purpose, and the one below which it takes them again.
 func (m Marks) limits(why purpose) (high, low uint32) {
@@ -81,8 +75,6 @@ func (m Marks) limits(why purpose) (high, low uint32) {
 		return m.High, m.Low
 	case forOrder:
 		return below(clients, orderMargin), below(clients, orderMargin+orderPause)
-	case forBackup:
-		return below(clients, backupMargin), below(clients, backupMargin)
 	}
 	return clients, m.Low
 }
@@ -214,7 +206,7 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 	if err != nil {
 		return err
 	}
-	if why.canWait() {
+	if why == forOrder {
 		// While clients wait for the disk to fall below its low watermark, nothing else may take the freed space.
 		if err := d.checkMarks(forClient, 0, space); err != nil {
 			return err
@@ -224,7 +216,7 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 }
 
 func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
-	if why.canWait() && d.holdsClients != nil && d.holdsClients() {
+	if why == forOrder && d.holdsClients != nil && d.holdsClients() {
 		why = forClient
 	}
 	high, low := d.marks.limits(why)
@@ -251,7 +243,7 @@ func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
 	switch {
 	case !full.Load():
 		return nil
-	case why.canWait():
+	case why == forOrder:
 		return protocol.Errorf(protocol.Full, "%s is nearly full: %d of %d bytes are used, and the space above %d%% is left for clients; "+remedy,
 			d.path, taken, capacity, high)
 	}

@@ -210,7 +210,7 @@ func (d *disk) state() DiskState {
 	st.Full = d.checkRoom(forClient, 0) != nil
 	if err == nil {
 		st.Room, st.Reserve = d.roomForClients(space)
-		st.OrderMargin, st.BackupMargin = d.marginOf(forOrder, space), d.marginOf(forBackup, space)
+		st.OrderMargin = d.marginOf(forOrder, space)
 		refusesOrders := d.marks.High != 0 && d.checkMarks(forOrder, 0, space) != nil
 		st.NearlyFull = st.Full || refusesOrders
 	}

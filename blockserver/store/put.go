@@ -43,8 +43,7 @@ type PutRequest struct {
 	// Ordered means that the leader has ordered this copy. Then it may use the space that
 	// clients may not use (Marks.Reserve), unless CanWait is set.
 	Ordered bool
-	// CanWait marks background work, which is refused well before clients are. Without Ordered, the block belongs to a
-	// backup of the metadata.
+	// CanWait marks an ordered copy that is refused well before clients are.
 	CanWait bool
 	// Written is called at most once, when Put no longer needs Body but has yet to return: a large block may have to
 	// wait long for the disk's sync, and its bytes need not stay in memory meanwhile. It may be nil.
@@ -210,7 +209,7 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p encodedBlock, v protocol.
 		return nil, err
 	}
 	defer d.reserved.Add(-size)
-	if why.canWait() { // Several writes may have chosen the disk at once, each without counting the others.
+	if why == forOrder { // Several writes may have chosen the disk at once, each without counting the others.
 		if err := d.checkRoom(why, 0); err != nil {
 			return nil, err
 		}

@@ -239,8 +239,8 @@ type DiskState struct {
 	// Room is how many more bytes of clients' blocks the folder takes. Reserve is how many it leaves free (Marks), and
 	// FileSystemFree the free space of the whole file system.
 	Room, Reserve, FileSystemFree uint64
-	// OrderMargin and BackupMargin are how many bytes more than Reserve it leaves free of such blocks (PutRequest.CanWait).
-	OrderMargin, BackupMargin uint64
+	// OrderMargin is how many bytes more than Reserve it leaves free of copies that can wait (PutRequest.CanWait).
+	OrderMargin uint64
 	// Blocks and Quarantined count files.
 	Blocks, Quarantined uint64
 	// QuarantinedBytes is the size of all copies in quarantine. FoundBad is how many copies

@@ -54,8 +54,6 @@ type Block struct {
 	Shard string
 	// Warm asks the blockserver to keep the block in the page cache, like protocol.HeaderWarm.
 	Warm bool
-	// CanWait is like protocol.HeaderCanWait.
-	CanWait bool
 	// Pass is the client's block access token; empty if it has none.
 	Pass string
 }

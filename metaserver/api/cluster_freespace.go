@@ -33,11 +33,10 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 		return nil, err
 	}
 	var known, responding disksOfNodes
-	forOrders, forBackups := disksOfNodes{margin: orderMarginOf}, disksOfNodes{margin: backupMarginOf}
+	forOrders := disksOfNodes{margin: orderMarginOf}
 	for i, n := range placing.Nodes {
 		if seen := a.cfg.Observed(protocol.NodeID(i + 1)); state.IsMember(n) {
 			known.add(uint32(i+1), seen.Disks)
-			forBackups.add(uint32(i+1), seen.Disks)
 			if seen.Reachable {
 				responding.add(uint32(i+1), seen.Disks)
 				forOrders.add(uint32(i+1), seen.Disks)
@@ -45,9 +44,6 @@ func (a *API) readFreeSpace(r state.Reader, _ struct{}) (*pb.FreeSpace, error) {
 		}
 	}
 	space := &pb.FreeSpace{FreeBytes: responding.sumFree(), Shortfalls: findShortfalls(placing, redundancies[0], forOrders.divideRoom())}
-	if a.cfg.Group().Refused == "" {
-		space.BackupFit = forBackups.findFit(sharesOfNodes(placing, placing.Redundancy))
-	}
 	for _, redundancy := range redundancies {
 		shares := sharesOfNodes(placing, redundancy)
 		if nodes := uint32(len(shares)); redundancy <= protocol.MaxRedundancy && nodes < redundancy {

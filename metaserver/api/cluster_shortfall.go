@@ -17,8 +17,6 @@ func orderMarginOf(d *pb.DiskStatus) uint64 {
 	return d.GetRoom().GetOrderMarginBytes()
 }
 
-func backupMarginOf(d *pb.DiskStatus) uint64 { return d.GetRoom().GetBackupMarginBytes() }
-
 // divideRoom returns how many more bytes each node can store if all fill up at once.
 func (d *disksOfNodes) divideRoom() map[uint32]uint64 {
 	roomOfNode := map[uint32]uint64{}

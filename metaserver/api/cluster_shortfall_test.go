@@ -65,14 +65,14 @@ func TestWhichLossCouldNotBeRepaired(t *testing.T) {
 }
 
 func TestBackgroundWorkHasLessSpace(t *testing.T) {
-	disk := &pb.DiskStatus{Room: &pb.DiskRoom{Bytes: 230, FileSystemFreeBytes: 300, ReserveBytes: 70, OrderMarginBytes: 50, BackupMarginBytes: 30}}
+	disk := &pb.DiskStatus{Room: &pb.DiskRoom{Bytes: 230, FileSystemFreeBytes: 300, ReserveBytes: 70, OrderMarginBytes: 50}}
 	roomFor := func(margin func(*pb.DiskStatus) uint64) uint64 {
 		d := disksOfNodes{margin: margin}
 		d.add(1, []*pb.DiskStatus{disk})
 		return d.divideRoom()[1]
 	}
-	if orders, backups := roomFor(orderMarginOf), roomFor(backupMarginOf); orders != 180 || backups != 200 {
-		t.Errorf("%d bytes for orders, and %d for backups", orders, backups)
+	if orders := roomFor(orderMarginOf); orders != 180 {
+		t.Errorf("%d bytes for orders", orders)
 	}
 	disk.NearlyFull = true
 	if orders := roomFor(orderMarginOf); orders != 0 {

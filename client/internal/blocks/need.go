@@ -33,7 +33,7 @@ type Need struct {
 	// it keep their memory while they wait for garbage collection.
 	Waited time.Duration
 	// isBackup is set for a backup of the metadata. Garbage collection waits for it, so it must not wait for garbage
-	// collection. It also leaves space for other clients.
+	// collection.
 	isBackup bool
 }
 

@@ -264,7 +264,7 @@ func (d *delivery) sendToNext(quorum int) {
 	d.encoded.Hold()
 	l, warm := d.layout, n == d.warm
 	go func() {
-		claim, err := d.fleet.putBlock(d.ctx, l, n, d.encoded, putRequest{version: d.version, warm: warm, canWait: d.need.isBackup})
+		claim, err := d.fleet.putBlock(d.ctx, l, n, d.encoded, putRequest{version: d.version, warm: warm})
 		d.encoded.Release()
 		d.results <- sendResult{n, claim, err}
 	}()
@@ -395,9 +395,9 @@ func withoutRequest(err error) string {
 
 // putRequest has the parameters of a PUT other than its block.
 type putRequest struct {
-	version                protocol.Version
-	warm, isPiece, canWait bool
-	shard                  parity.ShardKind
+	version       protocol.Version
+	warm, isPiece bool
+	shard         parity.ShardKind
 }
 
 // sendPut sends one PUT and checks that the acknowledgement names this block and this
@@ -412,9 +412,6 @@ func (f *Fleet) sendPut(ctx context.Context, l *layout, n protocol.NodeID, p *En
 	req.Header.SetContentType(protocol.TypeBytes)
 	if q.warm {
 		req.Header.Set(protocol.HeaderWarm, "1")
-	}
-	if q.canWait {
-		req.Header.Set(protocol.HeaderCanWait, "1")
 	}
 	if q.isPiece {
 		req.Header.Set(protocol.HeaderForm, "1")
