@@ -1,7 +1,6 @@
 package findings
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -55,7 +54,7 @@ func (j *judge) judgeBackupSpace() {
 	}
 	// Backups have the cluster's replication factor, and never an erasure code.
 	at := slices.IndexFunc(fits, func(f *pb.Fit) bool { return f.GetRedundancy() == j.Status.GetRedundancy() })
-	fit := cmp.Or(j.FreeSpace.GetBackupFit(), fits[max(at, 0)])
+	fit := fits[max(at, 0)]
 	if fit.GetNode() != 0 && fit.GetBytes() < backupSpaceFactor*size {
 		j.add(advice.BackupShortOfSpace, "", j.freeSpace(),
 			"the backups of the metadata take %s, and only %s more fits on the blockservers; after the loss of a metaserver, a full backup must fit too",
