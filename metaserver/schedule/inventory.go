@@ -32,6 +32,8 @@ type Walk struct {
 	// NeedHeaders are the block files that the node listed only by name, and whose headers must be fetched for
 	// CompareHeaders.
 	NeedHeaders []protocol.Hash
+	// LacksSpace says that a file which may be on a missing disk is not replaced, because no node has space for it.
+	LacksSpace bool
 }
 
 // CompareInventory compares one page of a node's inventory with the records
@@ -169,20 +171,49 @@ func (w *walker) recopySuspect(h protocol.Hash, b *record.Block, n *Node) bool {
 	if b.GetPhase() != record.Block_LIVE || len(sources) == 0 || w.isPaused(state.ClassRedundancy) {
 		return false
 	}
-	isUrgent := w.isOnLastCopy(&w.obs, b)
-	if n.takesRecopy(isUrgent) && w.isWanted(h, b, w.node) {
-		w.addOrder(h, w.newCopyOrder(h, b, sources, isUrgent))
-		return true
+	var targets []*Node
+	if w.isWanted(h, b, w.node) {
+		targets = append(targets, n)
 	}
-	if w.countTrustedCopies(b) < w.redundancy(b) {
-		w.orderCopyElsewhere(h, b, isUrgent)
+	isShort := w.countTrustedCopies(b) < w.redundancy(b)
+	if isShort {
+		for _, id := range w.listRepairNodes(&w.obs, h, b) {
+			if other := w.obs.node(id); other != nil && other.Reachable && !other.Missing {
+				targets = append(targets, other)
+			}
+		}
+	}
+	isUrgent := w.isOnLastCopy(&w.obs, b)
+	if target := w.chooseRecopyTarget(h, targets, isUrgent); target != nil {
+		w.orderRecopy(h, b, target, isUrgent)
+	} else if isShort && len(targets) > 0 {
+		w.out.LacksSpace = true
 	}
 	return true
 }
 
+// chooseRecopyTarget returns the first node that has space, or nil. An urgent block may use a reserve, and last that of a
+// node which refuses clients. Such nodes take turns, because any may have used up its reserve.
+func (w *walker) chooseRecopyTarget(h protocol.Hash, targets []*Node, isUrgent bool) *Node {
+	if at := slices.IndexFunc(targets, func(n *Node) bool { return !n.LacksSpace() }); at >= 0 {
+		return targets[at]
+	}
+	if !isUrgent || len(targets) == 0 {
+		return nil
+	}
+	if at := slices.IndexFunc(targets, func(n *Node) bool { return !n.Full || w.obs.isInFlight(h, uint32(n.ID)) }); at >= 0 {
+		return targets[at]
+	}
+	return targets[scramble(w.version.Counter^seedOf(h))%uint64(len(targets))]
+}
+
 // remakePiece orders this node to recreate a shard that may be on one of its missing disks.
 func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) bool {
-	if !n.takesRecopy(w.isLastShard(&w.obs, s)) || w.isPaused(state.ClassRebuild) {
+	if w.isPaused(state.ClassRebuild) {
+		return false
+	}
+	if n.LacksSpace() && !w.isLastShard(&w.obs, s) {
+		w.out.LacksSpace = true
 		return false
 	}
 	o := w.newMakeOrder(&w.obs, s, b, w.node, true)
@@ -193,25 +224,23 @@ func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) 
 	return true
 }
 
-// orderCopyElsewhere orders a copy on the first other node that can take one.
-func (w *walker) orderCopyElsewhere(h protocol.Hash, b *record.Block, isUrgent bool) {
-	for _, id := range w.listRepairNodes(&w.obs, h, b) {
-		n := w.obs.node(id)
-		if n == nil || !n.Reachable || !n.takesRecopy(isUrgent) || n.Missing {
-			continue
-		}
-		if w.obs.isInFlight(h, id) {
-			return
-		}
-		o := w.newCopyOrder(h, b, w.sourcesOf(&w.obs, b, id, seedOf(h)), isUrgent)
-		at := slices.IndexFunc(w.out.Elsewhere, func(batch NodeOrders) bool { return batch.Node == n.ID })
-		if at < 0 {
-			at = len(w.out.Elsewhere)
-			w.out.Elsewhere = append(w.out.Elsewhere, NodeOrders{Node: n.ID, Address: n.Address})
-		}
-		w.out.Elsewhere[at].Orders = append(w.out.Elsewhere[at].Orders, o)
+// orderRecopy orders a copy on the scanned node or on another.
+func (w *walker) orderRecopy(h protocol.Hash, b *record.Block, n *Node, isUrgent bool) {
+	id := uint32(n.ID)
+	if w.obs.isInFlight(h, id) {
 		return
 	}
+	o := w.newCopyOrder(h, b, w.sourcesOf(&w.obs, b, id, seedOf(h)), isUrgent)
+	if id == w.node {
+		w.addOrder(h, o)
+		return
+	}
+	at := slices.IndexFunc(w.out.Elsewhere, func(batch NodeOrders) bool { return batch.Node == n.ID })
+	if at < 0 {
+		at = len(w.out.Elsewhere)
+		w.out.Elsewhere = append(w.out.Elsewhere, NodeOrders{Node: n.ID, Address: n.Address})
+	}
+	w.out.Elsewhere[at].Orders = append(w.out.Elsewhere[at].Orders, o)
 }
 
 // addOrder adds an order for the node, unless another order for the same copy is in flight.

@@ -73,6 +73,8 @@ type Node struct {
 	// will use that up within the default grace period.
 	Room    uint64
 	Filling bool
+	// RecopyLacksSpace says that the node's last inventory found no space to replace some file of a missing disk.
+	RecopyLacksSpace bool
 	// Missing says that the node reports that it runs without one of its disks.
 	Missing bool
 	// LacksPieces means that the node's release does not support erasure coding orders.

@@ -51,9 +51,6 @@ func replacesStripe(group []member) bool {
 	return slices.ContainsFunc(group, func(m member) bool { return m.replaces })
 }
 
-// takesRecopy reports whether the node has space to replace a file that may be on a missing disk.
-func (n *Node) takesRecopy(isUrgent bool) bool { return !n.Full && (isUrgent || !n.NearlyFull) }
-
 // keepsItsFiles returns a test for nodes that are not given up. One that only restarts opens no reserve.
 func (p *planningState) keepsItsFiles(obs *Observation) func(*Node) bool {
 	return func(n *Node) bool { return !n.Overdue && !p.isNodeLost(obs, uint32(n.ID)) }
@@ -134,6 +131,10 @@ func FindClassesWithoutSpace(r state.Reader, obs Observation) (classes uint32, e
 		if strings.HasPrefix(w.Why, whyNoSpace) {
 			classes |= 1 << w.Class
 		}
+	}
+	// A copy on a missing disk stays counted, so no work queue has a row for it.
+	if slices.ContainsFunc(obs.Nodes, func(n Node) bool { return n.Reachable && n.Missing && n.RecopyLacksSpace }) {
+		classes |= 1 << state.ClassRedundancy
 	}
 	return classes, err
 }

@@ -191,7 +191,7 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.unplanned.list), (free+1)/2),
 			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0, LacksPieces: seen.LacksPieces,
-			Room: seen.Room, Filling: seen.Filling, NearlyFull: seen.NearlyFull,
+			Room: seen.Room, Filling: seen.Filling, NearlyFull: seen.NearlyFull, RecopyLacksSpace: at.walked != nil && at.walked.lacksSpace,
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)
 		obs.Surveyed = append(obs.Surveyed, at.computed...)

@@ -54,6 +54,8 @@ type Walk struct {
 	runs   []schedule.Run
 	// open is set if the metadata lists a block copy on the node that the scan could not confirm.
 	open bool
+	// lacksSpace is set if there was no space to replace such a copy.
+	lacksSpace bool
 	// stray is the highest version among the orphaned block files that cannot be deleted yet. Such a file becomes
 	// deletable once the garbage collection watermark (W) has passed its version.
 	stray protocol.Version
@@ -79,6 +81,7 @@ type walked struct {
 	incarnation     uint64
 	paused          uint32
 	badDisks        int
+	lacksSpace      bool
 	// agreed is the scan's start time if the node's files fully matched the metadata, and zero otherwise.
 	agreed time.Time
 }
@@ -253,6 +256,7 @@ func (w *Walk) noteResult(r state.Reader, out schedule.Walk) error {
 	}
 	w.paused |= state.StoppedClasses(cluster)
 	w.stray = w.stray.Max(out.Waits)
+	w.lacksSpace = w.lacksSpace || out.LacksSpace
 	w.eventful = w.eventful || out.Open > 0 || out.Strays > 0
 	return nil
 }
@@ -309,6 +313,7 @@ func (m *Memory) EndWalk(now time.Time, w *Walk, err error) {
 		rest = backoff(max(at.unclean, 1), m.timing.Rest, m.timing.WalkRest)
 	}
 	at.walked = &walked{until: now.Add(rest), due: w.due, incarnation: w.incarnation, paused: w.paused, badDisks: m.see(w.Node).BadDisks}
+	at.walked.lacksSpace = w.lacksSpace
 	if earned := w.restAfter(); earned > 0 && (!w.IsSuspect() || at.unclean > promptWalks) {
 		at.walked.earliest, at.walked.until = now.Add(earned), now.Add(max(rest, earned))
 	}
