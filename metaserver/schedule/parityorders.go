@@ -47,6 +47,7 @@ func (p *planner) orderParity(code protocol.Code, group []member) verdict {
 	}
 	parityNode.addOrder(&pb.Order{
 		Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: descriptor.Pieces[0].Hash, Version: state.VersionToPB(p.version), Recipe: descriptor,
+		CanWait: true, // This tells the node that the leader asks again for a result that takes long.
 	})
 	return acted
 }

@@ -24,8 +24,14 @@ func TestDeletesFreeSpaceOnNearlyFullNodes(t *testing.T) {
 	if n := b.counters(); n.SealedStripes != 1 || n.FormingStripes+n.EndingStripes+n.SpentBlocks != 0 {
 		t.Errorf("%v\n%s", n, b.plan(nearlyFull(b.sight())))
 	}
-	if slices.ContainsFunc(stored, func(o *pb.Order) bool { return o.CanWait && len(o.Sources) > 0 }) {
-		t.Errorf("nodes would refuse some of %v", stored)
+	// Nodes would refuse a new file that can wait. A parity computation stores none, and may always outlast its batch.
+	if slices.ContainsFunc(stored, func(o *pb.Order) bool {
+		if o.Kind == pb.OrderKind_ORDER_KIND_SURVEY {
+			return !o.CanWait
+		}
+		return o.CanWait && (len(o.Sources) > 0 || o.Recipe != nil)
+	}) {
+		t.Errorf("ordered %v", stored)
 	}
 }
 

@@ -42,7 +42,7 @@ func (p *planner) orderParityCheck(s *stripe, w state.DueWork) (v verdict, why s
 	if parityNode == nil {
 		return blocked, ""
 	}
-	parityNode.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: first[:], Version: state.VersionToPB(p.version), Recipe: descriptor})
+	parityNode.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: first[:], Version: state.VersionToPB(p.version), Recipe: descriptor, CanWait: true})
 	return acted, ""
 }
 
