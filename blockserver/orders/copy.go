@@ -59,7 +59,8 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 	}
 	var failed error
 	for _, source := range sources {
-		for resumed := f.size >= 0; ; resumed = false {
+		for isFirstTry := true; ; isFirstTry = false {
+			size, resumed := f.size, len(f.body) > 0
 			if failed = f.fetchFrom(ctx, source); failed == nil {
 				if f.size <= maxSmall {
 					t.letNextStart()
@@ -75,10 +76,11 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 				break // the next source continues after these bytes
 			}
 			f.release()
-			if !resumed {
+			// If the size was wrong, or the bytes of an earlier source may be, fetch the whole block from this one.
+			mayBeIntact := isFirstTry && (resumed || size >= 0 && f.fetchSize(ctx, source) == nil && f.size != size)
+			if !mayBeIntact {
 				break
 			}
-			// The size, or the bytes of an earlier source, may be wrong: fetch the whole block from this one.
 		}
 	}
 	return protocol.Claim{}, fmt.Errorf("fetch from %d sources: %w", len(sources), failed)
