@@ -35,8 +35,6 @@ const (
 	HeaderAvoid = "Ashlar-Avoid"
 	// HeaderWarm, with any value, asks a blockserver to keep a new block in the page cache, because readers prefer this copy.
 	HeaderWarm = "Ashlar-Warm"
-	// HeaderCanWait, with any value, marks a block of a backup of the metadata. A nearly full blockserver refuses it.
-	HeaderCanWait = "Ashlar-Can-Wait"
 	// HeaderForm, with any value, asks a blockserver to include in its write acknowledgement the checksum of the stored
 	// encoding (Form) of the file that it has after the store.
 	HeaderForm = "Ashlar-Form"

@@ -1032,11 +1032,10 @@ type DiskRoom struct {
 	// The free bytes of the whole file system, and how many of them this folder leaves free.
 	FileSystemFreeBytes uint64 `protobuf:"varint,3,opt,name=file_system_free_bytes,json=fileSystemFreeBytes,proto3" json:"file_system_free_bytes,omitempty"`
 	ReserveBytes        uint64 `protobuf:"varint,4,opt,name=reserve_bytes,json=reserveBytes,proto3" json:"reserve_bytes,omitempty"`
-	// How many more bytes than reserve_bytes it leaves free of orders that can wait, and of backups of the metadata.
-	OrderMarginBytes  uint64 `protobuf:"varint,1150,opt,name=order_margin_bytes,json=orderMarginBytes,proto3" json:"order_margin_bytes,omitempty"`
-	BackupMarginBytes uint64 `protobuf:"varint,1151,opt,name=backup_margin_bytes,json=backupMarginBytes,proto3" json:"backup_margin_bytes,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// How many more bytes than reserve_bytes it leaves free of orders that can wait.
+	OrderMarginBytes uint64 `protobuf:"varint,1150,opt,name=order_margin_bytes,json=orderMarginBytes,proto3" json:"order_margin_bytes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DiskRoom) Reset() {
@@ -1100,13 +1099,6 @@ func (x *DiskRoom) GetReserveBytes() uint64 {
 func (x *DiskRoom) GetOrderMarginBytes() uint64 {
 	if x != nil {
 		return x.OrderMarginBytes
-	}
-	return 0
-}
-
-func (x *DiskRoom) GetBackupMarginBytes() uint64 {
-	if x != nil {
-		return x.BackupMarginBytes
 	}
 	return 0
 }
@@ -1446,6 +1438,7 @@ type Order struct {
 	// block. 0: unknown.
 	Size uint32 `protobuf:"varint,120,opt,name=size,proto3" json:"size,omitempty"`
 	// copy, make: one more failure would not destroy the block, so the new file must leave space for clients.
+	// survey: the leader collects the result with a later batch, so the node may respond before it has ended.
 	CanWait bool `protobuf:"varint,1150,opt,name=can_wait,json=canWait,proto3" json:"can_wait,omitempty"`
 	// copy: the uncompressed size of the block. 0: unknown.
 	PlainSize     uint32 `protobuf:"varint,1151,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"`
@@ -1961,15 +1954,14 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"encryption\x12(\n" +
 	"\x04room\x18\xcc\x03 \x01(\v2\x13.ashlar.v1.DiskRoomR\x04room\x12 \n" +
 	"\vnearly_full\x18\xfe\b \x01(\bR\n" +
-	"nearlyFull\"\xfb\x01\n" +
+	"nearlyFull\"\xca\x01\n" +
 	"\bDiskRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vfile_system\x18\x02 \x01(\x04R\n" +
 	"fileSystem\x123\n" +
 	"\x16file_system_free_bytes\x18\x03 \x01(\x04R\x13fileSystemFreeBytes\x12#\n" +
 	"\rreserve_bytes\x18\x04 \x01(\x04R\freserveBytes\x12-\n" +
-	"\x12order_margin_bytes\x18\xfe\b \x01(\x04R\x10orderMarginBytes\x12/\n" +
-	"\x13backup_margin_bytes\x18\xff\b \x01(\x04R\x11backupMarginBytes\"H\n" +
+	"\x12order_margin_bytes\x18\xfe\b \x01(\x04R\x10orderMarginBytes\"H\n" +
 	"\x11ForgetDiskRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +

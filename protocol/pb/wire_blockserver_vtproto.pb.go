@@ -787,13 +787,6 @@ func (m *DiskRoom) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.BackupMarginBytes != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackupMarginBytes))
-		i--
-		dAtA[i] = 0x47
-		i--
-		dAtA[i] = 0xf8
-	}
 	if m.OrderMarginBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OrderMarginBytes))
 		i--
@@ -1843,9 +1836,6 @@ func (m *DiskRoom) SizeVT() (n int) {
 	}
 	if m.OrderMarginBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.OrderMarginBytes))
-	}
-	if m.BackupMarginBytes != 0 {
-		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackupMarginBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4282,25 +4272,6 @@ func (m *DiskRoom) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.OrderMarginBytes |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 1151:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field BackupMarginBytes", wireType)
-			}
-			m.BackupMarginBytes = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.BackupMarginBytes |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

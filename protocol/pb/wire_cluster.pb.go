@@ -2718,9 +2718,7 @@ type FreeSpace struct {
 	// One for each replication factor and code in use. That of new buckets is first.
 	Fits []*Fit `protobuf:"bytes,2,rep,name=fits,proto3" json:"fits,omitempty"`
 	// The machines whose loss could not be repaired for lack of space, the largest shortfall first.
-	Shortfalls []*Shortfall `protobuf:"bytes,1150,rep,name=shortfalls,proto3" json:"shortfalls,omitempty"`
-	// What fits of backups of the metadata, which leave space for clients.
-	BackupFit     *Fit `protobuf:"bytes,1151,opt,name=backup_fit,json=backupFit,proto3" json:"backup_fit,omitempty"`
+	Shortfalls    []*Shortfall `protobuf:"bytes,1150,rep,name=shortfalls,proto3" json:"shortfalls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2772,13 +2770,6 @@ func (x *FreeSpace) GetFits() []*Fit {
 func (x *FreeSpace) GetShortfalls() []*Shortfall {
 	if x != nil {
 		return x.Shortfalls
-	}
-	return nil
-}
-
-func (x *FreeSpace) GetBackupFit() *Fit {
-	if x != nil {
-		return x.BackupFit
 	}
 	return nil
 }
@@ -3576,16 +3567,14 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\x03R\x03run\x12%\n" +
 	"\x0eobjects_before\x18\x03 \x01(\x03R\robjectsBefore\x12#\n" +
 	"\robjects_after\x18\x04 \x01(\x03R\fobjectsAfter\x12&\n" +
-	"\x0fnoticed_unix_ms\x18\x05 \x01(\x03R\rnoticedUnixMs\"\xb5\x01\n" +
+	"\x0fnoticed_unix_ms\x18\x05 \x01(\x03R\rnoticedUnixMs\"\x85\x01\n" +
 	"\tFreeSpace\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x01 \x01(\x04R\tfreeBytes\x12\"\n" +
 	"\x04fits\x18\x02 \x03(\v2\x0e.ashlar.v1.FitR\x04fits\x125\n" +
 	"\n" +
 	"shortfalls\x18\xfe\b \x03(\v2\x14.ashlar.v1.ShortfallR\n" +
-	"shortfalls\x12.\n" +
-	"\n" +
-	"backup_fit\x18\xff\b \x01(\v2\x0e.ashlar.v1.FitR\tbackupFit\"q\n" +
+	"shortfalls\"q\n" +
 	"\tShortfall\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12!\n" +
 	"\fneeded_bytes\x18\x02 \x01(\x04R\vneededBytes\x12'\n" +
@@ -3745,19 +3734,18 @@ var file_wire_cluster_proto_depIdxs = []int32{
 	25, // 40: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
 	28, // 41: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
 	27, // 42: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
-	28, // 43: ashlar.v1.FreeSpace.backup_fit:type_name -> ashlar.v1.Fit
-	30, // 44: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	30, // 45: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	30, // 46: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	30, // 47: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 48: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 49: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	32, // 50: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	30, // 43: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	30, // 44: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	30, // 45: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	30, // 46: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 47: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 48: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	32, // 49: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }

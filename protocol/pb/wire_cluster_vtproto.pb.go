@@ -2372,18 +2372,6 @@ func (m *FreeSpace) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.BackupFit != nil {
-		size, err := m.BackupFit.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x47
-		i--
-		dAtA[i] = 0xfa
-	}
 	if len(m.Shortfalls) > 0 {
 		for iNdEx := len(m.Shortfalls) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Shortfalls[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -3803,10 +3791,6 @@ func (m *FreeSpace) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
-	}
-	if m.BackupFit != nil {
-		l = m.BackupFit.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10203,42 +10187,6 @@ func (m *FreeSpace) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Shortfalls = append(m.Shortfalls, &Shortfall{})
 			if err := m.Shortfalls[len(m.Shortfalls)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 1151:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field BackupFit", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			if m.BackupFit == nil {
-				m.BackupFit = &Fit{}
-			}
-			if err := m.BackupFit.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
