@@ -28,6 +28,7 @@ const (
 // anywhere. compact is compactAll, except in tests.
 func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 	var seen, flushed, busyLooks uint64
+	sinceFlush := mostBusyLooks     // in looks
 	tried := uint64(math.MaxUint64) // the estimate before the last whole pass; one that has freed nothing is not repeated
 	for sleep.For(d.life, pause) {
 		if d.dead.health.failure() != nil {
@@ -37,6 +38,7 @@ func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 		m := d.dead.db.Metrics()
 		garbage := m.Table.Garbage.PointDeletionsBytesEstimate
 		worthwhile := max(uint64(m.Total().TablesSize)/garbageShare, leastGarbage)
+		sinceFlush++
 		before := seen
 		seen = d.deleted.Load()
 		isBurst := (seen-before)*largeRow >= worthwhile/burstShare
@@ -45,7 +47,8 @@ func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 			continue
 		}
 		busyLooks = 0
-		hasManyNew := (seen-flushed)*largeRow >= worthwhile
+		isTurn := isBurst || seen == before || sinceFlush >= mostBusyLooks // Steady deletes must not cause many small files.
+		hasManyNew := isTurn && (seen-flushed)*largeRow >= worthwhile
 		if hasManyNew || garbage < worthwhile {
 			tried = math.MaxUint64
 		}
@@ -54,7 +57,7 @@ func (d *massDeletes) watchGarbage(pause time.Duration, compact func() bool) {
 		switch {
 		case !needsFlush && !needsPass, !d.hasSpace():
 		case needsFlush:
-			flushed = seen
+			flushed, sinceFlush = seen, 0
 			_, _ = d.dead.db.AsyncFlush()
 		default:
 			if isWhole := compact(); isWhole {
