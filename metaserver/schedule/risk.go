@@ -27,6 +27,13 @@ type Risk struct {
 // AddBlocks scans up to scan block records with hashes above after, and adds the blocks at risk to k. It returns the
 // last hash read, and whether there may be more.
 func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, scan int) (last protocol.Hash, more bool, err error) {
+	return k.AddBlocksExcept(r, obs, after, scan, nil)
+}
+
+// AddBlocksExcept is AddBlocks without the blocks for which omitted is true, as long as they are lost.
+func (k *Risk) AddBlocksExcept(
+	r state.Reader, obs *Observation, after protocol.Hash, scan int, omitted map[protocol.Hash]bool,
+) (last protocol.Hash, more bool, err error) {
 	p, err := readPlanningState(r)
 	if err != nil {
 		return after, false, err
@@ -44,7 +51,9 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 		if responding == 0 || state.IsBornIn(b) {
 			fate, failed = outage.Judge(r, p.cluster, b)
 		}
-		k.add(fate, responding, wanted)
+		if fate != state.Lost || !omitted[h] {
+			k.add(fate, responding, wanted)
+		}
 		return failed == nil
 	})
 	return last, seen == scan, cmp.Or(err, failed, p.failed)
