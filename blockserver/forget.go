@@ -75,6 +75,9 @@ func (s *Server) checkLastCopies(ctx context.Context, disk protocol.ID) error {
 // does not know yet which nodes respond.
 func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
 	lost, facts := status.GetUnreadableBlocks(), verdict.Facts{HasLeader: true}
+	if byCopies := status.GetCounters().GetReferencedByCopies(); len(byCopies) > 0 {
+		lost = max(lost, byCopies[0]) // Only this count includes the lost blocks of the backups.
+	}
 	switch {
 	case !hasAskedNodes(status):
 	case status.GetAtRiskAtMost():
