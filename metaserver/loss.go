@@ -303,7 +303,7 @@ func (l *loss) String() string {
 	if l.silent > 0 {
 		fmt.Fprintf(b, "Of the blockservers, %d do not respond; they may have seen later versions.\n", l.silent)
 	}
-	if l.cost.Damaged.Total() > 0 {
+	if l.cost.Damaged.Total()+l.cost.DamagedBackups > 0 {
 		fmt.Fprintf(b, "%s\n\n", l.cost.Cost("If they are gone too, that"))
 	}
 	if len(l.responding) > 0 && !l.replaces {

@@ -8,11 +8,15 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // kinds are those of pb.Holder, in the order of the table's columns.
 var kinds = [...]string{"object", "noncurrent version", "trashed object", "object of a snapshot"}
+
+// NewBackup is the advice for damaged backups of the metadata.
+const NewBackup = "`ashlar cluster backup --into-blocks` makes a new one."
 
 // Tally counts objects by bucket and kind. The zero value is empty.
 type Tally struct {
@@ -59,13 +63,23 @@ func (t *Tally) String() string {
 type Count struct {
 	// Damaged objects have a lost block. Unreachable ones have none, but an unreachable block.
 	Damaged, Unreachable Tally
+	// DamagedBackups and UnreachableBackups count the parts of the backups of the metadata, which are nobody's objects. A
+	// part can be in both.
+	DamagedBackups, UnreachableBackups uint64
 }
 
 // Add counts an object.
 func (c *Count) Add(h *pb.Holder) {
-	if h.GetUnreachableReferences() < h.GetReferences() {
+	isDamaged := h.GetUnreachableReferences() < h.GetReferences()
+	switch {
+	case h.GetBucket() == protocol.BackupBucket:
+		c.UnreachableBackups += min(h.GetUnreachableReferences(), 1)
+		if isDamaged {
+			c.DamagedBackups++
+		}
+	case isDamaged:
 		c.Damaged.Add(h)
-	} else {
+	default:
 		c.Unreachable.Add(h)
 	}
 }
@@ -91,6 +105,12 @@ func (c *Count) Cost(what string) string {
 	if c.Unreachable.Total() > 0 {
 		text += fmt.Sprintf("\n\nOther nodes or disks do not respond. If they are lost too, that damages another %s:\n\n%s",
 			c.Unreachable.Text(), &c.Unreachable)
+	}
+	switch {
+	case c.DamagedBackups > 0:
+		text += "\n\nIt damages the backups of the metadata. " + NewBackup
+	case c.UnreachableBackups > 0:
+		text += "\n\nIt damages the backups of the metadata, if the other nodes or disks that do not respond are lost too. " + NewBackup
 	}
 	return text
 }

@@ -198,6 +198,24 @@ func (a *API) countLostBackupBlocks(r state.Reader, _ struct{}) (uint64, error) 
 	return all, err
 }
 
+// countUnreachableBackupBlocks returns how many of the unreachable blocks in s only backups refer to.
+func countUnreachableBackupBlocks(r state.Reader, s *pb.ClusterStatus) (count uint64, err error) {
+	if s.GetAtRiskAtMost() || s.GetUnreadableBlocks() <= s.GetLostBlocks() {
+		return 0, nil
+	}
+	var outage state.Outage
+	for _, n := range s.GetNodes() {
+		outage.Note(n.GetNode(), n.GetReachable(), n.GetBadDisks() > 0)
+	}
+	found, err := state.FindBackupBlocks(r, outage, state.Unreachable)
+	for _, isExclusive := range found {
+		if isExclusive {
+			count++
+		}
+	}
+	return count, err
+}
+
 // omitBackups takes the lost blocks that only backups refer to out of a list of damaged blocks.
 func (a *API) omitBackups(r state.Reader, page *pb.DamagedAnswer) (*pb.DamagedAnswer, error) {
 	if lost, err := a.countLostBackupBlocks(r, struct{}{}); err != nil || lost == 0 {

@@ -104,6 +104,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	if facts.LostBackupBlocks, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.countLostBackupBlocks); err != nil {
 		return nil, err
 	}
+	if facts.UnreachableBackupBlocks, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, status, countUnreachableBackupBlocks); err != nil {
+		return nil, err
+	}
 	if group.Leader == a.cfg.Self && status.GetBackupStoredBytes() >= findings.LargeBackups {
 		if facts.FreeSpace, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.readFreeSpace); err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -62,22 +63,44 @@ func hasManyBlocks(r state.Reader) bool {
 	return err == nil && row.GetCounters().GetLiveBlocks() >= riskPage
 }
 
-// omitLostBlocks takes the lost blocks that only backups refer to out of the counts in s, which are about users' objects.
+// findOwnLost returns the blocks that are lost in r, and that only backups refer to. The timed count decides only
+// whether to look, so a result may lack blocks, but never has a wrong one.
+func (b *Backups) findOwnLost(r state.Reader) (map[protocol.Hash]bool, error) {
+	if _, exclusive, err := b.CountLostBlocks(r); err != nil || exclusive == 0 {
+		return nil, err
+	}
+	return state.FindLostBackupBlocks(r)
+}
+
+// countWithoutCopies returns how many of those blocks the counters in r have as blocks without any copy. That leaves out
+// the copies of a removed node, until it is cleared from the block records.
+func (b *Backups) countWithoutCopies(r state.Reader) (count uint64, err error) {
+	lost, err := b.findOwnLost(r)
+	for h, isExclusive := range lost {
+		row, _, err := state.BlockRow(r, h)
+		if err != nil {
+			return 0, err
+		}
+		if isExclusive && row.GetRefs() > 0 && len(row.GetCopies())+len(row.GetStripes()) == 0 {
+			count++
+		}
+	}
+	return count, err
+}
+
+// omitLostBlocks takes the lost blocks that only backups refer to out of the under-replicated blocks in s. Both numbers
+// come from r, so it never hides a block of an object.
 func (b *Backups) omitLostBlocks(r state.Reader, s *pb.ClusterStatus) error {
-	_, lost, err := b.CountLostBlocks(r)
+	if s.GetCounters().GetUnderReplicatedBlocks() == 0 {
+		return nil
+	}
+	lost, err := b.countWithoutCopies(r)
 	if err != nil || lost == 0 {
 		return err
 	}
-	counts := []*uint64{&s.AtRiskBlocks, &s.UnreadableBlocks}
-	if s.LostBlocks != nil {
-		counts = append(counts, s.LostBlocks)
-	}
-	if len(s.GetCounters().GetReferencedByCopies()) > 0 {
-		s.Counters = proto.CloneOf(s.Counters) // Other readers share the cluster's row.
-		counts = append(counts, &s.Counters.UnderReplicatedBlocks, &s.Counters.ReferencedByCopies[0])
-	}
-	for _, count := range counts {
-		*count -= min(*count, lost)
-	}
-	return nil
+	row, err := state.ClusterRow(r)
+	all := row.GetCounters().GetUnderReplicatedBlocks()
+	s.Counters = proto.CloneOf(s.Counters) // Other readers share the cluster's row.
+	s.Counters.UnderReplicatedBlocks = all - min(all, lost)
+	return err
 }

@@ -163,6 +163,8 @@ type riskScan struct {
 	after  protocol.Hash
 	losses int
 	worked time.Duration
+	// ofBackups is true for the lost blocks that only backups referred to when the count began.
+	ofBackups map[protocol.Hash]bool
 }
 
 // advanceRiskScan counts the next block records if that is due, and caches the count after the last one. losses is what
@@ -186,8 +188,11 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 	}
 	if s.after.IsZero() {
 		s.losses = losses
+		if s.ofBackups, err = state.FindLostBackupBlocks(r); err != nil {
+			return false, err
+		}
 	}
-	s.after, more, err = s.counted.AddBlocks(r, &obs, s.after, riskPage)
+	s.after, more, err = s.counted.AddBlocksExcept(r, &obs, s.after, riskPage, s.ofBackups)
 	s.worked += time.Since(begun)
 	if err == nil && more {
 		return true, nil
@@ -201,18 +206,14 @@ func (l *leading) advanceRiskScan(r state.Reader, s *riskScan, losses int) (more
 
 func (l *leading) publishRisk(r state.Reader) error {
 	now, _, err := l.currentRisk(r)
-	s := &pb.ClusterStatus{AtRiskBlocks: now.Blocks, UnreadableBlocks: now.Unreadable}
-	if err == nil {
-		err = l.backups.omitLostBlocks(r, s)
-	}
-	l.metrics.atRisk.Set(float64(s.AtRiskBlocks))
-	l.metrics.unreadable.Set(float64(s.UnreadableBlocks))
+	l.metrics.atRisk.Set(float64(now.Blocks))
+	l.metrics.unreadable.Set(float64(now.Unreadable))
 	return err
 }
 
 // currentRisk returns the number of under-replicated blocks. It recounts them if there are at most riskPage block
 // records. For a larger cluster it returns the cached count, or an upper bound if there is none. isListed means that
-// the schedule has a row for each of them.
+// the schedule has a row for each of them. Only an upper bound includes the lost blocks that only backups refer to.
 func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool, err error) {
 	obs, err := l.observe(r)
 	if err != nil {
@@ -228,7 +229,11 @@ func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool,
 	}
 	c := cluster.GetCounters()
 	if len(doubts) > 0 && c.GetLiveBlocks()+c.GetUnreferencedBlocks()+c.GetCondemnedBlocks() < riskPage {
-		if _, more, err := now.AddBlocks(r, &obs, protocol.Hash{}, riskPage); err != nil || !more {
+		ofBackups, err := l.backups.findOwnLost(r)
+		if err != nil {
+			return now, false, err
+		}
+		if _, more, err := now.AddBlocksExcept(r, &obs, protocol.Hash{}, riskPage, ofBackups); err != nil || !more {
 			return now, false, err
 		}
 	}
@@ -237,6 +242,11 @@ func (l *leading) currentRisk(r state.Reader) (now schedule.Risk, isListed bool,
 	}
 	nodes, err := state.Nodes(r)
 	now = schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...))
+	if err == nil && !now.AtMost && now.Lost > 0 {
+		var ofBackups uint64
+		ofBackups, err = l.backups.countWithoutCopies(r)
+		now.Blocks, now.Unreadable, now.Lost = now.Blocks-min(now.Blocks, ofBackups), now.Unreadable-ofBackups, now.Lost-ofBackups
+	}
 	// These scans add rows in steps, so a repair can empty the schedule while blocks still lack copies.
 	isScanning := cluster.GetIndexed() != nil || slices.ContainsFunc(nodes, func(n *record.Node) bool { return n.GetInventoryDue() != nil })
 	return now, len(doubts) == 0 && !isScanning, err
@@ -262,7 +272,9 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 		if s.AtRiskBlocks == 0 {
 			return nil
 		}
-		return d.readState(ctx, func(r state.Reader) error { return d.backups.omitLostBlocks(r, s) })
+		err := d.readState(ctx, func(r state.Reader) error { return d.backups.omitLostBlocks(r, s) })
+		s.AtRiskBlocks = s.GetCounters().GetUnderReplicatedBlocks()
+		return err
 	}
 	return d.readState(ctx, func(r state.Reader) error {
 		now, isListed, err := l.currentRisk(r)

@@ -39,11 +39,16 @@ func readUploadedBlocks(r Reader, upload []byte) (*pb.Blocks, error) {
 // FindLostBackupBlocks returns the lost blocks of the objects in protocol.BackupBucket. The value is true if nothing else
 // refers to the block. It reads only the cluster's row if the counters rule out any loss.
 func FindLostBackupBlocks(r Reader) (map[protocol.Hash]bool, error) {
-	j, err := newDamageJudge(r, Outage{}, nil)
+	return FindBackupBlocks(r, Outage{}, Lost)
+}
+
+// FindBackupBlocks is FindLostBackupBlocks for the blocks that are Lost or Unreachable during an outage.
+func FindBackupBlocks(r Reader, outage Outage, wanted Fate) (map[protocol.Hash]bool, error) {
+	j, err := newDamageJudge(r, outage, nil)
 	if err != nil || !MayHaveDamage(j.cluster.GetCounters(), j.countAbsent()) {
 		return nil, err
 	}
-	lost, references := map[protocol.Hash]bool{}, map[protocol.Hash]uint64{}
+	found, references := map[protocol.Hash]bool{}, map[protocol.Hash]uint64{}
 	err = ScanBackupObjects(r, func(_ string, o *record.Object) error {
 		for hash := range slices.Chunk(o.GetBlocks().GetHashes(), protocol.HashSize) {
 			h := protocol.Hash(hash)
@@ -55,12 +60,12 @@ func FindLostBackupBlocks(r Reader) (map[protocol.Hash]bool, error) {
 			if err != nil {
 				return err
 			}
-			if fate == Lost {
+			if fate == wanted {
 				references[h]++
-				lost[h] = references[h] >= b.GetRefs()
+				found[h] = references[h] >= b.GetRefs()
 			}
 		}
 		return nil
 	})
-	return lost, err
+	return found, err
 }

@@ -183,8 +183,12 @@ func (j damageJudge) findObjects(after []byte, limit int) (HolderPage, error) {
 		return fate != Readable, err
 	}
 	page, err := s.scanObjects(after)
-	// Backups of the metadata are nobody's objects, and the leader replaces them.
-	page.Holders = slices.DeleteFunc(page.Holders, func(h *pb.Holder) bool { return h.GetBucket() == protocol.BackupBucket })
+	// The leader replaces what the backups of the metadata have lost. What they can still lose is part of a removal's cost.
+	if len(j.without) == 0 {
+		page.Holders = slices.DeleteFunc(page.Holders, func(h *pb.Holder) bool {
+			return h.GetBucket() == protocol.BackupBucket && h.GetUnreachableReferences() == 0
+		})
+	}
 	return page, err
 }
 

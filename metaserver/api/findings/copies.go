@@ -43,18 +43,21 @@ func (j *judge) judgeUnreadable() {
 	}
 	next := either(r.likely, r.possible, j.healFromExports("if the disks do not return, "),
 		append(r.replacement, advice.Show("list the objects", "scrub", "damaged")))
-	j.add(advice.BlocksUnreadable, "", next,
-		"%s%s no reachable copy: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
+	effect := "objects that need them cannot be read"
+	if j.UnreachableBackupBlocks == unreadable-lost {
+		effect = "only the backups of the metadata need them"
+	}
+	j.add(advice.BlocksUnreadable, "", next, "%s%s no reachable copy: %s", j.upTo(), countThatHave(unreadable-lost, "block"), effect)
 }
 
 // countLost returns the number of blocks that are permanently lost. Until the leader has counted them, the result omits
-// erasure-coded blocks.
+// erasure-coded blocks, and may omit others while the backups have lost blocks.
 func (j *judge) countLost() uint64 {
 	if j.Status != nil && j.Status.LostBlocks != nil {
 		return j.Status.GetLostBlocks()
 	}
 	if byCopies := j.Status.GetCounters().GetReferencedByCopies(); len(byCopies) > 0 {
-		return byCopies[0]
+		return byCopies[0] - min(byCopies[0], j.LostBackupBlocks)
 	}
 	return 0
 }

@@ -86,6 +86,8 @@ type Facts struct {
 	BackupFailure string
 	// LostBackupBlocks counts the lost blocks of the backups of the metadata.
 	LostBackupBlocks uint64
+	// UnreachableBackupBlocks counts the unreachable blocks that only those backups refer to.
+	UnreachableBackupBlocks uint64
 	// BackupUnusable says why the last backup cannot be found or opened. Status then shows none.
 	BackupUnusable string
 	// FreeSpace is needed only by a leader with LargeBackups.

@@ -49,7 +49,7 @@ func Count(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, lost, 
 	}
 	if len(silent) > 0 {
 		more, err := countWithout(lost, silent)
-		cost.Unreachable = more.Damaged
+		cost.Unreachable, cost.UnreachableBackups = more.Damaged, more.DamagedBackups
 		if err != nil || sum(more) > 0 {
 			return cost, err
 		}
@@ -62,11 +62,15 @@ func Count(ctx context.Context, c damage.Asker, status *pb.ClusterStatus, lost, 
 	return cost, err
 }
 
-func sum(c damage.Count) uint64 { return c.Damaged.Total() + c.Unreachable.Total() }
+func sum(c damage.Count) uint64 {
+	return c.Damaged.Total() + c.Unreachable.Total() + c.DamagedBackups + c.UnreachableBackups
+}
 
-// ForVerdict returns the totals.
+// ForVerdict returns the totals. The backups of the metadata count like objects.
 func (c Cost) ForVerdict() *verdict.Cost {
-	return &verdict.Cost{Damaged: c.Damaged.Total(), Unreachable: c.Unreachable.Total(), Unconfirmed: c.unconfirmed}
+	return &verdict.Cost{
+		Damaged: c.Damaged.Total() + c.DamagedBackups, Unreachable: c.Unreachable.Total() + c.UnreachableBackups, Unconfirmed: c.unconfirmed,
+	}
 }
 
 // RefuseUnconfirmed returns the error for verdict.Unconfirmed. what names the lost servers in a sentence.

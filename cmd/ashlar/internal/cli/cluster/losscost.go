@@ -26,9 +26,14 @@ func noteCost(ctx context.Context, a *app.App, what string, nodes []uint32) {
 
 // noteUnreachable says which objects may need a missing disk. The metadata does not know which disk of a node has a file.
 func noteUnreachable(ctx context.Context, a *app.App, c *client.Client) {
-	if count, ok := countUnreadable(ctx, a, c, nil); ok && count.Unreachable.Total() > 0 {
+	count, ok := countUnreadable(ctx, a, c, nil)
+	if ok && count.Unreachable.Total() > 0 {
 		a.Screen.Notef("Forgetting the disk damages %s, unless other nodes or disks that do not respond have their blocks:\n\n%s\n",
 			count.Unreachable.Text(), &count.Unreachable)
+	}
+	if ok && count.UnreachableBackups > 0 {
+		a.Screen.Notef("Forgetting the disk damages the backups of the metadata, unless other nodes or disks that do not respond have their blocks. %s",
+			damage.NewBackup)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 func scrubDamagedCommand(a *app.App) *cobra.Command {
@@ -49,6 +50,9 @@ func listDamaged(ctx context.Context, a *app.App, c *client.Client) error {
 	for h, err := range damage.Objects(ctx, c, damage.Query{Unreachable: leaderErr == nil}) {
 		if err != nil {
 			return err
+		}
+		if h.GetBucket() == protocol.BackupBucket {
+			continue
 		}
 		if len(found.objects) == damagedPage {
 			if err := found.printPage(a, false); err != nil {
