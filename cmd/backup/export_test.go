@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -56,4 +57,17 @@ func ClearNext(ctx context.Context, s *metaserver.Server) ([]protocol.Hash, erro
 		return nil, err
 	}
 	return newKeeper(s, nil).clearSlot(ctx, (last.Slot+1)%protocol.BackupSlots)
+}
+
+// BeginReadBack returns what decides after each block whether a read-back goes on that began a minute ago.
+func BeginReadBack(s *metaserver.Server) (mayReadOn func() bool) {
+	k := newKeeper(s, nil)
+	k.every = time.Hour
+	return func() bool { return k.mayReadOn(time.Now().Add(-time.Minute), io.Discard) }
+}
+
+// HasShrunkToNothing reports whether a leader with an empty table would replace backups that exceed the slack by excess bytes.
+func HasShrunkToNothing(ctx context.Context, s *metaserver.Server, last api.Backup, excess uint64) bool {
+	last.PlainBytes = shrunkSlack + excess
+	return newKeeper(s, nil).hasShrunkTo(ctx, last, 0)
 }

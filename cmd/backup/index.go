@@ -15,13 +15,13 @@ import (
 func (k *keeper) storeIndex(ctx context.Context, c *client.Client, p place, m protocol.Manifest) (protocol.Manifest, error) {
 	listed := m.Blocks
 	write := func(w io.Writer) error { return writeIndex(w, listed) }
-	index, err := k.store(ctx, c, indexName(p.slot), write, p.index, client.CutByContent(), client.WithBlockSize(k.blockSize))
+	index, err := k.store(ctx, c, indexName(p.slot), write, k.chooseCut(p.index)...)
 	if err != nil {
 		return m, err
 	}
 	m.IndexedSize = m.Size()
 	m.Blocks, m.Index = nil, index
-	return m, nil
+	return m, k.checkNotDamaged(index)
 }
 
 func writeIndex(w io.Writer, blocks []protocol.ManifestBlock) error {

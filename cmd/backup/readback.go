@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -74,8 +76,8 @@ func (k *keeper) resumeReadBack(last api.Backup) {
 	}
 }
 
-// readBack reads the blocks of the last backup that are due, and at least least bytes. It returns when the log knows
-// of those that are lost, so that the next backup stores them again.
+// readBack reads the blocks of the last backup that are due, and at least least bytes. The next backup reuses none that
+// it has found damaged.
 func (k *keeper) readBack(ctx context.Context, last api.Backup, least uint64) (hasLosses bool, err error) {
 	var blocks []protocol.ManifestBlock
 	err = k.server.ReadState(ctx, func(r state.Reader) error {
@@ -91,27 +93,23 @@ func (k *keeper) readBack(ctx context.Context, last api.Backup, least uint64) (h
 		return false, err
 	}
 	defer func() { _ = c.Close() }()
-	limit := shortReadBack
-	if !k.isAwaited {
-		limit = max(k.every/2, limit)
-	}
 	var lost []protocol.Hash
 	begun, throttle := time.Now(), k.server.Backups().Yielding(ctx, io.Discard)
 	next := k.cursor.advance(blocks, begun, k.period, least, func(h protocol.Hash) bool {
 		_, err := c.GetBlock(ctx, h)
 		if isLoss(err) {
-			lost = append(lost, h)
+			lost, k.isAwaited = append(lost, h), true
 		} else if err != nil {
 			// Its nodes do not respond, which has its own findings. Further reads might each wait as long.
 			k.logger.Warn("a block of the last backup of the metadata cannot be read back now", "error", err)
 			return false
 		}
-		_, _ = throttle.Write(nil)
-		return time.Since(begun) < limit && k.server.IsLeader()
+		return k.mayReadOn(begun, throttle)
 	})
 	if len(lost) > 0 {
 		k.logger.Warn("the last backup of the metadata has lost blocks; the next one stores them again", "blocks", len(lost), "first", lost[0])
 	}
+	k.isSpoiled = k.isSpoiled || len(lost) > 0
 	if err := cmp.Or(k.awaitLosses(ctx, c, lost), ctx.Err()); err != nil {
 		return false, err
 	}
@@ -119,32 +117,87 @@ func (k *keeper) readBack(ctx context.Context, last api.Backup, least uint64) (h
 	return len(lost) > 0, nil
 }
 
+// mayReadOn pauses for the sake of clients, and reports whether there is time for another block. Somebody may have begun
+// to wait since the last one.
+func (k *keeper) mayReadOn(begun time.Time, throttle io.Writer) bool {
+	need, asked := k.server.Backups().Need()
+	k.isAwaited = k.isAwaited || asked || need == schedule.BackupNow
+	if !k.isAwaited && time.Since(k.setupSeen) >= setupTick {
+		k.isAwaited = k.isDueForSetup()
+	}
+	limit := shortReadBack
+	if !k.isAwaited {
+		limit = max(k.every/2, limit)
+		_, _ = throttle.Write(nil)
+	}
+	return time.Since(begun) < limit && k.server.IsLeader()
+}
+
 func isLoss(err error) bool {
 	return protocol.KindOf(err) == protocol.DataLost || protocol.KindOf(err) == protocol.NotFound
 }
 
-// awaitLosses waits until no put would reuse these blocks. A failed read makes the nodes verify their copies, and only
-// they can report one as lost.
+// awaitLosses adds newly lost blocks to k.unconfirmed, and waits at most lossWait until no put would reuse any of those.
+// A failed read makes the nodes verify their copies, and only they can report one as lost.
 func (k *keeper) awaitLosses(ctx context.Context, c *client.Client, lost []protocol.Hash) error {
+	if k.unconfirmed == nil {
+		k.unconfirmed = map[protocol.Hash]bool{}
+	}
 	for _, h := range lost {
-		for begun := time.Now(); ; {
-			var ans *pb.PrepareAnswer
-			err := k.server.ReadState(ctx, func(r state.Reader) (err error) {
-				ans, err = state.Prepare(r, &pb.PrepareRequest{Bucket: protocol.BackupBucket, Hashes: h[:]})
-				return err
-			})
-			if err != nil {
-				return err
+		k.unconfirmed[h] = true
+	}
+	waiting, cancel := context.WithTimeout(ctx, lossWait)
+	defer cancel()
+	for len(k.unconfirmed) > 0 {
+		var level uint32
+		err := k.server.ReadState(ctx, func(r state.Reader) error {
+			for h := range k.unconfirmed {
+				ans, err := state.Prepare(r, &pb.PrepareRequest{Bucket: protocol.BackupBucket, Hashes: h[:]})
+				if err != nil {
+					return err
+				}
+				if !ans.GetLive()[0] {
+					delete(k.unconfirmed, h)
+				}
 			}
-			if !ans.GetLive()[0] {
-				break
-			}
-			if _, err = c.GetBlock(ctx, h); err == nil {
-				break
-			}
-			if time.Since(begun) > lossWait || !sleep.For(ctx, lossPoll) {
-				return protocol.Errorf(protocol.Unavailable, "the backup would reuse a damaged block, whose nodes have not confirmed the loss yet: %w", err)
-			}
+			cluster, err := state.ClusterRow(r)
+			level = cluster.GetSettings().GetFeatureLevel()
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(k.unconfirmed, func(h protocol.Hash, _ bool) bool {
+			_, err := c.GetBlock(waiting, h)
+			return err == nil
+		})
+		switch {
+		case len(k.unconfirmed) == 0:
+		case len(lost) > 0 && sleep.For(waiting, lossPoll):
+		case level < k.partsLevel: // Only a backup in parts can avoid a block.
+			return protocol.Errorf(protocol.Unavailable, "the backup would reuse a damaged block, whose nodes have not confirmed the loss yet")
+		default:
+			return nil
+		}
+	}
+	return nil
+}
+
+// chooseCut returns how to cut the tail and the index of a backup. Deduplication would bring an unconfirmed block back,
+// so they get other boundaries while there is one.
+func (k *keeper) chooseCut(precondition client.Option) []client.Option {
+	if len(k.unconfirmed) == 0 {
+		return []client.Option{precondition, client.CutByContent(), client.WithBlockSize(k.blockSize)}
+	}
+	return []client.Option{precondition, client.WithBlockSize(max(k.blockSize-len(k.unconfirmed), client.MinBlockSize))}
+}
+
+// checkNotDamaged fails if a new backup has an unconfirmed block all the same.
+func (k *keeper) checkNotDamaged(blocks []protocol.ManifestBlock) error {
+	for _, b := range blocks {
+		if k.unconfirmed[b.Hash] {
+			return protocol.Errorf(protocol.Unavailable,
+				"the backup has reused the damaged block %s, whose nodes have not confirmed the loss yet; `ashlar doctor` shows why they fail", b.Hash)
 		}
 	}
 	return nil

@@ -83,6 +83,10 @@ func (k *keeper) await(ctx context.Context, wait time.Duration) {
 // requires a backup now.
 func (k *keeper) isDueForSetup() bool {
 	change, err := k.server.BackupSetupChange()
+	k.setupSeen = time.Now()
+	if change == "" && k.isSpoiled {
+		change = "damaged blocks"
+	}
 	return err == nil && k.isDueAfter(change, time.Now())
 }
 
@@ -105,7 +109,7 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 	if wait = k.timeLeft(need, time.Now()); wait > 0 && !asked {
 		return wait
 	}
-	if err == nil && need == schedule.NoBackup && !asked && !k.hasShrunk(ctx, last) {
+	if err == nil && need == schedule.NoBackup && !asked && !k.isSpoiled && !k.hasShrunk(ctx, last) {
 		var key string
 		if key, err = k.server.BackupKey(ctx); err == nil && !isDue(last, now, key, time.Now(), k.every) {
 			return longestTick
@@ -132,6 +136,7 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 		err = k.attempt(ctx, slot, logged)
 	}
 	if err == nil {
+		k.isSpoiled = false
 		err = k.deleteDamaged(ctx, slot)
 	}
 	k.noteEnd(started.Add(k.waited), time.Now(), err)
@@ -149,16 +154,26 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 // then replace them, even if nothing changes any more.
 func (k *keeper) hasShrunk(ctx context.Context, last api.Backup) bool {
 	size, err := k.server.BackupSize()
-	if err != nil || last.PlainBytes <= shrunkFactor*size+shrunkSlack {
+	return err == nil && k.hasShrunkTo(ctx, last, size)
+}
+
+// hasShrunkTo is hasShrunk for a leader whose own table has this size.
+func (k *keeper) hasShrunkTo(ctx context.Context, last api.Backup, size uint64) bool {
+	isTooLarge := func(size uint64) bool { return last.PlainBytes > shrunkFactor*size+shrunkSlack }
+	if !isTooLarge(size) {
 		return false
 	}
 	// While deletes are paused, no space would return, and a slot may be spared (chooseSlot).
 	var cluster *record.Cluster
-	err = k.server.ReadState(ctx, func(r state.Reader) error {
+	err := k.server.ReadState(ctx, func(r state.Reader) (err error) {
 		cluster, err = state.ClusterRow(r)
 		return err
 	})
-	return err == nil && state.MayDelete(cluster)
+	if err != nil || !state.MayDelete(cluster) {
+		return false
+	}
+	kept, isKnown := k.measureSource(ctx, last.Version)
+	return isKnown && isTooLarge(kept)
 }
 
 // pace throttles the backups of one leadership term, so that they do not run back to back.
@@ -174,6 +189,12 @@ type pace struct {
 	overdue bool
 	// change identifies the last seen change of the cluster's disks, nodes or keys (api.BackupSetup.Change).
 	change string
+	// setupSeen is when that was last looked for.
+	setupSeen time.Time
+	// isSpoiled says that reading back has found damage, and no backup has succeeded since.
+	isSpoiled bool
+	// unconfirmed has the damaged blocks that the log still takes for sound, because their nodes have not verified them.
+	unconfirmed map[protocol.Hash]bool
 }
 
 // isDueAfter reports whether the backup triggered by a change of disks, nodes or keys may begin. A further change

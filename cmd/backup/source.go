@@ -5,10 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/backupparts"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const (
@@ -26,6 +28,8 @@ type source struct {
 	absentSince time.Time
 	// broken counts its streams in a row that ended early.
 	broken int
+	// measured is when measureSource last asked it.
+	measured time.Time
 }
 
 // findPatience returns how long a backup waits for the member that has size bytes of stored table files. Without that
@@ -40,14 +44,10 @@ func findPatience(size uint64, every time.Duration, isAwaited bool) time.Duratio
 
 // openParts takes a snapshot on the member whose table files are stored, or else on this server. It returns that member.
 func (k *keeper) openParts(
-	ctx context.Context, version protocol.Version, all catalog, reusable map[string]storedTable,
+	ctx context.Context, c *client.Client, version protocol.Version, all catalog, reusable map[string]storedTable,
 ) (*backupparts.Reader, string, error) {
-	q := backupparts.Request{Version: version, Stored: map[string]protocol.Hash{}}
-	for file, t := range reusable {
-		q.Stored[strings.TrimPrefix(file, tablePrefix)] = t.hash
-	}
-	var size uint64
-	q.Member, size = all.findSource()
+	member, size := all.findSource()
+	q := newRequest(member, version, reusable)
 	if q.Member != "" && q.Member != k.server.ID() {
 		parts, err := k.awaitSource(ctx, q, size)
 		if err == nil {
@@ -56,12 +56,69 @@ func (k *keeper) openParts(
 		if ctx.Err() != nil || !k.server.IsLeader() {
 			return nil, "", err
 		}
+		if canSendLater := protocol.KindOf(err) != protocol.NotFound; canSendLater {
+			if err := k.checkOwnFilesFit(ctx, c, q.Member); err != nil {
+				k.source.broken = 0 // The next attempt asks that member again.
+				return nil, "", err
+			}
+		}
 		k.logger.Info("this backup stores all metadata again, because the metaserver with the last one's table files does not send them",
 			"member", q.Member, "error", err)
 	}
 	q.Member = k.server.ID()
 	parts, err := k.server.OpenBackupParts(ctx, q)
 	return parts, q.Member, err
+}
+
+// checkOwnFilesFit fails if there is no space for a complete backup. Trying it would retire the table files of member, so
+// that even after its return only a complete backup could follow.
+func (k *keeper) checkOwnFilesFit(ctx context.Context, c *client.Client, member string) error {
+	size, err := k.server.BackupSize()
+	if err != nil {
+		return err
+	}
+	found := &pb.FindingsAnswer{}
+	if err := c.Ask(ctx, protocol.PathFindings, &pb.FindingsRequest{}, found); err != nil {
+		return err
+	}
+	if fit := found.GetFreeSpace().GetBackupFit(); fit != nil && fit.GetBytes() < size {
+		return protocol.Errorf(protocol.Full, "metaserver %s does not send the table files of the last backup, and a complete backup of %d bytes "+
+			"does not fit on the blockservers; start that metaserver, or add disks", member, size)
+	}
+	return nil
+}
+
+// measureSource returns the size of the stored table files that the next backup would reuse from another member, which
+// may compact later than the leader. That member takes a snapshot, so it is asked only once in a tenth of the interval.
+func (k *keeper) measureSource(ctx context.Context, version protocol.Version) (kept uint64, isKnown bool) {
+	all, reusable, err := k.findReusable(ctx)
+	member, _ := all.findSource()
+	if err != nil || member == "" || member == k.server.ID() {
+		return 0, err == nil
+	}
+	if time.Since(k.source.measured) < k.every/10 {
+		return 0, false
+	}
+	k.source.measured = time.Now()
+	parts, err := k.server.OpenBackupParts(ctx, newRequest(member, version, reusable))
+	if err != nil {
+		return 0, protocol.KindOf(err) == protocol.NotFound
+	}
+	_ = parts.Close()
+	for _, file := range parts.Files {
+		for _, size := range reusable[tablePrefix+file].blocks.GetPlainSizes() {
+			kept += uint64(size)
+		}
+	}
+	return kept, true
+}
+
+func newRequest(member string, version protocol.Version, reusable map[string]storedTable) backupparts.Request {
+	q := backupparts.Request{Member: member, Version: version, Stored: map[string]protocol.Hash{}}
+	for file, t := range reusable {
+		q.Stored[strings.TrimPrefix(file, tablePrefix)] = t.hash
+	}
+	return q
 }
 
 // awaitSource asks another member for its parts until findPatience says otherwise.

@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -28,7 +31,9 @@ func (k *keeper) storeParts(ctx context.Context, c *client.Client, p place, vers
 	if err != nil {
 		return nil, err
 	}
-	parts, member, err := k.openParts(ctx, version, all, reusable)
+	otherSizes := k.findOtherSizes(all)
+	maps.DeleteFunc(reusable, func(_ string, t storedTable) bool { return k.checkNotDamaged(listBlocks(t.blocks)) != nil })
+	parts, member, err := k.openParts(ctx, c, version, all, reusable)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +64,8 @@ func (k *keeper) storeParts(ctx context.Context, c *client.Client, p place, vers
 		t, isStored := reusable[tablePrefix+file]
 		own := listBlocks(t.blocks)
 		if !isStored {
-			own, err = k.storeTable(ctx, c, tablePrefix+file+"/"+version.String(), parts, member, throttle)
+			size := cmp.Or(otherSizes[tablePrefix+file], tableBlockSize)
+			own, err = k.storeTable(ctx, c, tablePrefix+file+"/"+version.String(), size, parts, member, throttle)
 		}
 		if err != nil {
 			return nil, err
@@ -72,12 +78,26 @@ func (k *keeper) storeParts(ctx context.Context, c *client.Client, p place, vers
 		}
 		return k.server.WriteSecrets(ctx, w)
 	}
-	tail, err := k.store(ctx, c, objectName(p.slot), writeTail, p.object, client.CutByContent(), client.WithBlockSize(k.blockSize))
+	tail, err := k.store(ctx, c, objectName(p.slot), writeTail, k.chooseCut(p.object)...)
 	if err != nil {
 		return nil, err
 	}
 	k.source = source{}
-	return append(blocks, tail...), nil
+	blocks = append(blocks, tail...)
+	return blocks, k.checkNotDamaged(blocks)
+}
+
+// findOtherSizes returns a block size for each table file with an unconfirmed block, by its name without the version.
+// It is smaller than any that has given such a block, so deduplication finds none of them.
+func (k *keeper) findOtherSizes(all catalog) map[string]int {
+	sizes := map[string]int{}
+	for _, t := range all.tables {
+		if blocks := listBlocks(t.blocks); k.checkNotDamaged(blocks) != nil {
+			file := path.Dir(t.name)
+			sizes[file] = max(min(int(blocks[0].Size)-1, cmp.Or(sizes[file], tableBlockSize)), client.MinBlockSize)
+		}
+	}
+	return sizes
 }
 
 // checkNotRetired must follow the head, because a deposed leader may have retired more until then (catalog.mayBeUsed).
@@ -95,7 +115,7 @@ func (k *keeper) checkNotRetired(ctx context.Context, reused map[string]bool) er
 // storeTable stores the next table file of parts. It cuts at fixed offsets, so a file that is stored again replaces
 // the lost blocks of earlier backups too.
 func (k *keeper) storeTable(
-	ctx context.Context, c *client.Client, name string, parts *backupparts.Reader, member string, throttle io.Writer,
+	ctx context.Context, c *client.Client, name string, size int, parts *backupparts.Reader, member string, throttle io.Writer,
 ) ([]protocol.ManifestBlock, error) {
 	var hash protocol.Hash
 	write := func(w io.Writer) (err error) {
@@ -106,7 +126,7 @@ func (k *keeper) storeTable(
 		return map[string]string{hashMetadata: hash.String(), memberMetadata: member}, nil
 	}
 	return k.store(ctx, c, name, write,
-		client.IfAbsent(), client.WithBlockSize(tableBlockSize), client.WithoutDigest(), client.WithFinalMetadata(describe))
+		client.IfAbsent(), client.WithBlockSize(size), client.WithoutDigest(), client.WithFinalMetadata(describe))
 }
 
 func (k *keeper) findReusable(ctx context.Context) (all catalog, reusable map[string]storedTable, err error) {
