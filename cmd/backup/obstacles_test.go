@@ -22,6 +22,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/backupparts"
 	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver"
@@ -157,7 +158,7 @@ func TestTheSourceDecidesAboutItsTables(t *testing.T) {
 	<-g.node.Ready()
 	wait.Until(t, "the leader to know the smaller disk", func() bool {
 		found, err := admin.New(g.c).Findings(t.Context(), false)
-		fit := found.GetFreeSpace().GetBackupFit()
+		fit := backupparts.FindFit(found.GetFreeSpace(), g.status().GetRedundancy())
 		return err == nil && fit != nil && fit.GetBytes() < 10<<20 && !g.status().GetNodes()[0].GetSuspect()
 	})
 	g.backUp()

@@ -81,7 +81,11 @@ func (k *keeper) checkOwnFilesFit(ctx context.Context, c *client.Client, member 
 	if err := c.Ask(ctx, protocol.PathFindings, &pb.FindingsRequest{}, found); err != nil {
 		return err
 	}
-	if fit := found.GetFreeSpace().GetBackupFit(); fit != nil && fit.GetBytes() < size {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if fit := backupparts.FindFit(found.GetFreeSpace(), status.GetRedundancy()); fit != nil && fit.GetBytes() < size {
 		return protocol.Errorf(protocol.Full, "metaserver %s does not send the table files of the last backup, and a complete backup of %d bytes "+
 			"does not fit on the blockservers; start that metaserver, or add disks", member, size)
 	}

@@ -151,6 +151,7 @@ var rooms = []room{
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
 	{"internal/advice", []string{"protocol", "protocol/pb", "protocol/trust"}},
+	{"internal/backupparts", []string{"protocol", "protocol/pb"}},
 	{"internal/links", []string{"protocol/pb"}},
 	{"internal/relay", []string{"protocol/pb"}},
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},

@@ -1,10 +1,10 @@
 package findings
 
 import (
-	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/backupparts"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -48,14 +48,11 @@ const (
 )
 
 func (j *judge) judgeBackupSpace() {
-	fits, size := j.FreeSpace.GetFits(), j.Status.GetBackupStoredBytes()
-	if len(fits) == 0 || j.BackupEvery <= 0 || size < LargeBackups {
+	fit, size := backupparts.FindFit(j.FreeSpace, j.Status.GetRedundancy()), j.Status.GetBackupStoredBytes()
+	if fit == nil || j.BackupEvery <= 0 || size < LargeBackups {
 		return
 	}
-	// Backups have the cluster's replication factor, and never an erasure code.
-	at := slices.IndexFunc(fits, func(f *pb.Fit) bool { return f.GetRedundancy() == j.Status.GetRedundancy() })
-	fit := fits[max(at, 0)]
-	if fit.GetNode() != 0 && fit.GetBytes() < backupSpaceFactor*size {
+	if fit.GetBytes() < backupSpaceFactor*size {
 		j.add(advice.BackupShortOfSpace, "", j.freeSpace(),
 			"the backups of the metadata take %s, and only %s more fits on the blockservers; after the loss of a metaserver, a full backup must fit too",
 			text.Size(size), text.Size(fit.GetBytes()))
