@@ -24,6 +24,10 @@ var (
 	promiseSeeds     = flag.Int("promises.seeds", 0, "how many promises are drawn (default: 100 in the release tier, and otherwise one if there is a seed)")
 )
 
+// blockLinkDelay is the time in which the leader must know of a broken link that carries blocks: a failed transfer, two
+// probes of ten seconds each, and the next report of the gateway.
+const blockLinkDelay = 45 * time.Second
+
 // trial breaks the link between two servers that do not lead, and then takes the cluster at its word.
 type trial struct {
 	layout Layout
@@ -115,7 +119,11 @@ func (tr trial) run(t *testing.T) {
 	heal, err := tr.fault.strike(s, part)
 	transferring.Wait()
 	must(t, err)
-	_, err = s.AwaitService(s.FullService(), time.Now(), linkDelay)
+	notice := linkDelay
+	if tr.role == Blockserver {
+		notice = blockLinkDelay
+	}
+	_, err = s.AwaitService(s.FullService(), time.Now(), notice)
 	must(t, err)
 
 	// The machine in the middle is the one to doubt, and it is the leader's by now.
