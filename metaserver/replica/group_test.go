@@ -30,7 +30,9 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m)
+	// TestALeaderRecoversFromATransferThatNeverEnds leaves these behind, and nothing can end them.
+	const inRaft = "github.com/hashicorp/raft.(*Raft)."
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(inRaft+"leadershipTransfer"), goleak.IgnoreTopFunction(inRaft+"leaderLoop.func2"))
 }
 
 // waitTimeout is how long a test waits for a state.

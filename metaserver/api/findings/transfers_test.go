@@ -40,12 +40,14 @@ func TestLinksZonesAndGateways(t *testing.T) {
 		// says must be in the first finding or its steps, and omits in no finding.
 		outline, says, omits string
 	}{
-		"a dead rack": {func(f *Facts) {
-			silence(f, 3, 4)
-			f.Status.AtRiskBlocks = 9
-			f.Status.Members[2].Silent, f.Status.Members[2].ClientAddress = true, "h3:7400"
-		}, "zone-silent (blockserver-silent) (blockserver-silent) (blocks-at-risk) (no-spare-metaserver) (metaserver-silent)",
-			`zone "rack2", with the machines h3, h4, does not respond`, "machine h3"},
+		"a dead rack": {
+			func(f *Facts) {
+				silence(f, 3, 4)
+				f.Status.AtRiskBlocks = 9
+				f.Status.Members[2].Silent, f.Status.Members[2].ClientAddress = true, "h3:7400"
+			}, "zone-silent (blockserver-silent) (blockserver-silent) (blocks-at-risk) (no-spare-metaserver) (metaserver-silent)",
+			`zone "rack2", with the machines h3, h4, does not respond`, "machine h3",
+		},
 		"dead machines in two racks": {func(f *Facts) { silence(f, 2, 3) }, "blockserver-silent blockserver-silent", "h2", "zone"},
 		"a rack with a running machine": {func(f *Facts) {
 			silence(f, 3, 4)
