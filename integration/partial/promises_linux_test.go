@@ -129,14 +129,20 @@ func (tr trial) run(t *testing.T) {
 	// The machine in the middle is the one to doubt, and it is the leader's by now.
 	var victim *Host
 	must(t, s.Await("a promise", func() error {
+		var refusals []error
 		for _, h := range slices.Concat([]*Host{leader.Host}, s.listHosts(allRoles, metaserver, blockserver)) {
-			if tr.isPromised(s, h) {
+			err := tr.askForPromise(s, h)
+			if err == nil {
 				victim = h
 				return nil
 			}
+			refusals = append(refusals, fmt.Errorf("%s: %w", h.Name, err))
 		}
-		return errors.New("the cluster needs each of its machines")
+		// While the link is broken, a new block waits for its third copy, and that is a reason to refuse.
+		s.writersRest.Store(true)
+		return errors.Join(refusals...)
 	}))
+	s.writersRest.Store(false)
 	t.Logf("the link between %s and %s is broken, %s has led, and %s goes", part.Host.Name, peers[at].Name, leader.Host.Name, victim.Name)
 	if tr.asksMayStop {
 		victim.shutDown()
@@ -155,7 +161,7 @@ func (tr trial) run(t *testing.T) {
 	must(t, errors.Join(s.Verify(s.Gateways()[0], 0), s.Ledger.Violations()))
 }
 
-func (tr trial) isPromised(s *Site, h *Host) bool {
+func (tr trial) askForPromise(s *Site, h *Host) error {
 	asker := s.findInformant()
 	var st struct {
 		SurvivesNow struct {
@@ -169,23 +175,23 @@ func (tr trial) isPromised(s *Site, h *Host) bool {
 			Address string
 		}
 	}
-	text, _ := asker.Ask("status", "-o", "json") // The exit code says that the cluster is not well.
+	text, err := asker.Ask("status", "-o", "json") // The exit code says that the cluster is not well.
 	if json.Unmarshal([]byte(text), &st) != nil {
-		return false
+		return fmt.Errorf("there is no status: %w", err)
 	}
 	if tr.asksMayStop {
 		for _, n := range st.Blockservers {
 			if s.findHost(n.Address) == h {
 				_, err := asker.Ask("node", "may-stop", fmt.Sprint(n.Node))
-				return err == nil
+				return err
 			}
 		}
-		return false
+		return errors.New("it has no node")
 	}
 	for _, m := range st.SurvivesNow.Machines {
-		if s.findHost(m.Name) == h {
-			return m.KeepsRunning
+		if s.findHost(m.Name) == h && m.KeepsRunning {
+			return nil
 		}
 	}
-	return false
+	return fmt.Errorf("the cluster survives only this: %+v", st.SurvivesNow.Machines)
 }
