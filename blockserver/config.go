@@ -72,7 +72,8 @@ type Config struct {
 	// is missing. Without Format, empty folders are ignored while a disk is missing.
 	Format bool
 	// RefuseEmpty refuses an existing empty folder unless Format is set, because it may be
-	// the mount point of a disk that is not mounted.
+	// the mount point of a disk that is not mounted. It also refuses to begin a new node at the address of one that has
+	// blocks, so the first start waits for a leader.
 	RefuseEmpty bool
 	// Keys unlock encrypted disks. If they include a root key, new disks are encrypted. Only the ashlar command sets
 	// this field.
@@ -142,6 +143,9 @@ type Config struct {
 	// folders is set by Run.
 	folders *folders.Set
 }
+
+// usesJoin reports whether the node has its certificate from the cluster's CA, until that certificate is open.
+func (c *Config) usesJoin() bool { return c.trust == nil && len(c.Join) > 0 }
 
 // check calls checkValues, and loads the certificate.
 func (c *Config) check() error {

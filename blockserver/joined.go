@@ -28,11 +28,18 @@ const enrollPause = time.Second
 
 // openJoined loads the certificate that the cluster's CA has issued to this node. If there is no valid one, it requests
 // one with the join token, or else renews an expired one using its private key. It retries until a metaserver responds.
-func (s *Server) openJoined(ctx context.Context) error {
-	if s.cfg.trust != nil || len(s.cfg.Join) == 0 {
+// issued is the certificate of a node that is new in this start, or nil.
+func (s *Server) openJoined(ctx context.Context, issued *join.File) error {
+	if !s.cfg.usesJoin() {
 		return nil
 	}
 	s.joined = true
+	if issued != nil {
+		if err := s.saveCertificate(issued); err != nil {
+			return err
+		}
+		return s.openSaved(join.Token{})
+	}
 	var token join.Token
 	if s.cfg.Token != "" {
 		var err error
@@ -119,8 +126,7 @@ func (s *Server) explainUnusable(ofToken, why error) error {
 func (s *Server) openSaved(token join.Token) error {
 	path, saved := s.findSaved()
 	if path == "" {
-		return protocol.Errorf(protocol.InvalidArgument,
-			"this node has no certificate yet; create a join token of the role block with `ashlar token create`, and pass it with --token")
+		return errNoCertificate
 	}
 	if token != (join.Token{}) && token.Pin != saved.Authority {
 		return protocol.Errorf(protocol.InvalidArgument, "the certificate of this node is from another CA than the token; use a token of this node's cluster")
@@ -191,32 +197,37 @@ func (s *Server) lacksCertificateCopy() bool {
 	})
 }
 
+// enroll gets and saves a certificate for a node whose disks are formatted.
 func (s *Server) enroll(ctx context.Context, token join.Token) error {
-	host, _, err := net.SplitHostPort(s.cfg.Advertise)
-	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "invalid advertised address: %w", err)
-	}
-	q := join.Request{Role: trust.Block.String(), ID: s.store.Identity().String(), Hosts: []string{host}}
-	q.Server = join.Candidate{Plain: s.refusePlainDisks() != nil, Cluster: s.store.Cluster()}
-	key, err := join.NewKey()
+	f, err := s.requestCertificate(ctx, token, s.store.Identity(), s.describeCandidate(s.store.Cluster(), s.refusePlainDisks() != nil))
 	if err != nil {
 		return err
+	}
+	return s.saveCertificate(f)
+}
+
+// requestCertificate uses the token. It waits until a metaserver accepts or refuses it.
+func (s *Server) requestCertificate(ctx context.Context, token join.Token, identity protocol.ID, self join.Candidate) (*join.File, error) {
+	host, _, err := net.SplitHostPort(s.cfg.Advertise)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "invalid advertised address: %w", err)
+	}
+	q := join.Request{Role: trust.Block.String(), ID: identity.String(), Hosts: []string{host}, Server: self}
+	key, err := join.NewKey()
+	if err != nil {
+		return nil, err
 	}
 	for {
 		f, err := join.Enroll(ctx, slices.Concat(s.known.Load().Admin, s.cfg.Join), token, key, q)
 		switch protocol.KindOf(err) {
-		case 0:
-			return s.saveCertificate(f)
-		case protocol.WrongCluster:
-			return err
-		case protocol.PreconditionFailed:
-			return cmp.Or(s.refusePlainDisks(), err)
+		case 0, protocol.WrongCluster, protocol.PreconditionFailed:
+			return f, err
 		case protocol.Unauthorized, protocol.InvalidArgument, protocol.Unsupported:
-			return protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
 		}
 		s.cfg.Logger.Info("waiting for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
 		if !sleep.For(ctx, enrollPause) {
-			return protocol.Errorf(protocol.Canceled, "join: %w", ctx.Err())
+			return nil, protocol.Errorf(protocol.Canceled, "join: %w", ctx.Err())
 		}
 	}
 }

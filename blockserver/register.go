@@ -219,14 +219,18 @@ func (s *Server) register(ctx context.Context) error {
 		if attempt%quietRounds == 1 {
 			s.findMetaservers(ctx)
 		}
-		// The first few attempts normally fail while the cluster starts. After those, log the failure each time the
-		// number of attempts has doubled.
-		if attempt >= quietRounds && bits.OnesCount(uint(attempt)) == 1 {
-			s.cfg.Logger.Warn("not registered yet", "rounds", attempt, "metaservers", s.metaservers(), "error", err)
-		}
+		s.logUnregistered(attempt, err)
 		if !registerBackoff.Wait(ctx, attempt-1) {
 			return protocol.Errorf(protocol.Canceled, "register: %w", ctx.Err())
 		}
+	}
+}
+
+// logUnregistered is silent for the first few attempts, which normally fail while the cluster starts. After those, it
+// logs the failure each time the number of attempts has doubled.
+func (s *Server) logUnregistered(attempt int, err error) {
+	if attempt >= quietRounds && bits.OnesCount(uint(attempt)) == 1 {
+		s.cfg.Logger.Warn("not registered yet", "rounds", attempt, "metaservers", s.metaservers(), "error", err)
 	}
 }
 

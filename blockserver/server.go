@@ -143,6 +143,11 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, ReadOnly: cfg.ReadOnly, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
 		HoldsClients: cfg.HoldsClients,
 	}
+	var issued *join.File
+	disks.Admit = func(identity protocol.ID) (err error) {
+		issued, err = s.joinAsNew(ctx, identity)
+		return err
+	}
 	if cfg.folders != nil {
 		disks.OpenFolder = cfg.folders.Open
 	}
@@ -150,7 +155,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, errors.Join(err, ln.Close())
 	}
 	s.logRotation()
-	if err = s.openJoined(ctx); err == nil {
+	if err = s.openJoined(ctx, issued); err == nil {
 		err = s.cfg.trust.CheckID(s.store.Identity().String())
 	}
 	if err != nil {

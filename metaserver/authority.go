@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/joining"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -88,6 +89,9 @@ func (s *Server) findAuthority(ctx context.Context) (*credentials.Keeper, error)
 func (s *Server) enroll(ctx context.Context, own credentials.Config, self join.Candidate) (found *credentials.Keeper, cluster protocol.ID, err error) {
 	token, err := join.ParseToken(s.cfg.Token)
 	if err != nil {
+		return nil, cluster, err
+	}
+	if err := joining.CheckFolder(s.cfg.Dir); err != nil {
 		return nil, cluster, err
 	}
 	key, err := join.NewKey()

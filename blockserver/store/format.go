@@ -31,6 +31,11 @@ func (s *Store) formatDisks(cfg *Config, agreed *marker) error {
 			}
 		}
 	}
+	if len(agreed.Disks) == 0 && cfg.Admit != nil {
+		if err := cfg.Admit(agreed.Identity); err != nil {
+			return err
+		}
+	}
 	for _, d := range s.disks {
 		if d.isFormatted() {
 			continue

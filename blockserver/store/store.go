@@ -96,6 +96,9 @@ type Config struct {
 	// RefuseEmpty makes an existing empty folder an InvalidArgument, unless Format is set
 	// or the folder is ignored.
 	RefuseEmpty bool
+	// Admit, if set, is called with the identity of a new node, before any folder is created or formatted. Its error
+	// ends Open.
+	Admit func(identity protocol.ID) error
 	// ReadOnly opens disks on a read-only file system. They serve reads, and count as failed.
 	ReadOnly bool
 	// Marks are the watermarks that bound how full the disks may become.

@@ -209,11 +209,12 @@ var rooms = []room{
 		"metaserver/api", []string{
 			"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/schedule", "metaserver/dispatch/...", "metaserver/api/...",
 			"metaserver/internal/gc", "metaserver/internal/iam", "metaserver/internal/minioadmin", "metaserver/internal/oidc", "metaserver/internal/reservation",
-			"metaserver/internal/catchup", "metaserver/internal/peerflags",
+			"metaserver/internal/admission", "metaserver/internal/catchup", "metaserver/internal/peerflags",
 		},
 	},
 	{"metaserver/internal/minioadmin", []string{"protocol", "protocol/access", "protocol/pb", "metaserver/internal/iam"}},
 	{"metaserver/internal/iam", []string{"protocol", "protocol/access", "protocol/pb"}},
+	{"metaserver/internal/admission", []string{"protocol/...", "metaserver/state/..."}},
 	{"metaserver/internal/peerflags", []string{"protocol/...", "metaserver/state/..."}},
 	{"metaserver/internal/upgrade", []string{"protocol", "protocol/pb", "metaserver/state/..."}},
 	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/internal/admission"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -31,7 +32,7 @@ func (a *API) admit(ctx context.Context, q *pb.RegisterRequest) (*pb.RegisterAns
 	}
 	if a.cfg.Group().Leader == a.cfg.Self { // a follower's proposal below fails and names the leader
 		if _, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, q, func(r state.Reader, q *pb.RegisterRequest) (*struct{}, error) {
-			return nil, checkReachable(r, q, rpc.Caller(ctx))
+			return nil, admission.CheckReachable(r, q, rpc.Caller(ctx))
 		}); err != nil {
 			return nil, err
 		}

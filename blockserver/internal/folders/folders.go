@@ -28,6 +28,7 @@ import (
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/joining"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -149,7 +150,7 @@ func (s *Set) checkReplacement(f *folder, seen sight) error {
 	case !seen.isEmpty:
 		return fmt.Errorf("%s is not empty; mount an empty disk in the place of the forgotten one", f.path)
 	}
-	return f.guard.Do(diskwatch.HungAfter, func() error { return errors.Join(probeWrite(f.path), s.cfg.RootKey.CheckApart(f.path)) })
+	return f.guard.Do(diskwatch.HungAfter, func() error { return errors.Join(joining.ProbeWrite(f.path), s.cfg.RootKey.CheckApart(f.path)) })
 }
 
 // listDirs returns the folders of the groups, in the order of the configuration.

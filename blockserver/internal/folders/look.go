@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/diskwatch"
 	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/joining"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/systemfile"
 	"github.com/ashlar/ashlar/protocol"
@@ -120,23 +119,9 @@ func look(path string, former mount.Place) (seen sight, err error) {
 var storeFolders = []string{"data", "tmp", "quarantine"}
 
 func (f *folder) checkWritable() error {
-	err := f.guard.Do(diskwatch.HungAfter, func() error { return probeWrite(f.path) })
+	err := f.guard.Do(diskwatch.HungAfter, func() error { return joining.ProbeWrite(f.path) })
 	if err == nil || durable.IsFull(err) { // a full disk serves reads and deletes
 		return nil
 	}
 	return fmt.Errorf("%s does not work: %w", f.path, err)
-}
-
-// probeWrite syncs a small file in dir, or in the nearest folder above it that exists, and deletes it.
-func probeWrite(dir string) error {
-	path := filepath.Join(dir, ".ashlar-probe")
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
-	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
-		return probeWrite(filepath.Dir(dir))
-	}
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString("\n")
-	return errors.Join(err, file.Sync(), file.Close(), os.Remove(path))
 }

@@ -5,9 +5,11 @@ import (
 	"crypto"
 	"crypto/sha256"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/internal/admission"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -176,9 +178,25 @@ func (s *server) checkCandidate(ctx context.Context, c join.Candidate) error {
 			level, c.FeatureLevel)
 	case c.Plain && row.GetEncryptionRequired():
 		return protocol.Errorf(protocol.PreconditionFailed,
-			"the cluster requires encryption, and the server has an unencrypted folder; start it with --root-key-file and empty folders")
+			"the cluster requires encryption, and the server has an unencrypted folder; start it with --root-key-file and empty folders. "+
+				"If the system encrypts the disks, add --disks-are-encrypted instead")
+	case c.Address != "":
+		return s.checkNewNode(ctx, c)
 	}
 	return nil
+}
+
+func (s *server) checkNewNode(ctx context.Context, c join.Candidate) error {
+	v, err := s.cfg.Replica.View(ctx, pb.Level_LEVEL_LINEARIZABLE, protocol.Version{})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = v.Close() }()
+	var caller netip.AddrPort
+	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		caller, _ = netip.ParseAddrPort(conn.RemoteAddr().String()) // an unknown caller is on no machine of the cluster
+	}
+	return admission.CheckNewNode(v, c, caller.Addr().Unmap())
 }
 
 func (s *server) joinTokens(ctx context.Context) ([]state.JoinToken, error) {

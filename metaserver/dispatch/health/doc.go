@@ -3,7 +3,7 @@
 // away, and its blocks are re-replicated on other nodes. When a node responds again, it is up.
 // One that keeps coming back for seconds counts as silent for long.
 // A draining node with nothing left on it is drained. If the settings say so, a joining
-// node is added to the layout.
+// node is added to the layout. An empty node whose address a new one has taken is removed.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //

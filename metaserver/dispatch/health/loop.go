@@ -103,6 +103,15 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 	for _, q := range Decide(v) {
 		commands = append(commands, &record.Command{Body: &record.Command_SetNodeState{SetNodeState: q}})
 	}
+	for i, n := range nodes {
+		if len(commands) > 0 || !v.isAbandoned(protocol.NodeID(i+1), n) {
+			continue
+		}
+		// If a guard refuses, the node stays, and the findings report it.
+		if remove, err := state.PlanRemoval(r, uint32(i+1), false); err == nil {
+			commands = append(commands, &record.Command{Body: &record.Command_RemoveNode{RemoveNode: remove}})
+		}
+	}
 	if joining := PlanJoins(v); len(joining) > 0 && len(commands) == 0 {
 		plan, err := state.PlanLayout(r, joining)
 		if err != nil {
@@ -135,6 +144,9 @@ func describeCommand(c *record.Command) string {
 			word += " and away: its blocks are re-replicated"
 		}
 		return fmt.Sprintf("node %d is %s", q.GetNode(), word)
+	}
+	if q := c.GetRemoveNode(); q != nil {
+		return fmt.Sprintf("node %d is removed, because it has no blocks, and another node has its address", q.GetNode())
 	}
 	return c.GetChangeLayout().GetReason()
 }

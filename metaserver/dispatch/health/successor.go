@@ -35,3 +35,23 @@ func (v View) hasSuccessor(id protocol.NodeID, n *record.Node) bool {
 	}
 	return false
 }
+
+// isAbandoned reports whether a node is left over from a start on a mistyped folder: it has no copy, and the corrected
+// start has taken its address. Nodes that have only exchanged their addresses do not count, because both have started before.
+func (v View) isAbandoned(id protocol.NodeID, n *record.Node) bool {
+	// `ashlar server` removes its former nodes itself, together with their metaservers.
+	if v.Settings.GetAutoLayout() || !state.IsMember(n) || n.Copies > 0 || v.See(id).Silent == 0 {
+		return false
+	}
+	for i, other := range v.Nodes {
+		number := protocol.NodeID(i + 1)
+		if !state.IsMember(other) || other.Address != n.Address || !v.See(number).Answers {
+			continue
+		}
+		if number > id {
+			return len(other.PastStarts) == 0
+		}
+		return len(n.PastStarts) == 0
+	}
+	return false
+}

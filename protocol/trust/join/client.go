@@ -43,7 +43,7 @@ func NewKey() (*ecdsa.PrivateKey, error) {
 // needs Role, and for a server ID and Hosts. The result can be saved. Errors are *protocol.Error. Unauthorized means
 // that the token is not valid, and WrongCluster that all addresses belong to clusters of other CAs, or that q.Server
 // has another cluster. A retry with the same key does not use the token up again. PreconditionFailed means that the
-// server is unencrypted and the cluster requires encryption; the token is not used then.
+// cluster would refuse q.Server for its address or its lack of encryption; the token is not used then.
 func Enroll(ctx context.Context, addresses []string, t Token, key *ecdsa.PrivateKey, q Request) (*File, error) {
 	q.Token, q.Secret = t.ID[:], t.Secret[:]
 	var err error
@@ -97,8 +97,13 @@ func ask(
 			}
 			var a Answer
 			err := post(ctx, client, addr, path, q, &a)
-			if protocol.KindOf(err) == protocol.InvalidArgument && q.Server != (Candidate{}) {
-				older := q // earlier releases refuse the field
+			// Earlier releases refuse the fields that they do not know.
+			older := q
+			if protocol.KindOf(err) == protocol.InvalidArgument && older.Server.Address != "" {
+				older.Server.Address, older.Server.Replaces = "", false
+				err = post(ctx, client, addr, path, older, &a)
+			}
+			if protocol.KindOf(err) == protocol.InvalidArgument && older.Server != (Candidate{}) {
 				older.Server = Candidate{}
 				err = post(ctx, client, addr, path, older, &a)
 			}

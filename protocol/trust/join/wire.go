@@ -39,6 +39,10 @@ type Candidate struct {
 	Cluster protocol.ID `json:"cluster,omitzero"`
 	// FeatureLevel is the highest feature level that the joining metaserver supports.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
+	// Address is that of a blockserver which has never registered. Replaces means that an operator has given up the node
+	// that has this address now.
+	Address  string `json:"address,omitempty"`
+	Replaces bool   `json:"replaces,omitempty"`
 }
 
 // Answer has a certificate and the addresses of the metaservers.

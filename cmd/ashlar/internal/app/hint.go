@@ -27,7 +27,7 @@ var serverHints = map[protocol.Kind]string{
 	protocol.Unavailable:  "run the same command again; it continues where this one stopped",
 	protocol.Disk:         "repair the disk, then run the same command again; it continues where this one stopped",
 	protocol.Full:         "free space on that disk, or move the folder to a larger one; then run the same command again",
-	protocol.WrongCluster: "the data folder belongs to another cluster than the one at these addresses; correct one of the two",
+	protocol.WrongCluster: "the folders, the addresses and the token must be those of one cluster; correct the one that is not",
 }
 
 // hinted is an error with a hint of its own.

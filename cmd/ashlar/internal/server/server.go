@@ -182,6 +182,12 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.machine.Close()
+	defer func() {
+		// A provisioner may keep files of its own on the disks.
+		if err != nil && ctx.Err() == nil && s.cfg.Provisioner == nil {
+			s.machine.UndoFirstStart()
+		}
+	}()
 	defer stopNotifier() // It uses the machine.
 	s.wasNew = s.machine.IsNew()
 	s.opened.Store(s.machine)

@@ -46,7 +46,9 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			"leader.\n\n" +
 			"Each --data names a folder on a disk of its own. FOLDER=CAPACITY limits how much of that disk is\n" +
 			"used. A folder that does not exist is created. An empty folder may be a disk that is not mounted,\n" +
-			"so it is refused unless --format says that the disk is new. A folder of another node is refused.\n\n" +
+			"so it is refused unless --format says that the disk is new. A folder of another node is refused.\n" +
+			"So are new folders at the address of a node that has blocks, unless --format says that its disks\n" +
+			"are lost.\n\n" +
 			"The server runs with the disks that work. The blocks of a missing or broken disk are copied again\n" +
 			"elsewhere (`ashlar disk list`). A disk that is mounted later is used by itself, and so is a new\n" +
 			"one after `ashlar disk forget`.\n\n" +
@@ -78,6 +80,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 			if cfg.Listen != "" && (!strings.Contains(cfg.Listen, ":") || net.ParseIP(cfg.Listen) != nil) {
 				badHost = listenAt(cmd, cfg.Listen, []serverPort{{"", blockPort, &cfg.Listen, &cfg.Advertise}})
 			}
+			addAdminPort(cfg.Join)
 			if len(cfg.Join) > 0 && !config.IsGiven(cmd, "metaservers") {
 				cfg.Metaservers = nil
 			}
@@ -97,10 +100,14 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 				cfg.Beside = p.WatchBlockserver
 				p.HandleForget()
 				return p.ServeOnDisks(ctx, cfg.Format, func() (err error) {
+					if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, cfg.Token); err != nil {
+						return err
+					}
 					if cfg.Keys, err = loadRoleKeys(ctx, a, rootKey, listNewFolders(cfg), logger); err != nil {
 						return err
 					}
-					return server.ExplainPort(blockserver.Run(ctx, cfg), server.ListenFlag{Name: "listen", Address: cfg.Listen})
+					err = p.NameMemberFolders(blockserver.Run(ctx, cfg))
+					return server.ExplainPort(err, server.ListenFlag{Name: "listen", Address: cfg.Listen})
 				})
 			})
 		},
@@ -113,7 +120,7 @@ func BlockserverCommand(a *app.App) *cobra.Command {
 	f.StringVar(&cfg.Token, "token", "", "join `token` with the role block; needed for the first certificate")
 	f.StringVar(&cfg.Zone, "zone", "", "`name` of this node's failure domain, such as its rack; the copies of a block go to different zones")
 	f.StringArrayVar(&data, "data", nil, "data `folder` on a disk of its own, or FOLDER=CAPACITY; may be repeated")
-	f.BoolVar(&cfg.Format, "format", false, "use empty data folders: their disks are new, not missing")
+	f.BoolVar(&cfg.Format, "format", false, "use empty data folders: their disks are new, and neither mistyped nor missing")
 	f.Uint32Var(&cfg.Marks.High, "high-watermark", store.DefaultMarks.High, "`percent` of its capacity at which a disk stops taking new blocks")
 	f.Uint32Var(&cfg.Marks.Low, "low-watermark", store.DefaultMarks.Low, "`percent` below which it takes new blocks again")
 	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for blocks on their last copy")

@@ -135,6 +135,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		{"raft", 7410, &m.cfg.RaftListen, &m.cfg.RaftAdvertise},
 		{"admin", 7430, &m.cfg.AdminListen, &m.cfg.AdminAdvertise},
 	}
+	addAdminPort(m.cfg.Join)
 	badHost := listenAt(cmd, m.host, ports)
 	if m.cfg.Replica.LogInSegments, err = parseRaftLog(m.raftLog); err != nil {
 		return err
@@ -171,7 +172,12 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	single := singleRole{Start: start, rootKey: m.rootKey, notify: m.notify, ledger: m.cfg.AdminListen, logger: logger, badHost: badHost}
 	return single.run(cmd, a, func(ctx context.Context, p *role.Process) error {
-		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error { return m.serve(ctx, a, p) })
+		return p.ServeOnDisks(ctx, m.format || m.cfg.RestoreFrom != "", func() error {
+			if err := p.CheckJoin(ctx, start.ReadCluster(), start.Folders, m.cfg.Token); err != nil {
+				return err
+			}
+			return m.serve(ctx, a, p)
+		})
 	})
 }
 

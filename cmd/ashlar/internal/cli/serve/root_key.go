@@ -2,7 +2,10 @@ package serve
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -23,11 +26,26 @@ func bindEncryption(f *pflag.FlagSet, root *atrest.Settings, declared *bool) {
 
 // loadRoleKeys reads the root keys of a metaserver or blockserver that is about to create newFolders.
 func loadRoleKeys(ctx context.Context, a *app.App, root atrest.Settings, newFolders []string, log *slog.Logger) (atrest.Keys, error) {
-	keys, err := root.WithCredential(a.Env).Load(ctx, log)
+	keys, err := dropDestroyedKey(root.WithCredential(a.Env), log).Load(ctx, log)
 	if err != nil {
 		return keys, err
 	}
 	return keys, keys.Root.CheckApart(newFolders...)
+}
+
+// dropDestroyedKey lets a server start whose settings still name the old root key of a rotation that is complete. A folder
+// that needs that key refuses the start itself.
+func dropDestroyedKey(root atrest.Settings, log *slog.Logger) atrest.Settings {
+	hasNewKey := root.File != "" || root.Command != ""
+	if _, err := os.Stat(root.OldFile); root.OldFile == "" || !hasNewKey || !errors.Is(err, fs.ErrNotExist) {
+		return root
+	}
+	// This error does not show a key that was given in the place of its file.
+	if _, err := atrest.ReadRootKey(root.OldFile); errors.Is(err, fs.ErrNotExist) {
+		log.Warn("the old root key is gone, so no folder is rotated; if the rotation is complete, remove --old-root-key-file", "file", root.OldFile)
+		root.OldFile = ""
+	}
+	return root
 }
 
 // listNewFolders returns the blockserver's data folders that are certainly unused so far. If other folders hold data,

@@ -73,11 +73,13 @@ func S3Command(a *app.App) *cobra.Command {
 			if f.login.isWanted() && config.IsGiven(cmd, "tls-cert") {
 				return protocol.Errorf(protocol.InvalidArgument, "a gateway that joins gets its certificate from the cluster; remove --tls-cert, or --join, --token and --dir")
 			}
+			addAdminPort(f.login.addresses)
 			f.hasConnectTimeout = cmd.Flags().Changed("connect-timeout")
 			return f.describeRole(a, logger).run(cmd, a, func(ctx context.Context, p *role.Process) error {
 				if err := f.check(cmd, logger, gateway.FindResources()); err != nil {
 					return err
 				}
+				f.login.process = p
 				return f.serve(ctx, a, logger, func(c *client.Client) {
 					p.WatchGateway(c)
 					service.Ready()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
+	"github.com/ashlar/ashlar/internal/joining"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -30,8 +32,9 @@ type gatewayLogin struct {
 	addresses  []string
 	token, dir string
 	// hosts are those for which the gateway needs an HTTPS certificate.
-	hosts  []string
-	logger *slog.Logger
+	hosts   []string
+	logger  *slog.Logger
+	process *role.Process
 	// key stays the same in all attempts to join, so that they use the token once.
 	key *ecdsa.PrivateKey
 }
@@ -65,12 +68,19 @@ func (l *gatewayLogin) prepare(configFile string) (err error) {
 
 // obtain leaves a valid certificate in the folder. It uses the token only if the cluster does not renew the stored one.
 func (l *gatewayLogin) obtain(ctx context.Context) error {
-	err := l.renew(ctx)
+	cluster, err := l.renew(ctx)
 	switch protocol.KindOf(err) {
 	case 0:
-		return nil
+		return l.process.CheckJoin(ctx, cluster, []string{l.dir}, l.token)
 	case protocol.Unauthorized, protocol.WrongCluster:
-		return l.enroll(ctx, err)
+		refusal := l.enroll(ctx, err)
+		// Metaservers of a release before 0.7 renew no gateway's certificate here, but accept it. If they have revoked it,
+		// the first request fails.
+		if saved, unusable := l.load(); refusal != nil && unusable == nil && saved.IsValid(time.Now()) {
+			l.logger.Info("goes on with the stored certificate, which was not renewed", "error", refusal)
+			return nil
+		}
+		return refusal
 	}
 	// The handshake fails here before a metaserver can refuse, so it looks like an outage. No waiting ends this one.
 	if trust.IsRefusedForCA(err) {
@@ -116,21 +126,22 @@ func (l *gatewayLogin) load() (saved join.Saved, err error) {
 	return join.Load(l.path())
 }
 
-// renew replaces the stored certificate, even if it has expired. It also learns where the metaservers are now.
-func (l *gatewayLogin) renew(ctx context.Context) error {
+// renew replaces the stored certificate, even if it has expired. It also learns where the metaservers are now, and
+// returns their cluster.
+func (l *gatewayLogin) renew(ctx context.Context) (cluster protocol.ID, err error) {
 	saved, err := l.load()
 	if err != nil {
-		return err
+		return cluster, err
 	}
 	source, err := trust.OpenExpired(join.Names(l.path()), l.logger)
 	if err != nil {
-		return err
+		return cluster, err
 	}
 	renewed, err := join.Revive(ctx, slices.Concat(l.addresses, saved.Servers.Admin), source)
 	if err != nil {
-		return err
+		return cluster, err
 	}
-	return renewed.Save(l.path())
+	return renewed.Cluster, renewed.Save(l.path())
 }
 
 // enroll uses the token. why says what is wrong with the stored certificate.
@@ -140,6 +151,12 @@ func (l *gatewayLogin) enroll(ctx context.Context, why error) error {
 	}
 	token, err := join.ParseToken(l.token)
 	if err != nil {
+		return err
+	}
+	if err := l.process.CheckJoin(ctx, protocol.ID{}, nil, l.token); err != nil {
+		return err
+	}
+	if err := joining.CheckFolder(l.dir); err != nil {
 		return err
 	}
 	file, err := join.Enroll(ctx, l.addresses, token, l.key, join.Request{Role: admin.GatewayRole, Hosts: l.hosts})

@@ -196,7 +196,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.gateway.minioRequests = f.minio != nil
 	f.logMinIO(a, logger)
 	cfg := server.Config{
-		Machine: f.cfg, RootKey: f.rootKey.WithCredential(a.Env), Gateway: f.gateway.config(logger),
+		Machine: f.cfg, RootKey: dropDestroyedKey(f.rootKey.WithCredential(a.Env), logger), Gateway: f.gateway.config(logger),
 		S3Listen: f.s3Listen, Console: f.console, StopWait: f.stopWait, Setup: setup, Logins: a, Notifier: notifier,
 		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
 		Announce: func(s server.Started) error {

@@ -114,8 +114,8 @@ type Process struct {
 	IsRefused bool
 	// IsAlone means that it was the only metaserver when it last ran.
 	IsAlone bool
-	// LaterFolders are the other folders with which a server was started at its address since.
-	LaterFolders []string
+	// RefusedFolders are the other folders with which the last start at its address has failed.
+	RefusedFolders []string
 	// Record is the file that describes its last start, or "".
 	Record string
 }

@@ -146,6 +146,9 @@ func (j *judge) addLink(l Link) {
 	if l.State == Refused || l.State == Silent {
 		steps = append(steps, checkNetwork(l))
 	}
+	if j.Status == nil && j.isSingleRole() && !j.hasOpenLink() {
+		steps = append(steps, advice.Read("if the metaservers have moved or were all replaced, restart this server with the admin address of a present one in --join").Else())
+	}
 	// See listTargets.
 	isReachedByLeader := j.isSingleRole() && j.IsFromLeader()
 	switch {

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -221,13 +220,12 @@ func connect(ctx context.Context, address string) port {
 	return port{address: address, err: err}
 }
 
-// probePort calls the readiness check. It verifies no certificate, because a wrong clock would fail that. It sends no
-// secret, and a forged response can only lead to harmless advice.
-func probePort(ctx context.Context, address string) port {
-	p := connect(ctx, address)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz", nil)
-	if cmp.Or(p.err, err) != nil {
-		return p
+// askReadiness returns nil if there is no response. It verifies no certificate, because a wrong clock would fail that.
+// It sends no secret, and a forged response can only lead to harmless advice, or to a refused start.
+func askReadiness(ctx context.Context, scheme, address string) *http.Response {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/readyz", nil)
+	if err != nil {
+		return nil
 	}
 	transport := &http.Transport{
 		DisableKeepAlives: true, TLSHandshakeTimeout: probeTimeout,
@@ -236,9 +234,21 @@ func probePort(ctx context.Context, address string) port {
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return p
+		return nil
 	}
 	_ = response.Body.Close()
+	return response
+}
+
+func probePort(ctx context.Context, address string) port {
+	p := connect(ctx, address)
+	if p.err != nil {
+		return p
+	}
+	response := askReadiness(ctx, "https", address)
+	if response == nil {
+		return p
+	}
 	p.cluster = response.Header.Get(protocol.HeaderCluster)
 	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 		p.ahead, p.hasClock = time.Until(date), true

@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"cmp"
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
@@ -42,6 +44,9 @@ func (j *judge) judgeProcess() {
 	switch {
 	case j.isStopped():
 		j.addStopped()
+	case j.hasRemovedNode():
+		j.add(advice.ServerStopped.New(j.subject(), j.command()+" still runs on this machine, but the cluster has removed its node",
+			slices.Concat([]advice.Step{advice.StopServer("stop the server")}, j.setFoldersAside(), j.joinAgain())...))
 	case len(j.Causes) > 0:
 		return
 	case j.IsFrozen:
@@ -73,15 +78,15 @@ func (j *judge) addStopped() {
 			obstacle.Evidence = append(obstacle.Evidence, lastRunEnded+j.LastError)
 		}
 		return
-	case j.IsRemoved:
+	case j.IsRemoved || j.hasRemovedNode():
 		what = j.command() + " does not start, because the cluster has removed it"
 		if j.Role == Metaserver {
 			what += ", or its folder is an older copy"
 		}
-		steps = append([]advice.Step{j.setFoldersAside()}, j.joinAgain()...)
-	case len(j.LaterFolders) > 0:
+		steps = append(j.setFoldersAside(), j.joinAgain()...)
+	case len(j.RefusedFolders) > 0:
 		former := strings.Join(pathsOf(j.Disks), ", ")
-		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.LaterFolders, ", ")
+		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.RefusedFolders, ", ")
 		steps = []advice.Step{advice.RestartServer("if that was a mistake, correct the server's settings, and start it on " + former)}
 		steps[0].Path = j.Disks[0].Path
 	case needsToken:
@@ -94,7 +99,7 @@ func (j *judge) addStopped() {
 		j.hasFailedStart = true
 	}
 	// Only the cluster can say that one of its members is gone for good.
-	isNeeded := j.IsMember() && !j.IsRemoved
+	isNeeded := j.IsMember() && !j.IsRemoved && !j.hasRemovedNode()
 	if j.Record != "" && !isNeeded {
 		steps = append(steps, j.deleteRecord())
 	}
@@ -127,14 +132,19 @@ func (j *judge) joinAgain() []advice.Step {
 	}
 }
 
-// setFoldersAside returns the step before a removed server joins again. It uses a name that package aside finds.
-func (j *judge) setFoldersAside() advice.Step {
-	if j.Role != Metaserver || len(j.Disks) != 1 || j.Disks[0].Member == "" {
-		return advice.Read("to use this machine again, keep the old folders elsewhere, and begin on empty ones")
+// hasRemovedNode reports whether the leader has removed this blockserver, which learns of that only at its next start.
+func (j *judge) hasRemovedNode() bool {
+	isRemoved := func(n *pb.BlockNode) bool { return j.hasNode(n) && n.GetState() == pb.NodeState_NODE_STATE_REMOVED }
+	return j.Role == Blockserver && slices.ContainsFunc(j.Status.GetNodes(), isRemoved)
+}
+
+// setFoldersAside returns the steps before a removed server joins again. Package aside finds a metaserver's new name.
+func (j *judge) setFoldersAside() (steps []advice.Step) {
+	for _, d := range filter(j.Disks, func(d Disk) bool { return d.Fault != Missing }) {
+		steps = append(steps, advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
+			"mv", d.Path, d.Path+".removed-"+cmp.Or(d.Member, fmt.Sprint("node-", d.Node))))
 	}
-	d := j.Disks[0]
-	return advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
-		"mv", d.Path, d.Path+".removed-"+d.Member)
+	return steps
 }
 
 func (j *judge) deleteRecord() advice.Step {

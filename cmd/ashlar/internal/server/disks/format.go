@@ -123,8 +123,8 @@ func (s *Set) Unmark() bool {
 		return false
 	}
 	for _, d := range s.All() {
-		// The marker goes last, because a folder with only the other files would not count as empty.
-		for _, name := range []string{JoinKeyFile, LoginFile, MarkerFile} {
+		// A folder with the first two and no marker would not count as empty, and the marker needs the key files.
+		for _, name := range []string{JoinKeyFile, LoginFile, HTTPSFile, MarkerFile, atrest.KeyFile, atrest.KeyFileCopy} {
 			if os.RemoveAll(d.File(name)) != nil {
 				return false
 			}

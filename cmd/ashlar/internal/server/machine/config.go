@@ -148,16 +148,17 @@ func (c *Config) address(port int) string {
 	return net.JoinHostPort(c.Advertise, strconv.Itoa(c.BasePort+port))
 }
 
-// joinAddresses completes the hosts in Join with the admin ports that a machine can have.
-func (c *Config) joinAddresses() (all []string) {
+// joinAddresses returns the admin addresses that each value of Join stands for. A host has those that a machine can have.
+func (c *Config) joinAddresses() (all [][]string) {
 	for _, named := range c.Join {
-		if _, _, err := net.SplitHostPort(named); err == nil {
-			all = append(all, named)
-			continue
+		addresses := []string{named}
+		if _, _, err := net.SplitHostPort(named); err != nil {
+			addresses = nil
+			for slot := range ports.MaxMetaservers {
+				addresses = append(addresses, net.JoinHostPort(named, strconv.Itoa(cmp.Or(c.BasePort, ports.DefaultBase)+ports.Admin+slot)))
+			}
 		}
-		for slot := range ports.MaxMetaservers {
-			all = append(all, net.JoinHostPort(named, strconv.Itoa(cmp.Or(c.BasePort, ports.DefaultBase)+ports.Admin+slot)))
-		}
+		all = append(all, addresses)
 	}
 	return all
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -72,6 +73,24 @@ func (m *Machine) checkJoin() error {
 		return refuse("--join needs --listen, the name or address at which the other machines reach this one")
 	}
 	return nil
+}
+
+// checkJoinTargets refuses a --join that does not fit the cluster of the disks.
+func (m *Machine) checkJoinTargets(ctx context.Context) error {
+	j := diagnosis.Joining{Cluster: m.disks.Record().Cluster, Join: m.cfg.joinAddresses(), Token: m.cfg.Token, Place: m.cfg.Place}
+	for _, d := range m.disks.All() {
+		j.Folders = append(j.Folders, d.Path)
+	}
+	return j.Check(ctx)
+}
+
+// UndoFirstStart makes the folders empty again if this start has made them disks, and has neither founded a cluster nor
+// used a join token. Otherwise they would keep the root key of a refused command line, or its lack of one.
+func (m *Machine) UndoFirstStart() {
+	login, _ := m.disks.FindLogin()
+	if login == "" && !slices.ContainsFunc(m.disks.All(), func(d *disks.Disk) bool { return !d.IsNew }) {
+		disks.AwaitAtMost(disks.Timeout, func() { m.disks.Unmark() })
+	}
 }
 
 // joinCluster obtains the machine's first client certificate, using the operator's join token.

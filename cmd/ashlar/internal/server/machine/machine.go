@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,6 +160,9 @@ func (m *Machine) IsNew() bool {
 
 // Run runs the servers until ctx is done or the machine cannot continue, and then stops them.
 func (m *Machine) Run(parent context.Context) error {
+	if err := m.checkJoinTargets(parent); err != nil {
+		return err
+	}
 	m.record.SaveServer(m.cfg.Memory, m.disks.Record().Machine)
 	m.disks.WarnOfOtherOwner()
 	becomeMember := func() {}
@@ -280,7 +284,7 @@ func (m *Machine) addresses() (all join.Servers) {
 
 // adminAddresses returns the known admin addresses of the metaservers, plus those that Config.Join and Config.Peers suggest.
 func (m *Machine) adminAddresses() []string {
-	return union.Of(m.addresses().Admin, m.cfg.joinAddresses(), m.guessMovedPeers())
+	return union.Of(m.addresses().Admin, slices.Concat(m.cfg.joinAddresses()...), m.guessMovedPeers())
 }
 
 // retry calls try until it succeeds, fails for a reason that waiting does not fix, or ctx is done.

@@ -3,6 +3,7 @@ package machine
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
@@ -19,7 +20,7 @@ func (m *Machine) refuseRestoreOfRunning() error {
 		return nil
 	}
 	_, saved := m.disks.FindLogin()
-	return livecluster.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), m.cfg.joinAddresses()))
+	return livecluster.Check(context.Background(), m.disks.Record().Cluster, union.Of(saved.Servers.Admin, m.formerAdminAddresses(), slices.Concat(m.cfg.joinAddresses()...)))
 }
 
 // formerAdminAddresses returns the admin addresses that this machine's metaservers had on its previous host. It is

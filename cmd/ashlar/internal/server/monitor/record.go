@@ -70,8 +70,6 @@ type Record struct {
 	isListening bool
 	// isConfigured means that it was made from the settings of a unit.
 	isConfigured bool
-	// laterFolders are those of a later start at the same address.
-	laterFolders []string
 }
 
 // Membership outlasts the run of a single role, so that a missing disk can be told from a new one.
@@ -95,6 +93,8 @@ type Ending struct {
 	IsDenied   bool   `json:"is_denied,omitempty"`
 	IsRemoved  bool   `json:"is_removed,omitempty"`
 	NeedsToken bool   `json:"needs_token,omitempty"`
+	// RefusedFolders are set if the error is that of a later start at the same address, on these other folders.
+	RefusedFolders []string `json:"refused_folders,omitempty"`
 }
 
 // DescribeEnding returns the zero Ending for nil.
@@ -160,9 +160,17 @@ func (s Start) sharesFolder(other Start) bool {
 	return slices.ContainsFunc(s.Folders, func(dir string) bool { return slices.Contains(other.Folders, dir) })
 }
 
-// isAbandoned reports whether the record is that of an attempt by hand that nobody has repeated.
+// isAbandoned reports whether the record is that of a failed first start which says nothing about the present: nobody
+// has repeated it by hand, or the settings of its unit have changed since.
 func (r Record) isAbandoned() bool {
-	return !r.HasServed && r.Place.Unit == nil && time.Since(r.saved) > forgetAfter
+	if r.HasServed {
+		return false
+	}
+	if r.Place.Unit == nil {
+		return time.Since(r.saved) > forgetAfter
+	}
+	settings, err := os.Stat(r.Place.Unit.EnvironmentFile)
+	return err == nil && settings.ModTime().After(r.saved)
 }
 
 // Describe returns the facts that need no look at the folders.

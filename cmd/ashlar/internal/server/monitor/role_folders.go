@@ -53,6 +53,14 @@ func readMarker(role diagnosis.Role, dir string) (m marker, err error) {
 	return m, nil
 }
 
+// ReadCluster returns the cluster that the folders of a single role belong to. It is zero if none of them says that in time.
+func (s Start) ReadCluster() protocol.ID {
+	return cmp.Or(callEach(new(hung.Guards), disks.Timeout, s.Folders, func(dir string) protocol.ID {
+		m, _ := readMarker(s.Role, dir) // the role reports the error
+		return m.Cluster
+	})...)
+}
+
 // ReadPeers returns the other members of the metaserver in dir. It blocks while the disk hangs.
 func ReadPeers(dir string) (peers join.Servers, err error) {
 	content, err := os.ReadFile(filepath.Join(dir, peersFile))
@@ -90,7 +98,7 @@ func Recognize(dir string) (found []Start) {
 
 func (r Record) describeRole(m *diagnosis.Machine) {
 	m.Process = diagnosis.Process{
-		Role: r.Role, Address: r.Address, NeedsToken: r.NeedsToken, IsRemoved: r.IsRemoved, Record: r.File, LaterFolders: r.laterFolders,
+		Role: r.Role, Address: r.Address, NeedsToken: r.NeedsToken, IsRemoved: r.IsRemoved, Record: r.File, RefusedFolders: r.RefusedFolders,
 	}
 	m.Cluster, m.Host = r.Cluster, hostport.Host(r.Address)
 	m.Name = m.Host

@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/union"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -126,11 +127,48 @@ func (s Start) isSameServer(other Start) bool {
 	return s.Role == other.Role && (s.Role == diagnosis.Gateway || s.sharesFolder(other))
 }
 
+func (s Start) hasAddressOf(other Start) bool {
+	return s.Role == other.Role && s.Address == other.Address && !strings.HasSuffix(s.Address, ":0")
+}
+
+// FindMember returns the record of the server that has served at this address on other folders, if these still have its
+// files, and else the zero Record. It blocks while their disk hangs.
+func (s Start) FindMember(memory string) Record {
+	for _, r := range ReadRoles(memory) {
+		hasFiles := func(dir string) bool { return HasFilesOf(r.Role, dir) }
+		if r.hasAddressOf(s) && r.HasServed && !r.IsRemoved && !r.sharesFolder(s) && slices.ContainsFunc(r.Folders, hasFiles) {
+			return r
+		}
+	}
+	return Record{}
+}
+
+// NoteRefused records that a start on other folders has failed at the address of this server, unless it runs.
+func (r Record) NoteRefused(folders []string, cause error) {
+	if !r.isListening {
+		r.Ending = Ending{Error: protocol.AsError(cause).Detail, RefusedFolders: folders}
+		_ = r.Save() // only advice depends on it
+	}
+}
+
+// ForgetCorrected deletes the records that end when this server serves: those of its address or its unit, and those of
+// failed first starts by hand. If the cluster misses one of these servers, its own findings say so.
+func (s Start) ForgetCorrected(memory string) {
+	for _, r := range ReadRoles(memory) {
+		hasSameUnit := r.Role == s.Role && r.Place.Unit != nil && s.Place.Unit != nil && r.Place.Unit.Name == s.Place.Unit.Name
+		isFailedByHand := !r.HasServed && r.Place.Unit == nil
+		isCorrected := r.hasAddressOf(s) || hasSameUnit || isFailedByHand
+		if isCorrected && !r.isListening && r.File != s.NameRecord(memory) {
+			_ = os.Remove(r.File) // the next start tries again
+		}
+	}
+}
+
 // FindFormerRuns returns the record of this role's last run, and the other files that its new record replaces.
 func (s Start) FindFormerRuns(memory string) (former Record, obsolete []string) {
 	file := s.NameRecord(memory)
 	for _, r := range ReadRoles(memory) {
-		isFailedAttempt := r.Role == s.Role && r.Address == s.Address && !r.HasServed
+		isFailedAttempt := r.hasAddressOf(s) && !r.HasServed
 		isReplaced := r.isSameServer(s) || isFailedAttempt || r.isAbandoned()
 		if !isReplaced || r.isListening {
 			continue
@@ -168,30 +206,10 @@ func (s Search) listRecords() (all []Record) {
 			all = append(all, r)
 		}
 	}
-	all = markMistyped(all)
 	if len(s.Named) == 0 {
 		return all
 	}
 	return slices.DeleteFunc(all, func(r Record) bool { return !slices.ContainsFunc(r.Folders, s.names) })
-}
-
-// markMistyped finds servers whose address was taken by a start on other folders. It leaves out such a start if that has
-// failed, because its own steps would complete the mistake.
-func markMistyped(all []Record) (kept []Record) {
-	isMistake := make([]bool, len(all))
-	for i, later := range all {
-		for j := i + 1; j < len(all); j++ {
-			former := &all[j]
-			if former.Role == later.Role && former.Address == later.Address && former.HasServed && len(later.Folders) > 0 {
-				former.laterFolders = later.Folders
-				isMistake[i] = !later.HasServed && later.Error != ""
-			}
-		}
-		if !isMistake[i] {
-			kept = append(kept, later)
-		}
-	}
-	return kept
 }
 
 func (s Search) names(dir string) bool {

@@ -163,6 +163,11 @@ func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) 
 			found = diagnosis.Diagnose(diagnosis.Facts{Machine: m}).Complete(m.Place).Causes
 			p.cfg.Notifier.ReportExit(ctx, m.Name, found, nil)
 		}
+		// Steps for a mistyped folder would complete the mistake.
+		if member, isFound := p.findMember(); isFound && !m.IsRunning && !m.IsMember() {
+			disks.AwaitAtMost(disks.Timeout, func() { member.NoteRefused(p.cfg.Folders, cause) })
+			found, isForgotten = nil, true
+		}
 	}
 	disks.AwaitAtMost(disks.Timeout, func() { p.release(isForgotten) })
 	return found

@@ -103,6 +103,9 @@ func (p *Process) markServing(now monitor.Membership) {
 		now.HasServed = true
 		r.Membership, r.Ending = now, monitor.Ending{}
 	})
+	if p.cfg.Memory != "" {
+		disks.AwaitAtMost(disks.Timeout, func() { p.cfg.ForgetCorrected(p.cfg.Memory) })
+	}
 }
 
 // report is for `ashlar doctor`.

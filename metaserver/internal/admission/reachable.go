@@ -1,4 +1,4 @@
-package api
+package admission
 
 import (
 	"bytes"
@@ -12,12 +12,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// checkReachable refuses a blockserver that advertises an address which only its own
+// CheckReachable refuses a blockserver that advertises an address which only its own
 // machine can use, if the cluster has servers on other machines. Clients there would reach
 // nothing, or another server. A blockserver that is registered with that address already is
 // accepted. caller is the address that the request came from. Servers with an address of
 // that machine do not count as being on another one.
-func checkReachable(r state.Reader, q *pb.RegisterRequest, caller netip.Addr) error {
+func CheckReachable(r state.Reader, q *pb.RegisterRequest, caller netip.Addr) error {
 	if !isLocal(q.GetAddress()) {
 		return nil
 	}
@@ -49,7 +49,8 @@ func checkReachable(r state.Reader, q *pb.RegisterRequest, caller netip.Addr) er
 	if elsewhere == "" {
 		return nil
 	}
-	return invalidArgument("the blockserver says that it is reached at %s, which only its own machine can use, and the cluster has %s; start it with --advertise HOST:PORT, an address that all clients and servers reach",
+	return protocol.Errorf(protocol.InvalidArgument,
+		"the blockserver says that it is reached at %s, which only its own machine can use, and the cluster has %s; start it with --listen HOST or --advertise HOST:PORT, an address that all clients and servers reach",
 		protocol.Quote(q.GetAddress()), elsewhere)
 }
 

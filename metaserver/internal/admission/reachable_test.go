@@ -1,4 +1,4 @@
-package api
+package admission
 
 import (
 	"net/netip"
@@ -51,7 +51,7 @@ func TestAddressThatOthersCannotReach(t *testing.T) {
 	caller := netip.MustParseAddr("10.0.0.9")
 	judge := func(q *pb.RegisterRequest, refused bool) {
 		t.Helper()
-		err := checkReachable(rows.View(), q, caller)
+		err := CheckReachable(rows.View(), q, caller)
 		if (protocol.KindOf(err) == protocol.InvalidArgument) != refused || refused && !strings.Contains(err.Error(), "--advertise") {
 			t.Errorf("%s: %v", q.Address, err)
 		}

@@ -1,0 +1,111 @@
+package diagnosis
+
+import (
+	"context"
+	"crypto/x509"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// Joining has the settings of a start that say which cluster the server is meant to be in.
+type Joining struct {
+	// Cluster is the one that Folders belong to. It is zero for a new server.
+	Cluster protocol.ID
+	Folders []string
+	// Join has the addresses that each value of --join stands for.
+	Join  [][]string
+	Token string
+	Place advice.Place
+}
+
+// joinTarget is the server at a value of --join. It is zero if none has responded.
+type joinTarget struct {
+	address                   string
+	cluster                   protocol.ID
+	isOtherPort, hasMadeToken bool
+}
+
+// Check refuses a start whose --join leads to another cluster than its folders belong to, or to no admin port. Silence
+// proves nothing, because a server must start while the others are down. So it waits for two seconds at most.
+func (j Joining) Check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	results := make(chan joinTarget, len(j.Join))
+	for _, addresses := range j.Join {
+		go func() { results <- j.askAny(ctx, addresses) }()
+	}
+	var others []joinTarget
+	for range j.Join {
+		t := <-results
+		switch {
+		case t.cluster.IsZero():
+		case t.cluster == j.Cluster, j.Cluster.IsZero() && !t.isOtherPort:
+			return nil
+		default:
+			others = append(others, t)
+		}
+	}
+	// One old address may have gone to another cluster. A token of that cluster is no such accident.
+	at := slices.IndexFunc(others, func(t joinTarget) bool { return t.hasMadeToken })
+	isCertain := len(others) > 0 && (at >= 0 || len(others) == len(j.Join))
+	if !isCertain {
+		return nil
+	}
+	t := others[max(at, 0)]
+	if j.Cluster.IsZero() {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"--join must name the admin port of a metaserver, which is usually 7430, but %s is another port of the cluster", t.address)
+	}
+	return j.refuseOtherCluster(t)
+}
+
+func (j Joining) askAny(ctx context.Context, addresses []string) joinTarget {
+	token, _ := join.ParseToken(j.Token) // the role reports a malformed one
+	for _, address := range addresses {
+		response := askReadiness(ctx, "https", address)
+		if response == nil {
+			response = askReadiness(ctx, "http", address)
+		}
+		if response == nil {
+			continue
+		}
+		// Only the ports for clients number their requests.
+		t := joinTarget{address: address, isOtherPort: response.Header.Get(protocol.HeaderRequest) != ""}
+		t.cluster, _ = protocol.ParseID(response.Header.Get(protocol.HeaderCluster))
+		isPinned := func(c *x509.Certificate) bool { return trust.PinOf(c) == token.Pin }
+		t.hasMadeToken = response.TLS != nil && slices.ContainsFunc(response.TLS.PeerCertificates, isPinned)
+		return t
+	}
+	return joinTarget{}
+}
+
+func (j Joining) refuseOtherCluster(t joinTarget) error {
+	var commands []string
+	if stop := j.Place.CompleteSteps(advice.StopServer(""))[0].Command; stop != "" && j.Place.Unit != nil {
+		commands = append(commands, "`"+stop+"`")
+	}
+	for _, dir := range j.Folders {
+		commands = append(commands, "`"+setAside(dir, ".other-"+j.Cluster.String()[:8])+"`")
+	}
+	return protocol.Errorf(protocol.WrongCluster,
+		"%s belongs to cluster %s, but --join leads to cluster %s at %s. To stay in its cluster, correct --join, and leave out --token. "+
+			"To join the other one, set the server's data aside, which its cluster then lacks, and repeat this line: %s",
+		strings.Join(j.Folders, ", "), j.Cluster, t.cluster, t.address, strings.Join(commands, ", then "))
+}
+
+// setAside returns the command that empties a server's folder, and keeps its files. A mount point cannot be renamed, so
+// its files go into a hidden folder, which does not count as content.
+func setAside(dir, suffix string) string {
+	if isPoint, _ := mount.IsPoint(dir); !isPoint {
+		return advice.Join("mv", dir, dir+suffix)
+	}
+	aside := advice.Join(filepath.Join(dir, suffix))
+	return "mkdir " + aside + " && mv " + advice.Join(dir) + "/* " + aside
+}

@@ -1,0 +1,66 @@
+package role
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// CheckJoin refuses a --join that does not fit the cluster of the folders, which is zero for a new server.
+func (p *Process) CheckJoin(ctx context.Context, cluster protocol.ID, folders []string, token string) error {
+	j := diagnosis.Joining{Cluster: cluster, Folders: monitor.MakeAbsolute(folders), Token: token, Place: p.cfg.Place}
+	for _, address := range p.cfg.Join {
+		j.Join = append(j.Join, []string{address})
+	}
+	return j.Check(ctx)
+}
+
+// RefuseMistypedFolder fails if a metaserver would join with an empty folder, although the folder of the member at its
+// address is still there. The cluster cannot refuse that, because a metaserver that has lost its folder takes its old
+// place unattended.
+func (p *Process) RefuseMistypedFolder(token string) error {
+	parsed, err := join.ParseToken(token)
+	if err != nil {
+		return nil // only a token names the cluster
+	}
+	member, isFound := p.findMember()
+	if !isFound {
+		return nil
+	}
+	saved, err := join.Load(filepath.Join(member.Folders[0], join.FileName))
+	if err != nil || saved.Authority != parsed.Pin || monitor.HasFilesOf(p.cfg.Role, p.cfg.Folders[0]) {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidArgument,
+		"%s is empty, and the metaserver at this address has its data in %s; check --dir. To replace that metaserver, start once with --format",
+		p.cfg.Folders[0], member.Folders[0])
+}
+
+// NameMemberFolders adds to the refusal of a new blockserver where the one at its address has its data.
+func (p *Process) NameMemberFolders(err error) error {
+	if protocol.KindOf(err) != protocol.PreconditionFailed {
+		return err
+	}
+	member, isFound := p.findMember()
+	if !isFound {
+		return err
+	}
+	return protocol.Errorf(protocol.PreconditionFailed,
+		"%s. The blockserver at this address has its data in %s", protocol.AsError(err).Detail, strings.Join(member.Folders, ", "))
+}
+
+// findMember is monitor.Start.FindMember. A disk that hangs proves nothing.
+func (p *Process) findMember() (monitor.Record, bool) {
+	if p.cfg.Memory == "" {
+		return monitor.Record{}, false
+	}
+	member, _ := hung.Call(new(hung.Guard), disks.Timeout, func() (monitor.Record, error) { return p.cfg.FindMember(p.cfg.Memory), nil })
+	return member, member.HasServed
+}

@@ -1,0 +1,32 @@
+// Package admission decides whether the leader accepts the address of a blockserver. A new one is asked when it shows its
+// join token, before it formats its disks. The decisions prevent mistakes, so they need not go through the log.
+package admission
+
+import (
+	"net/netip"
+
+	"github.com/ashlar/ashlar/internal/joining"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// CheckNewNode returns PreconditionFailed if a blockserver that has never registered may not have its address.
+func CheckNewNode(r state.Reader, c join.Candidate, caller netip.Addr) error {
+	nodes, err := state.Nodes(r)
+	if err != nil {
+		return err
+	}
+	for i, n := range nodes {
+		if !c.Replaces && state.IsMember(n) && n.GetAddress() == c.Address && n.GetCopies() > 0 {
+			return joining.RefuseSecondNode(uint32(i+1), c.Address)
+		}
+	}
+	err = CheckReachable(r, &pb.RegisterRequest{Address: c.Address}, caller)
+	// After InvalidArgument, the server would ask again without its address, as for an earlier release.
+	if protocol.KindOf(err) == protocol.InvalidArgument {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
+	}
+	return err
+}
