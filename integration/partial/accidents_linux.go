@@ -228,8 +228,14 @@ func reinstallMachine(s *Scene, p Part) error {
 	if err != nil {
 		return err
 	}
-	defer h.SwitchOn()
-	return s.deployment.admit(s.Site, h)
+	err = s.deployment.admit(s.Site, h)
+	usual := slices.Clone(h.Args)
+	if h.program == blockserver {
+		h.setFlags("--format") // The cluster has a node with blocks at this address.
+	}
+	h.SwitchOn()
+	h.Args = usual
+	return err
 }
 
 // replaceMachine destroys a machine, and lets another one join under a new name.

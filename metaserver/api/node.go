@@ -32,6 +32,9 @@ func (a *API) admit(ctx context.Context, q *pb.RegisterRequest) (*pb.RegisterAns
 	}
 	if a.cfg.Group().Leader == a.cfg.Self { // a follower's proposal below fails and names the leader
 		if _, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, q, func(r state.Reader, q *pb.RegisterRequest) (*struct{}, error) {
+			if err := admission.CheckNotReplaced(r, q); err != nil {
+				return nil, err
+			}
 			return nil, admission.CheckReachable(r, q, rpc.Caller(ctx))
 		}); err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -40,6 +41,40 @@ func TestTheBlocksOfAPredecessorAreRebuiltAtOnce(t *testing.T) {
 		}
 		if !slices.Equal(away, c.away) {
 			t.Errorf("%s: the nodes %v are away", name, away)
+		}
+	}
+}
+
+func TestOnlyAnEmptyNodeOfAMistypedStartIsAbandoned(t *testing.T) {
+	const up = pb.NodeState_NODE_STATE_UP
+	restarted := [][]byte{{1}}
+	for name, c := range map[string]struct {
+		nodes             []*record.Node
+		silent            protocol.NodeID
+		isAuto, isRemoved bool
+	}{
+		"the first start was mistyped": {nodes: []*record.Node{{PastStarts: restarted}, {}}, silent: 1, isRemoved: true},
+		"a later start was mistyped":   {nodes: []*record.Node{{PastStarts: restarted}, {}}, silent: 2, isRemoved: true},
+		"it has a copy":                {nodes: []*record.Node{{Copies: 1}, {}}, silent: 1},
+		"nobody has its address":       {nodes: []*record.Node{{}, {Address: "b:1"}}, silent: 1},
+		"a newer node has moved there": {nodes: []*record.Node{{}, {PastStarts: restarted}}, silent: 1},
+		"an older one has moved there": {nodes: []*record.Node{{}, {PastStarts: restarted}}, silent: 2},
+		"it is of `ashlar server`":     {nodes: []*record.Node{{}, {}}, silent: 1, isAuto: true},
+	} {
+		for _, n := range c.nodes {
+			n.State, n.Address = up, cmp.Or(n.Address, "a:1")
+		}
+		v := View{Nodes: c.nodes, Settings: &record.Settings{AutoLayout: c.isAuto}, See: func(id protocol.NodeID) Sight {
+			if id == c.silent {
+				return silent(time.Second)
+			}
+			return answers
+		}}
+		for i, n := range c.nodes {
+			id := protocol.NodeID(i + 1)
+			if got := v.isAbandoned(id, n); got != (c.isRemoved && id == c.silent) {
+				t.Errorf("%s: node %d is abandoned: %v", name, id, got)
+			}
 		}
 	}
 }

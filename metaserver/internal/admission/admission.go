@@ -3,6 +3,7 @@
 package admission
 
 import (
+	"bytes"
 	"net/netip"
 
 	"github.com/ashlar/ashlar/internal/joining"
@@ -29,4 +30,29 @@ func CheckNewNode(r state.Reader, c join.Candidate, caller netip.Addr) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "%s", protocol.AsError(err).Detail)
 	}
 	return err
+}
+
+// CheckNotReplaced returns Removed for an empty node that returns to its address after a newer one has stored blocks there.
+// The leader is about to remove it, and those blocks would be out of reach.
+func CheckNotReplaced(r state.Reader, q *pb.RegisterRequest) error {
+	cluster, err := state.ClusterRow(r)
+	if err != nil || cluster.GetSettings().GetAutoLayout() { // `ashlar server` keeps track of its former nodes
+		return err
+	}
+	nodes, err := state.Nodes(r)
+	if err != nil {
+		return err
+	}
+	isEmpty := false
+	for i, n := range nodes {
+		switch {
+		case !state.IsMember(n) || n.GetAddress() != q.GetAddress():
+		case bytes.Equal(n.GetIdentity(), q.GetIdentity()):
+			isEmpty = n.GetCopies() == 0
+		case isEmpty && n.GetCopies() > 0:
+			return protocol.Errorf(protocol.Removed,
+				"these folders have no blocks, and node %d has taken their place at %s; start on the folders of that node", i+1, q.GetAddress())
+		}
+	}
+	return nil
 }

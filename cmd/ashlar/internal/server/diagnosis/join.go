@@ -19,6 +19,8 @@ type Joining struct {
 	// Cluster is the one that Folders belong to. It is zero for a new server.
 	Cluster protocol.ID
 	Folders []string
+	// Memory is the file outside the folders that would refuse them once they are empty, or "".
+	Memory string
 	// Join has the addresses that each value of --join stands for.
 	Join  [][]string
 	Token string
@@ -93,6 +95,9 @@ func (j Joining) refuseOtherCluster(t joinTarget) error {
 	}
 	for _, dir := range j.Folders {
 		commands = append(commands, "`"+setAside(dir, ".other-"+j.Cluster.String()[:8])+"`")
+	}
+	if j.Memory != "" {
+		commands = append(commands, "`"+advice.Join("rm", j.Memory)+"`")
 	}
 	return protocol.Errorf(protocol.WrongCluster,
 		"%s belongs to cluster %s, but --join leads to cluster %s at %s. To stay in its cluster, correct --join, and leave out --token. "+

@@ -44,9 +44,10 @@ func (j *judge) judgeProcess() {
 	switch {
 	case j.isStopped():
 		j.addStopped()
-	case j.hasRemovedNode():
-		j.add(advice.ServerStopped.New(j.subject(), j.command()+" still runs on this machine, but the cluster has removed its node",
-			slices.Concat([]advice.Step{advice.StopServer("stop the server")}, j.setFoldersAside(), j.joinAgain())...))
+	case j.isUnlisted() && !j.IsStarting:
+		j.add(advice.ServerStopped.New(j.subject(), j.command()+" still runs on this machine, but its node is no longer in the cluster",
+			advice.StopServer("if the node was removed, stop the server for good"),
+			advice.Wait("if the metadata was just restored, wait until the node has registered again").Else()))
 	case len(j.Causes) > 0:
 		return
 	case j.IsFrozen:
@@ -78,7 +79,7 @@ func (j *judge) addStopped() {
 			obstacle.Evidence = append(obstacle.Evidence, lastRunEnded+j.LastError)
 		}
 		return
-	case j.IsRemoved || j.hasRemovedNode():
+	case j.IsRemoved:
 		what = j.command() + " does not start, because the cluster has removed it"
 		if j.Role == Metaserver {
 			what += ", or its folder is an older copy"
@@ -99,7 +100,7 @@ func (j *judge) addStopped() {
 		j.hasFailedStart = true
 	}
 	// Only the cluster can say that one of its members is gone for good.
-	isNeeded := j.IsMember() && !j.IsRemoved && !j.hasRemovedNode()
+	isNeeded := j.IsMember() && !j.IsRemoved && !j.isUnlisted()
 	if j.Record != "" && !isNeeded {
 		steps = append(steps, j.deleteRecord())
 	}
@@ -132,10 +133,11 @@ func (j *judge) joinAgain() []advice.Step {
 	}
 }
 
-// hasRemovedNode reports whether the leader has removed this blockserver, which learns of that only at its next start.
-func (j *judge) hasRemovedNode() bool {
-	isRemoved := func(n *pb.BlockNode) bool { return j.hasNode(n) && n.GetState() == pb.NodeState_NODE_STATE_REMOVED }
-	return j.Role == Blockserver && slices.ContainsFunc(j.Status.GetNodes(), isRemoved)
+// isUnlisted reports whether the leader lacks the node of this blockserver, which learns of a removal only at its next start.
+func (j *judge) isUnlisted() bool {
+	_, node := j.FindOwnServer()
+	isOwnLeader := j.IsFromLeader() && string(j.Status.GetCluster()) == string(j.Cluster[:])
+	return j.Role == Blockserver && j.IsMember() && isOwnLeader && node == nil
 }
 
 // setFoldersAside returns the steps before a removed server joins again. Package aside finds a metaserver's new name.

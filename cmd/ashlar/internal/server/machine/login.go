@@ -77,9 +77,17 @@ func (m *Machine) checkJoin() error {
 
 // checkJoinTargets refuses a --join that does not fit the cluster of the disks.
 func (m *Machine) checkJoinTargets(ctx context.Context) error {
+	if len(m.cfg.Join) == 0 {
+		return nil
+	}
 	j := diagnosis.Joining{Cluster: m.disks.Record().Cluster, Join: m.cfg.joinAddresses(), Token: m.cfg.Token, Place: m.cfg.Place}
 	for _, d := range m.disks.All() {
 		j.Folders = append(j.Folders, d.Path)
+	}
+	for _, remembered := range disks.Recall(m.cfg.Memory) {
+		if remembered.Machine == m.disks.Record().Machine {
+			j.Memory = remembered.File
+		}
 	}
 	return j.Check(ctx)
 }

@@ -3,7 +3,7 @@
 //
 // Invariants, by name:
 //   - A record is an aid: apart from advice, only the wait for an unmounted disk ([Process.ServeOnDisks]) and the refusal
-//     of a mistyped folder depend on it.
+//     of a metaserver's mistyped folder depend on it.
 //   - The folders stay as they are: nothing here creates a file in them, so earlier releases open them.
 //   - No flood: the metaservers report for the cluster. Other roles report their own machine, and only two
 //     blockservers report that no leader responds.

@@ -43,16 +43,17 @@ func (p *Process) RefuseMistypedFolder(token string) error {
 		p.cfg.Folders[0], member.Folders[0])
 }
 
-// NameMemberFolders adds to the refusal of a new blockserver where the one at its address has its data.
+// NameMemberFolders adds to the refusal of a blockserver where the one at its address has its data.
 func (p *Process) NameMemberFolders(err error) error {
-	if protocol.KindOf(err) != protocol.PreconditionFailed {
+	kind := protocol.KindOf(err)
+	if kind != protocol.PreconditionFailed && kind != protocol.Removed {
 		return err
 	}
 	member, isFound := p.findMember()
 	if !isFound {
 		return err
 	}
-	return protocol.Errorf(protocol.PreconditionFailed,
+	return protocol.Errorf(kind,
 		"%s. The blockserver at this address has its data in %s", protocol.AsError(err).Detail, strings.Join(member.Folders, ", "))
 }
 

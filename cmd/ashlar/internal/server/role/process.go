@@ -164,7 +164,9 @@ func (p *Process) Close(ctx context.Context, cause error) (found []*pb.Finding) 
 			p.cfg.Notifier.ReportExit(ctx, m.Name, found, nil)
 		}
 		// Steps for a mistyped folder would complete the mistake.
-		if member, isFound := p.findMember(); isFound && !m.IsRunning && !m.IsMember() {
+		member, isFound := p.findMember()
+		isStranger := !m.IsMember() || m.IsRemoved
+		if isFound && isStranger && !m.IsRunning {
 			disks.AwaitAtMost(disks.Timeout, func() { member.NoteRefused(p.cfg.Folders, cause) })
 			found, isForgotten = nil, true
 		}
