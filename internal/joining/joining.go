@@ -13,11 +13,11 @@ import (
 
 // ProbeWrite syncs a small file in dir, or in the nearest folder above it that exists, and deletes it.
 func ProbeWrite(dir string) error {
-	path := filepath.Join(dir, ".ashlar-probe")
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
-	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
 		return ProbeWrite(filepath.Dir(dir))
 	}
+	path := filepath.Join(dir, ".ashlar-probe")
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
