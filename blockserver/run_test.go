@@ -56,10 +56,11 @@ func (n *runningNode) awaitDisks(working, missing int) (disks []*pb.DiskStatus) 
 // newTwoDisks returns the settings of a stopped node, and the folder of its second disk.
 func newTwoDisks(t *testing.T) (cfg Config, second string) {
 	cfg, second = configFor(t, newRegistrar(t).addr), filepath.Join(t.TempDir(), "blocks")
-	cfg.Data, cfg.RefuseEmpty = []store.Dir{{Path: filepath.Join(t.TempDir(), "blocks")}, {Path: second}}, true
+	cfg.Data = []store.Dir{{Path: filepath.Join(t.TempDir(), "blocks")}, {Path: second}}
 	n := runNode(t, cfg)
 	n.awaitDisks(2, 0)
 	n.stop()
+	cfg.RefuseEmpty = true // The first start would have asked for a status, which the registrar lacks.
 	return cfg, second
 }
 

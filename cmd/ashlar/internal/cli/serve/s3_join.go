@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
@@ -24,6 +25,9 @@ import (
 
 // rejoinAdvice is the next step for a gateway whose certificate the cluster does not accept.
 const rejoinAdvice = "start the gateway with --join and a --token from `ashlar token create --role gateway`"
+
+// renewsNoGateway is in the refusal of metaservers before release 0.7. They still accept a valid certificate.
+const renewsNoGateway = "only a blockserver, or its machine, may renew"
 
 // gatewayLogin gets the certificate with which a gateway that joins calls the cluster. While the gateway runs, its
 // client renews the file.
@@ -73,14 +77,9 @@ func (l *gatewayLogin) obtain(ctx context.Context) error {
 	case 0:
 		return l.process.CheckJoin(ctx, cluster, []string{l.dir}, l.token)
 	case protocol.Unauthorized, protocol.WrongCluster:
-		refusal := l.enroll(ctx, err)
-		// Metaservers of a release before 0.7 renew no gateway's certificate here, but accept it. If they have revoked it,
-		// the first request fails.
-		if saved, unusable := l.load(); refusal != nil && unusable == nil && saved.IsValid(time.Now()) {
-			l.logger.Info("goes on with the stored certificate, which was not renewed", "error", refusal)
-			return nil
+		if !strings.Contains(err.Error(), renewsNoGateway) {
+			return l.enroll(ctx, err)
 		}
-		return refusal
 	}
 	// The handshake fails here before a metaserver can refuse, so it looks like an outage. No waiting ends this one.
 	if trust.IsRefusedForCA(err) {
