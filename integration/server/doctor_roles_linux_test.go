@@ -446,7 +446,8 @@ func TestOnlyTwoBlockserversReportThatNoLeaderResponds(t *testing.T) {
 	}
 }
 
-// unitsScript installs the shipped units of two roles, in namespaces of its own. Its systemctl runs them as systemd would.
+// unitsScript installs the shipped units of two roles, in namespaces of its own. Its systemctl runs them as systemd would,
+// also in place of `ashlar service`.
 const unitsScript = `
 set -eu
 exec 3<"$0"
@@ -471,7 +472,7 @@ export HOME=~root PATH=/mnt:$PATH
 cd /mnt
 for user in ashlar-meta ashlar-block; do id $user || useradd --system --user-group --home-dir /var/lib/$user $user; done
 await() { part=$1; shift; until "$@" ashlar doctor >said 2>&1 || true; grep -q -- "$part" said; do sleep 0.1; done; echo "== $part"; cat said; }
-follow() { grep -E '^ *(chown|systemctl) ' said | head -n $1 | sh -ex; }
+follow() { grep -E '^ *(chown|systemctl|ashlar service) ' said | head -n $1 | sed -E 's/ashlar service (\w+)$/systemctl start ashlar-\1.service/' | sh -ex; }
 
 printf 'ASHLAR_METASERVER_%s\n' LISTEN=10.9.0.1 BOOTSTRAP=true REDUNDANCY=1 QUORUM=1 >>/etc/ashlar/metaserver.env
 systemctl start ashlar-metaserver.service
@@ -489,7 +490,7 @@ await 'servers of this machine are well' runuser -u ashlar-block --
 
 # Releases before 0.7 have left no record.
 systemctl stop ashlar-blockserver.service; rm -r /var/lib/ashlar-block/.config
-await 'systemctl start ashlar-blockserver.service'; follow 1
+await 'ashlar service blockserver'; follow 1
 await 'servers of this machine are well' runuser -u ashlar-block --
 `
 

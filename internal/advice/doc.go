@@ -11,7 +11,8 @@
 //
 //   - A code keeps its meaning; new codes may be added. No finding is made outside this package.
 //   - A symptom names its cause, follows it in the list, and has no symptoms of its own.
-//   - A command has no placeholder. If an argument is the operator's choice, the step has only a text.
+//   - A command has no placeholder but TOKEN, which stands for the join token that an earlier step has printed.
+//     If an argument is the operator's choice, the step has only a text.
 //   - A step that can lose data is never the first one, and its kind says so in the manual.
 //   - Names that users have chosen are quoted in commands, and never interpreted by the shell.
 package advice

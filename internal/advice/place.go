@@ -109,6 +109,12 @@ func (p Place) control(verb string, flags []string) string {
 		return p.Container.control(verb)
 	case p.Container != nil:
 		return "" // Its arguments are in a compose file or a chart.
+	case p.Unit.Role() != "" && verb != "stop" && !slices.ContainsFunc(flags, func(word string) bool { return slices.Contains(p.Unit.Flags, word) }):
+		line := Join(p.call(slices.Concat([]string{"service", p.Unit.Role()}, flags))...)
+		if verb == "restart" && len(flags) == 0 {
+			return p.Unit.control("stop") + " && " + line // An unchanged line restarts nothing.
+		}
+		return line
 	case p.Unit != nil && len(flags) == 0:
 		return p.Unit.control(verb)
 	case p.Unit != nil && p.Unit.takes(flags):

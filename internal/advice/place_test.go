@@ -76,8 +76,22 @@ func TestCommandsFitTheirPlace(t *testing.T) {
 			asUser + "ashlar gc run",
 			"systemd-run --unit ashlar-repair.service --pty --pipe --wait --collect --uid 54321 -p LoadCredentialEncrypted=root.key:/etc/sealed " +
 				"ashlar rebuild --root-key-file /run/credentials/ashlar-repair.service/root.key",
-			"systemctl restart ashlar-server.service",
-			`printf '\n%s\n' ASHLAR_SERVER_JOIN=new >>/etc/ashlar/server.env && systemctl restart ashlar-server.service`,
+			"systemctl stop ashlar-server.service && ashlar service server",
+			"ashlar service server --join new",
+		}},
+		"in a unit of another name": {newProcess(1, map[string]string{
+			"SYSTEMD_EXEC_PID": "9", "proc/self/cgroup": "0::/system.slice/store.service\n",
+			"etc/systemd/system/store.service": readShippedUnit(t),
+		}), nil, []string{
+			asUser + byHand[0], asUser + byHand[1], "systemctl restart store.service",
+			`printf '\n%s\n' ASHLAR_SERVER_JOIN=new >>/etc/ashlar/server.env && systemctl restart store.service`,
+		}},
+		"in a trial of ashlar service": {newProcess(1, map[string]string{
+			"SYSTEMD_EXEC_PID": "9", "proc/self/cgroup": "0::/system.slice/ashlar-server.service\n",
+			"etc/systemd/system/ashlar-server.service":                  readShippedUnit(t),
+			"run/systemd/system/ashlar-server.service.d/" + TrialDropIn: "[Service]\nEnvironmentFile=/run/trial.env\n",
+		}), nil, []string{
+			asUser + byHand[0], asUser + byHand[1], "systemctl stop ashlar-server.service && ashlar service server", "ashlar service server --join new",
 		}},
 		"in a user's unit": {newProcess(3, map[string]string{
 			"SYSTEMD_EXEC_PID": "9", "proc/self/cgroup": "0::/user.slice/user@7.service/app.slice/store.service\n",

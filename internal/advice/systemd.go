@@ -17,6 +17,9 @@ const (
 	repairUnit = "ashlar-repair.service"
 )
 
+// TrialDropIn is the drop-in with which `ashlar service` tries a line. It is no part of the unit.
+const TrialDropIn = "zz-trial.conf"
+
 // unitFolders are searched for the files of a unit. Later ones take precedence.
 var unitFolders = []string{"lib/systemd/system", "usr/lib/systemd/system", "usr/local/lib/systemd/system", "run/systemd/system", "etc/systemd/system"}
 
@@ -56,7 +59,7 @@ func readUnit(root fs.FS, folders []string, name string) *Unit {
 			}
 			dropIns, _ := fs.ReadDir(root, path.Join(folder, n+".d"))
 			for _, d := range dropIns {
-				if path.Ext(d.Name()) == ".conf" {
+				if path.Ext(d.Name()) == ".conf" && d.Name() != TrialDropIn {
 					files[d.Name()], _ = fs.ReadFile(root, path.Join(folder, n+".d", d.Name()))
 				}
 			}
@@ -107,6 +110,18 @@ func (u *Unit) call(tool string, args ...string) string {
 }
 
 func (u *Unit) control(verb string) string { return u.call("systemctl", verb, u.Name) }
+
+// Role returns the first argument of `ashlar service` if that manages the unit, and otherwise "". u may be nil.
+func (u *Unit) Role() string {
+	if u == nil || u.OfUser {
+		return ""
+	}
+	role := cmp.Or(u.Command, "server")
+	if u.Name != "ashlar-"+role+".service" || u.EnvironmentFile != "/etc/ashlar/"+role+".env" {
+		return ""
+	}
+	return role
+}
 
 // runWithCredentials runs words in a transient unit that loads the credentials again.
 func (u *Unit) runWithCredentials(owner string, words []string) string {

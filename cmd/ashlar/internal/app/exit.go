@@ -37,6 +37,8 @@ const (
 	ExitPartial = 10
 	// ExitUnhealthy: `ashlar doctor` found something wrong.
 	ExitUnhealthy = 11
+	// ExitRemoved replaces ExitRefused under systemd if the cluster has removed the server, which no restart changes.
+	ExitRemoved = 12
 	// ExitCanceled: stopped by a signal (128 + SIGINT).
 	ExitCanceled = 130
 )

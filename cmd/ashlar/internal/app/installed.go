@@ -12,6 +12,8 @@ const (
 	// serviceSettings and serviceFolder are the environment file and the configuration folder of ashlar-server.service.
 	serviceSettings = "/etc/ashlar/server.env"
 	serviceFolder   = "/var/lib/ashlar/.config/ashlar"
+	// serviceData is its default folder.
+	serviceData = "/var/lib/ashlar/data"
 	// imageConfigHome is XDG_CONFIG_HOME in Ashlar's images.
 	imageConfigHome = "/dev/shm"
 )
@@ -34,6 +36,11 @@ func (a *App) serviceLogins() []string {
 	if !a.standsForService() {
 		return nil
 	}
+	return ListServiceLogins()
+}
+
+// ListServiceLogins returns the logins of ashlar-server.service.
+func ListServiceLogins() []string {
 	folders := []loginFolder{{dir: serviceFolder}}
 	// With encryption, the login may be kept off the system disk.
 	if private := findTemporaryFolderOfOwner(serviceFolder); private != "" {
@@ -53,13 +60,14 @@ func (a *App) ServerMemories() []string {
 // roleHomes are the state folders of the units of single roles.
 var roleHomes = []string{"/var/lib/ashlar-meta", "/var/lib/ashlar-block", "/var/lib/ashlar-s3"}
 
-func memoryIn(home string) string { return filepath.Join(home, ".config", "ashlar", "servers") }
+// MemoryIn returns the folder in which the servers of the user with this home folder keep their records.
+func MemoryIn(home string) string { return filepath.Join(home, ".config", "ashlar", "servers") }
 
 // RoleMemory returns the folder in which a single role records its start. The user of a shipped unit need not have the
 // state folder as its home.
 func (a *App) RoleMemory(hasUnit bool) string {
 	if state, _ := a.Env("STATE_DIRECTORY"); hasUnit && slices.Contains(roleHomes, state) {
-		return memoryIn(state)
+		return MemoryIn(state)
 	}
 	return a.ServerMemory()
 }
@@ -70,7 +78,7 @@ func (a *App) RoleMemories() []string {
 	memories := []string{a.ServerMemory()}
 	if os.Geteuid() != 0 || a.standsForService() {
 		for _, home := range roleHomes {
-			memories = append(memories, memoryIn(home))
+			memories = append(memories, MemoryIn(home))
 		}
 	}
 	return memories
@@ -103,6 +111,10 @@ func (a *App) ConfiguredFolders() (folders []string) {
 		if value, found := strings.CutPrefix(strings.TrimSpace(line), "ASHLAR_DISKS="); found {
 			folders = strings.Fields(strings.Trim(value, `"'`))
 		}
+	}
+	// The package names this folder also on machines that run other roles.
+	if slices.Equal(folders, []string{serviceData}) && !isReadable(serviceData) {
+		return nil
 	}
 	return folders
 }

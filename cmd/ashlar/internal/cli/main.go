@@ -74,6 +74,9 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	}
 	a.DetectJSON(args)
 	a.PrintError(err)
+	if socket, _ := a.Env("NOTIFY_SOCKET"); socket != "" && protocol.KindOf(err) == protocol.Removed {
+		return app.ExitRemoved
+	}
 	return app.ExitCode(err)
 }
 

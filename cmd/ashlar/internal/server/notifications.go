@@ -43,12 +43,15 @@ func (s *runningServer) observe(ctx context.Context) notify.Observation {
 	return notify.Observation{Machine: facts.Name, Findings: found, IsComplete: facts.IsFromLeader(), Rank: rank}
 }
 
-// handleCheckups serves `ashlar doctor` and `ashlar notify test`.
+// handleCheckups serves `ashlar doctor`, `ashlar service` and `ashlar notify test`.
 func (s *runningServer) handleCheckups() {
 	control.Handle(&s.control, monitor.PathFacts, func(ctx context.Context, probe bool) (diagnosis.Machine, error) {
 		facts := s.machine.Monitor().Facts(ctx, probe)
 		facts.Undelivered = s.cfg.Notifier.Failures()
 		return facts, nil
+	})
+	control.Handle(&s.control, monitor.PathReport, func(ctx context.Context, _ struct{}) (monitor.Report, error) {
+		return s.machine.Monitor().Report(ctx), nil
 	})
 	control.Handle(&s.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {
 		return s.cfg.Notifier.Test(ctx, s.machine.Name()), nil

@@ -15,7 +15,7 @@ func diskUnlockCommand(a *app.App) *cobra.Command {
 		Use: "unlock DIR...", Short: "Give encrypted disks a new root key, after the old one is lost", Args: cobra.MinimumNArgs(1),
 		Long: "unlock opens encrypted folders with the cluster's recovery key, and wraps their keys for a new root\n" +
 			"key. The old root key then no longer opens them. The data is not rewritten.\n\n" +
-			"Run it on the machine, as the user of the server, while the server is stopped. DIR is a folder of\n" +
+			"Run it on the machine, as root or the server's user, while the server is stopped. DIR is a folder of\n" +
 			"`ashlar server`, `blockserver --data` or `metaserver --dir`. Nothing changes unless all of them open.",
 		Example: "  ashlar root-key new /etc/ashlar/new.key\n" +
 			"  ashlar disk unlock /srv/disk1 /srv/disk2 --root-key-file /etc/ashlar/new.key --recovery-key-file -",

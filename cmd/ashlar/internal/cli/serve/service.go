@@ -5,53 +5,51 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-const (
-	// settingsFolder, disksFolder and blockUser are those of the units in deploy/systemd.
-	settingsFolder = "/etc/ashlar"
-	disksFolder    = "/srv/ashlar/"
-	blockUser      = "ashlar-block"
+// maxInvitationWait bounds the wait for the tokens of a new cluster.
+const maxInvitationWait = 15 * time.Second
 
-	// maxServiceWait bounds the wait for a service to serve, and maxInvitationWait that for the tokens of a new cluster.
-	maxServiceWait    = 2 * time.Minute
-	maxInvitationWait = 15 * time.Second
-	// pollServiceEvery is the pause between two looks at a service.
-	pollServiceEvery = 200 * time.Millisecond
-)
-
-var serviceRoles = []string{"metaserver", "blockserver", "s3"}
+// serviceUsers has the user of each unit in deploy/systemd.
+var serviceUsers = map[string]string{"server": "ashlar", "metaserver": "ashlar-meta", "blockserver": "ashlar-block", "s3": "ashlar-s3"}
 
 // ServiceCommand returns `ashlar service`.
 func ServiceCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "service (metaserver | blockserver | s3) [FLAG...]",
-		Short: "Set up and start one role as a systemd service",
-		Long: "service takes the flags of `ashlar metaserver`, `ashlar blockserver` or `ashlar s3`, and stores them in\n" +
-			"/etc/ashlar/ROLE.env. Other settings in that file stay. It then starts or restarts the unit ashlar-ROLE,\n" +
-			"enables it at boot, and waits until it serves. Run it as root, after installing the package.\n\n" +
-			"--bootstrap and --token are kept only until it serves. A disk of --data that is mounted below /srv/ashlar\n" +
-			"is given to the service's user. If the server fails, service shows its log and restores the settings.",
-		Example: "  ashlar service metaserver --listen 10.0.0.1 --require-keys --bootstrap\n" +
+		Use:   "service (server [DIR...] | metaserver | blockserver | s3) [FLAG...]",
+		Short: "Set up and start a server as a systemd service",
+		Long: "service takes the arguments of `ashlar server`, `metaserver`, `blockserver` or `s3`, and starts the unit\n" +
+			"ashlar-ROLE with them. When that serves, it stores them in /etc/ashlar/ROLE.env, where other settings stay,\n" +
+			"and enables the unit at boot. Run it as root, after installing the package.\n\n" +
+			"A line that changes nothing restarts nothing. A restart is refused while another server is down and the\n" +
+			"cluster needs this one. If the server fails, service shows its log, and starts it as it was before.\n\n" +
+			"Flags for one start are not stored: --bootstrap, --token, --format, --old-root-key-file, and those of a\n" +
+			"restore or a recovery. The service's user gets the root key and the mounted disks.",
+		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
+			"  ashlar service metaserver --listen 10.0.0.1 --require-keys --bootstrap\n" +
 			"  ashlar service blockserver --data /srv/ashlar/disk1/blocks --listen 10.0.0.4 --join 10.0.0.1:7430 --token ashlar-join.…\n" +
 			"  ashlar service s3 --cache 1GiB",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains(serviceRoles, args[0]) {
-				return protocol.Errorf(protocol.InvalidArgument, "the role must be metaserver, blockserver or s3, not %s", protocol.Quote(args[0]))
+			if serviceUsers[args[0]] == "" {
+				return protocol.Errorf(protocol.InvalidArgument, "the role must be server, metaserver, blockserver or s3, not %s", protocol.Quote(args[0]))
 			}
 			role, _, err := cmd.Root().Find(args[:1])
 			if err != nil {
@@ -60,151 +58,266 @@ func ServiceCommand(a *app.App) *cobra.Command {
 			if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
 				return role.Help()
 			}
-			wanted, err := parseServiceFlags(role, args[1:])
+			line, err := parseServiceLine(role, args[1:])
 			if err != nil {
 				return err
 			}
-			s := &roleService{app: a, role: role.Name(), unit: systemdUnit("ashlar-" + role.Name()), wanted: wanted}
-			return s.setUp(cmd.Context())
+			if err := a.CheckOutput(); err != nil {
+				return err
+			}
+			a.Screen.JSON = role.Flag("output").Value.String() == "json"
+			// The former service must come back also if the SSH session ends.
+			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+			defer stop()
+			s := &roleService{app: a, serviceLine: line, unit: systemdUnit("ashlar-" + line.role), user: serviceUsers[line.role]}
+			return s.setUp(ctx)
 		},
 	}
 	cmd.Flags().SetInterspersed(false)
 	return cmd
 }
 
-// roleService is one run of `ashlar service`.
+// roleService is one run of `ashlar service`. The settings file changes only after the server has accepted the line.
 type roleService struct {
-	app    *app.App
-	role   string
-	unit   systemdUnit
-	wanted serviceSettings
-	// began is when the unit was started. Its log counts from then.
+	serviceLine
+	app  *app.App
+	unit systemdUnit
+	user string
+
+	// stored is the text of the settings file, and execStart the unit's command line.
+	stored, execStart string
+	former            unitState
+	// formerFacts and facts are what the server has reported before and after the line, or zero.
+	formerFacts, facts diagnosis.Facts
+	// began is when the unit was started, or zero. Its log counts from then.
 	began time.Time
 }
 
-func (s *roleService) file() string { return filepath.Join(settingsFolder, s.role+".env") }
+func (s *roleService) file() string { return settingsFolder + s.role + ".env" }
+
+func (s *roleService) home() string { return "/var/lib/" + s.user }
 
 func (s *roleService) setUp(ctx context.Context) error {
-	before, err := os.ReadFile(s.file())
+	run, err := durable.OpenReal("/run")
+	if err != nil {
+		return protocol.Errorf(protocol.PreconditionFailed, "services need Linux with systemd: %w", err)
+	}
+	defer run.Close()
+	lock, err := run.Lock(string(s.unit) + ".lock")
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return protocol.Errorf(protocol.PreconditionFailed,
-			"%s does not exist; install the package, or run systemd/install of the archive", s.file())
+	case durable.IsLocked(err):
+		return protocol.Errorf(protocol.PreconditionFailed, "another `ashlar service %s` runs on this machine; wait until it has ended", s.role)
 	case err != nil:
 		return protocol.Errorf(protocol.PreconditionFailed, "%w; run this as root", err)
 	}
-	former, err := s.unit.show(ctx)
-	if err != nil {
+	defer lock.Close()
+	if err := s.inspect(ctx); err != nil {
 		return err
 	}
-	if err := prepareDisks(ctx, s.wanted.get(s.role, "data")); err != nil {
+	defer s.removeTrialFiles()
+	if s.runsAsAsked(ctx) {
+		err = s.awaitResult(ctx, s.former.invocation)
+	} else {
+		err = s.restart(ctx)
+	}
+	isWaiting := errors.Is(err, errServiceWaits)
+	isFirstJoin := s.once["token"] != "" && !s.former.isEnabled
+	// Without a leader, a server waits whatever its settings are. It needs the new ones when the others come back.
+	keepsWaiting := isWaiting && !s.formerFacts.IsFromLeader() && !isFirstJoin
+	if err != nil && !keepsWaiting {
+		return s.undo(context.WithoutCancel(ctx), err)
+	}
+	if err := s.store(s.settings); err != nil {
 		return err
 	}
-	if err := s.start(ctx, string(before)); err != nil {
-		return s.undo(context.WithoutCancel(ctx), err, before, former)
-	}
-	if _, err := systemctl(ctx, "enable", string(s.unit)); err != nil {
+	if _, err := systemctl(context.WithoutCancel(ctx), "enable", string(s.unit)); err != nil {
 		return err
 	}
-	switch err := s.awaitServing(ctx); {
-	case errors.Is(err, errServiceEnded):
-		return s.undo(context.WithoutCancel(ctx), err, before, former)
-	case err != nil:
-		return err
-	}
-	if err := s.store(string(before), "bootstrap", "token"); err != nil {
-		return err
+	if keepsWaiting {
+		return protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
 	}
 	return s.report(ctx)
 }
 
-// store writes the wanted settings over those in before, and leaves out some flags.
-func (s *roleService) store(before string, without ...string) error {
-	settings := slices.Clone(s.wanted)
-	for _, flag := range without {
-		settings = settings.withRemoved(s.role, flag)
+// inspect reads the state of the service.
+func (s *roleService) inspect(ctx context.Context) error {
+	stored, err := os.ReadFile(s.file())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return protocol.Errorf(protocol.PreconditionFailed, "%s does not exist; install the package, or run systemd/install of the archive", s.file())
+	case err != nil:
+		return protocol.Errorf(protocol.PreconditionFailed, "%w; run this as root", err)
 	}
-	if err := durablefile.Replace(s.file(), []byte(settings.applyTo(before))); err != nil {
+	s.stored = string(stored)
+	s.adoptOneStartSettings(s.stored)
+	if old := s.once["old-root-key-file"]; old != "" {
+		if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
+			s.app.Screen.Notef("ashlar: warning: the old root key %s does not exist, so it is left out", old)
+			delete(s.once, "old-root-key-file")
+		}
+	}
+	definition, _ := advice.ReadRoleUnit(os.DirFS("/"), s.role)
+	s.execStart = definition.ExecStart
+	if err := s.refuseOverridden(definition); err != nil {
+		return err
+	}
+	// A run that was killed may have left it.
+	if err := s.unit.removeDropIn(ctx); err != nil {
+		return err
+	}
+	if s.former, err = s.unit.show(ctx); err != nil {
+		return err
+	}
+	if s.former.isServing() {
+		s.formerFacts, _ = s.readFacts(ctx) // checkRestart refuses a server that does not report
+	}
+	return nil
+}
+
+// restart starts the unit with the line, and waits for the result.
+func (s *roleService) restart(ctx context.Context) error {
+	if err := s.checkRestart(ctx); err != nil {
+		return err
+	}
+	if err := s.giveRootKey(ctx); err != nil {
+		return err
+	}
+	if err := s.giveFolders(ctx); err != nil {
+		return err
+	}
+	dropIn, err := s.prepareTrial(ctx)
+	if err != nil {
+		return err
+	}
+	s.began = time.Now()
+	invocation, err := s.unit.restartWith(ctx, dropIn)
+	if err != nil {
+		return err
+	}
+	return s.awaitResult(ctx, invocation)
+}
+
+func (s *roleService) awaitResult(ctx context.Context, invocation string) error {
+	limit := maxServiceWait
+	if s.once["restore-from"] != "" || s.once["recover-from-survivor"] != "" {
+		limit = maxServiceStart
+	}
+	if err := s.unit.awaitServing(ctx, invocation, limit, s.app.Screen.Notef); err != nil {
+		return err
+	}
+	return s.checkResult(ctx)
+}
+
+// store changes the settings file, and removes all flags for one start from it.
+func (s *roleService) store(changes serviceSettings) error {
+	text := s.withoutOneStart(changes).applyTo(s.stored)
+	if text == s.stored {
+		return nil
+	}
+	if err := durablefile.Replace(s.file(), []byte(text)); err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	return nil
 }
 
-// start restarts the unit with the wanted settings. It leaves no --bootstrap behind: with that, a machine that has lost
-// its folder could begin a second cluster.
-func (s *roleService) start(ctx context.Context, before string) error {
-	if err := s.store(before); err != nil {
-		return err
-	}
-	s.began = time.Now()
-	if _, err := systemctl(ctx, "restart", string(s.unit)); err != nil {
-		return errServiceEnded
-	}
-	return s.store(before, "bootstrap")
-}
+// stepsInLog matches a server's advice, which assumes the settings of the line that has failed.
+var stepsInLog = regexp.MustCompile("(?s:\\s*`ashlar doctor` finds:.*)| next=\".*")
 
-var errServiceEnded = errors.New("the server has ended")
-
-// awaitServing returns errServiceEnded if the process that runs now ends.
-func (s *roleService) awaitServing(ctx context.Context) error {
-	var last unitState
-	for deadline := time.Now().Add(maxServiceWait); time.Now().Before(deadline); {
-		now, err := s.unit.show(ctx)
-		switch hasRestarted := last.invocation != "" && now.invocation != last.invocation; {
-		case err != nil:
-			return err
-		case !now.isActive || hasRestarted:
-			return errServiceEnded
-		case now.status == "serving":
-			return nil
-		case now.status != last.status:
-			s.app.Screen.Notef("%s: %s", s.unit, now.status)
-		}
-		last = now
-		if !sleep.For(ctx, pollServiceEvery) {
-			return ctx.Err()
-		}
+// undo brings the former service back after a start that has failed.
+func (s *roleService) undo(ctx context.Context, cause error) error {
+	if s.began.IsZero() {
+		return cause
 	}
-	return protocol.Errorf(protocol.Unavailable, "%s is %s. It keeps trying; `ashlar doctor` and `journalctl -u %[1]s` say more", s.unit, last.status)
-}
-
-// undo brings back the former settings and the state of the unit, after a start that has failed.
-func (s *roleService) undo(ctx context.Context, cause error, before []byte, former unitState) error {
 	_, err := systemctl(ctx, "stop", string(s.unit))
-	s.app.Screen.Notef("%s", s.unit.readLog(ctx, s.began))
-	err = errors.Join(err, durablefile.Replace(s.file(), before))
-	if err == nil && !former.isEnabled {
-		_, err = systemctl(ctx, "disable", string(s.unit))
+	log := s.unit.readLog(ctx, s.began)
+	s.app.Screen.Notef("%s", stepsInLog.ReplaceAllString(log, ""))
+	state := "its settings are as before"
+	if strings.Contains(log, rotationComplete) || strings.Contains(log, rotationIncomplete) {
+		state += ", except that its folders have the new root key already"
+		err = errors.Join(err, s.store(s.listRootKeySettings()))
 	}
-	if err == nil && former.isActive {
-		_, err = systemctl(ctx, "start", string(s.unit))
+	if s.former.isStarted {
+		err = errors.Join(err, s.startFormer(ctx))
+	} else {
+		s.forgetFailedStart(ctx)
 	}
 	if err != nil {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s did not start: %w. Going back has failed too; check %s: %w", s.unit, cause, s.file(), err)
+		return protocol.Errorf(protocol.PreconditionFailed, "%s has failed: %s. Going back has failed too, and `ashlar doctor` says why: %s", s.unit, cause, err)
 	}
-	return protocol.Errorf(protocol.PreconditionFailed, "%s did not start: %w. Its log is above, and its settings are as before", s.unit, cause)
+	failure := protocol.Errorf(protocol.PreconditionFailed, "%s has failed: %s. Its log is above, and %s", s.unit, describe(cause), state)
+	return app.WithHint(failure, "nothing of this line is stored; remove the cause or correct the line, and run the whole line again")
+}
+
+func describe(err error) string { return protocol.AsError(err).Detail }
+
+// startFormer waits only for a server that has served with a leader.
+func (s *roleService) startFormer(ctx context.Context) error {
+	invocation, err := s.unit.restartWith(ctx, "")
+	switch {
+	case !s.former.isServing():
+		return nil
+	case err != nil || !s.formerFacts.IsFromLeader():
+		return err
+	}
+	return s.unit.awaitServing(ctx, invocation, maxServiceWait, s.app.Screen.Notef)
+}
+
+// forgetFailedStart keeps systemd and `ashlar doctor` from reporting a server that this machine has never had.
+func (s *roleService) forgetFailedStart(ctx context.Context) {
+	s.unit.resetFailed(ctx)
+	if s.former.isEnabled {
+		return
+	}
+	memory := app.MemoryIn(s.home())
+	for _, r := range slices.Concat(monitor.ReadRoles(memory), monitor.ListRefused(memory)) {
+		if !r.HasServed {
+			_ = os.Remove(r.File) // `ashlar doctor` says how to delete it
+		}
+	}
 }
 
 // serviceStarted is the JSON output of `ashlar service`.
 type serviceStarted struct {
 	Unit     string `json:"unit"`
 	Settings string `json:"settings"`
+	// Restarted is false if the server ran as asked already.
+	Restarted bool `json:"restarted"`
 	// Invitation has the lines that add the other servers to a new cluster.
 	Invitation string `json:"invitation,omitempty"`
 }
 
+// rotationComplete and rotationIncomplete begin the messages of atrest.Keys.LogRotation.
+const rotationComplete, rotationIncomplete = "the rotation is complete", "keep the old root key"
+
 func (s *roleService) report(ctx context.Context) error {
-	started := serviceStarted{Unit: string(s.unit), Settings: s.file()}
-	if s.wanted.get(s.role, "bootstrap") == "true" {
-		started.Invitation = s.awaitInvitation(ctx)
-		if started.Invitation == "" {
-			s.app.Screen.Notef("ashlar: warning: the metaserver has printed no join tokens; its cluster is not new, or has no CA. `ashlar token create` makes them")
+	started := serviceStarted{Unit: string(s.unit), Settings: s.file(), Restarted: !s.began.IsZero()}
+	if started.Restarted && s.once["old-root-key-file"] != "" {
+		for line := range strings.Lines(s.unit.readLog(ctx, s.began)) {
+			if strings.Contains(line, rotationIncomplete) {
+				return protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s", s.unit, strings.TrimSpace(line))
+			}
 		}
+	}
+	// Only a running metaserver can end this state, so the line is not undone.
+	if why := s.facts.Status.GetNotServing(); why != "" {
+		return protocol.Errorf(protocol.Unavailable, "%s runs with its settings, but its cluster does not serve: %s", s.unit, why)
+	}
+	isBootstrap := s.once["bootstrap"] == "true"
+	getsNewCA := s.role == "metaserver" && s.once["restore-from"] != "" && s.once["recovery-key-file"] == ""
+	if started.Restarted && (isBootstrap || getsNewCA) {
+		started.Invitation = s.awaitInvitation(ctx)
+	}
+	if isBootstrap && started.Invitation == "" {
+		s.app.Screen.Notef("ashlar: warning: the metaserver has printed no join tokens; its cluster is not new, or has no CA. `ashlar token create` makes them")
 	}
 	if s.app.Screen.JSON {
 		return s.app.Screen.PrintJSON(started)
 	}
-	s.app.Screen.Printf("%s serves, and starts at boot. Its settings are in %s.\n%s", s.unit, s.file(), started.Invitation)
+	serves := "serves"
+	if !started.Restarted {
+		serves = "serves as asked already"
+	}
+	s.app.Screen.Printf("%s %s, and starts at boot. Its settings are in %s.\n%s", s.unit, serves, s.file(), started.Invitation)
 	return nil
 }
 
@@ -224,6 +337,7 @@ var asService = strings.NewReplacer(
 	"  ashlar metaserver --dir DIR", "  ashlar service metaserver",
 	"  ashlar blockserver --data DIR", "  ashlar service blockserver --data "+disksFolder+"DISK/blocks",
 	"  ashlar s3", "  ashlar service s3",
+	"--root-key-file FILE", "--root-key-file "+settingsFolder+"root.key",
 )
 
 // findInvitation returns "" unless the log has a whole invitation.
@@ -239,59 +353,4 @@ func findInvitation(log string) (invitation string) {
 		}
 	}
 	return "\n" + invitation
-}
-
-// prepareDisks gives the mounted disks of --data to the blockserver's user. A mount point without its disk stays root's,
-// so that the server cannot fill the system disk if a mount fails.
-func prepareDisks(ctx context.Context, data string) error {
-	if data == "" {
-		return nil
-	}
-	dirs, err := parseDataDirs(strings.Split(data, ","))
-	if err != nil {
-		return err
-	}
-	for _, dir := range dirs {
-		if !filepath.IsAbs(dir.Path) {
-			return protocol.Errorf(protocol.InvalidArgument, "--data must be an absolute path, such as %sdisk1/blocks, not %s", disksFolder, dir.Path)
-		}
-		place := filepath.Clean(dir.Path)
-		if _, err := os.Stat(place); err != nil {
-			place = filepath.Dir(place)
-		}
-		if disk := findDisk(place, disksFolder); disk != "" {
-			if _, err := runProgram(ctx, "chown", "-h", blockUser, disk); err != nil {
-				return err
-			}
-		}
-		if _, err := runProgram(ctx, "runuser", "-u", blockUser, "--", "test", "-w", place); err != nil {
-			return refuseFolder(place)
-		}
-	}
-	return nil
-}
-
-// findDisk returns the mount point that dir leads to, or "" unless that is below parent. The blockserver's user can
-// replace a folder on its disk by a link to any other file system.
-func findDisk(dir, parent string) string {
-	dir, dirErr := filepath.EvalSymlinks(dir)
-	parent, parentErr := filepath.EvalSymlinks(parent)
-	if dirErr != nil || parentErr != nil || !strings.HasPrefix(dir, parent+string(filepath.Separator)) {
-		return ""
-	}
-	if isDisk, _ := mount.IsPoint(dir); !isDisk {
-		return ""
-	}
-	return dir
-}
-
-// refuseFolder offers to give only a folder directly in disksFolder to the blockserver's user. Any other may be one of
-// the system, such as /var/lib.
-func refuseFolder(dir string) error {
-	next := "mount the disk there, and name a folder on it, such as " + disksFolder + "disk1/blocks"
-	if filepath.Dir(dir) == filepath.Clean(disksFolder) {
-		next = "mount the disk, or if this folder needs none, run `" + advice.Join("install", "-d", "-o", blockUser, dir) + "`"
-	}
-	return protocol.Errorf(protocol.PreconditionFailed,
-		"%s is not a disk that is mounted below %s, and %s cannot write to it; %s", dir, disksFolder, blockUser, next)
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,8 +10,34 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/textfile"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+const (
+	// settingsFolder and disksVariable are those of the units in deploy/systemd.
+	settingsFolder = "/etc/ashlar/"
+	disksVariable  = "ASHLAR_DISKS"
+)
+
+// oneStartFlags are never stored. As settings, they could begin a second cluster, turn off the repair from peers, or
+// restore an old backup whenever the folder is empty.
+var oneStartFlags = []string{
+	"bootstrap", "token", "old-root-key-file", "lost", "restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor",
+}
+
+// excludedFlags has the setting that must go when a flag is given.
+var excludedFlags = map[string]string{"root-key-file": "root-key-command", "root-key-command": "root-key-file", "restore-from": "join"}
+
+// serviceLine has the arguments of `ashlar service`.
+type serviceLine struct {
+	role     string
+	settings serviceSettings
+	// once has the values of oneStartFlags by their names. confirmations are flags that only a command line can have.
+	once          map[string]string
+	confirmations []string
+}
 
 // serviceSetting is a change to one variable in the environment file of a service.
 type serviceSetting struct {
@@ -20,81 +47,166 @@ type serviceSetting struct {
 
 type serviceSettings []serviceSetting
 
-// recoveryFlags are for one start. As settings, they would turn off the repair from peers, and restore an old backup
-// whenever the folder is empty.
-var recoveryFlags = []string{"restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor"}
-
-// parseServiceFlags checks the flags of a role's command, and returns them as variables.
-func parseServiceFlags(role *cobra.Command, args []string) (settings serviceSettings, err error) {
+// parseServiceLine checks the arguments of a role's command.
+func parseServiceLine(role *cobra.Command, args []string) (serviceLine, error) {
+	l := serviceLine{role: role.Name(), once: map[string]string{}}
 	inherited, flags := role.InheritedFlags(), role.Flags()
-	err = flags.ParseAll(args, func(f *pflag.Flag, value string) error {
-		switch {
-		case f.Hidden || f.Name == "config" || config.IsConfirmation(f) || slices.Contains(recoveryFlags, f.Name):
-			return protocol.Errorf(protocol.InvalidArgument, "--%s cannot be a setting of a service; run `ashlar %s` by hand for it", f.Name, role.Name())
-		case f.Name == "dir" && role.Name() == "metaserver":
-			return protocol.Errorf(protocol.InvalidArgument, "the service keeps its state in /var/lib/ashlar-meta; leave out --dir, and mount a disk there if it has one")
-		case strings.ContainsAny(value, "\r\n"):
-			return protocol.Errorf(protocol.InvalidArgument, "--%s must not contain a line break", f.Name)
-		}
-		if err := f.Value.Set(value); err != nil {
-			return protocol.Errorf(protocol.InvalidArgument, "--%s: %w", f.Name, config.ExplainBadValue(f, value, err))
-		}
-		name := config.EnvName(role.Name() + "." + f.Name)
-		if inherited.Lookup(f.Name) != nil {
-			name = config.EnvName(f.Name)
-		}
-		_, isList := f.Value.(pflag.SliceValue)
-		switch at := settings.find(name); {
-		case at < 0:
-			settings = append(settings, serviceSetting{name: name, value: value})
-		case isList:
-			settings[at].value += "," + value
-		default:
-			settings[at].value = value
-		}
-		return nil
-	})
+	err := flags.ParseAll(args, func(f *pflag.Flag, value string) error { return l.addFlag(f, value, inherited.Lookup(f.Name) != nil) })
 	switch {
 	case err != nil:
-		return nil, protocol.Errorf(protocol.InvalidArgument, "%s", protocol.AsError(err).Detail)
-	case flags.NArg() > 0:
-		return nil, protocol.Errorf(protocol.InvalidArgument, "`ashlar %s` takes only flags, not %s", role.Name(), protocol.Quote(flags.Arg(0)))
+		return l, protocol.Errorf(protocol.InvalidArgument, "%s", describe(err))
+	case flags.NArg() == 0:
+	case l.role != "server":
+		return l, protocol.Errorf(protocol.InvalidArgument, "`ashlar %s` takes only flags, not %s", l.role, protocol.Quote(flags.Arg(0)))
+	default:
+		if err := cmp.Or(refuseVerb(flags.Arg(0)), refuseAddresses(flags.Args())); err != nil {
+			return l, err
+		}
+		folders := makePathsAbsolute(flags.Args())
+		if strings.ContainsAny(strings.Join(folders, ""), " \t\r\n\"'\\") {
+			return l, protocol.Errorf(protocol.InvalidArgument, "the folders of a service must not contain spaces, quotes or backslashes; mount the disk at another path")
+		}
+		l.settings = append(l.settings, serviceSetting{name: disksVariable, value: strings.Join(folders, " ")})
 	}
-	return settings, nil
+	for flag, other := range excludedFlags {
+		if cmp.Or(l.get(flag), l.once[flag]) != "" && l.get(other) == "" {
+			l.settings = append(l.settings, serviceSetting{name: l.variable(other), isRemoved: true})
+		}
+	}
+	return l, nil
+}
+
+func (l *serviceLine) addFlag(f *pflag.Flag, value string, isInherited bool) error {
+	isConfirmation := config.IsConfirmation(f)
+	switch {
+	case f.Hidden || f.Name == "config" || isConfirmation && f.Value.Type() != "bool":
+		return protocol.Errorf(protocol.InvalidArgument, "--%s cannot be a setting of a service; run `ashlar %s` by hand for it", f.Name, l.role)
+	case f.Name == "dir" && l.role == "metaserver":
+		return protocol.Errorf(protocol.InvalidArgument, "the service keeps its state in /var/lib/ashlar-meta; leave out --dir, and mount a disk there if it has one")
+	case strings.ContainsAny(value, "\r\n"):
+		return protocol.Errorf(protocol.InvalidArgument, "--%s must not contain a line break", f.Name)
+	}
+	if err := f.Value.Set(value); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "--%s: %w", f.Name, config.ExplainBadValue(f, value, err))
+	}
+	if list, isList := f.Value.(pflag.SliceValue); isList {
+		value = strings.Join(list.GetSlice(), ",")
+	}
+	if f.Value.Type() == "bool" {
+		value = f.Value.String()
+	}
+	if kind, _ := pflag.UnquoteUsage(f); slices.Contains([]string{"file", "folder", "folders"}, kind) {
+		value = strings.Join(makePathsAbsolute(strings.Split(value, ",")), ",")
+	}
+	name := l.variable(f.Name)
+	if isInherited {
+		name = config.EnvName(f.Name)
+	}
+	switch at := l.settings.find(name); {
+	case f.Name == "output" || f.Name == "no-progress": // They are meant for this command.
+	case isConfirmation:
+		l.confirmations = append(l.confirmations, "--"+f.Name+"="+value)
+	case slices.Contains(oneStartFlags, f.Name):
+		l.once[f.Name] = value
+	case at < 0:
+		l.settings = append(l.settings, serviceSetting{name: name, value: value})
+	default:
+		l.settings[at].value = value
+	}
+	return nil
+}
+
+// makePathsAbsolute is needed because a service has another working directory.
+func makePathsAbsolute(names []string) (paths []string) {
+	for _, name := range names {
+		if !slices.Contains([]string{"", "-", "none"}, name) {
+			name = absolute(name)
+		}
+		paths = append(paths, name)
+	}
+	return paths
+}
+
+func (l serviceLine) variable(flag string) string { return config.EnvName(l.role + "." + flag) }
+
+// get returns the value that the line stores for a flag, or "".
+func (l serviceLine) get(flag string) string {
+	if at := l.settings.find(l.variable(flag)); at >= 0 {
+		return l.settings[at].value
+	}
+	return ""
+}
+
+// adoptOneStartSettings takes the flags for one start from a settings file, unless the line has its own.
+func (l serviceLine) adoptOneStartSettings(file string) {
+	if len(l.once) > 0 {
+		return
+	}
+	stored := parseSettings(file)
+	for _, flag := range oneStartFlags {
+		if value := stored[l.variable(flag)]; value != "" {
+			l.once[flag] = value
+		}
+	}
+}
+
+// withoutOneStart returns changes that also remove all that is no setting of a service.
+func (l serviceLine) withoutOneStart(changes serviceSettings) serviceSettings {
+	changes = append(slices.Clone(changes), serviceSetting{name: config.EnvName("output"), isRemoved: true})
+	for _, flag := range oneStartFlags {
+		changes = append(changes, serviceSetting{name: l.variable(flag), isRemoved: true})
+	}
+	return changes
+}
+
+func (l serviceLine) listRootKeySettings() serviceSettings {
+	return slices.DeleteFunc(slices.Clone(l.settings), func(one serviceSetting) bool { return !strings.Contains(one.name, "_ROOT_KEY_") })
+}
+
+// refuseOverridden refuses settings that would have no effect, because the unit's command line has precedence.
+func (l serviceLine) refuseOverridden(u *advice.Unit) error {
+	for _, flag := range u.Flags {
+		if name := strings.TrimPrefix(flag, "--"); cmp.Or(l.get(name), l.once[name]) != "" {
+			return protocol.Errorf(protocol.PreconditionFailed, "ExecStart of %s sets %s; remove it with `systemctl edit %[1]s`", u.Name, flag)
+		}
+	}
+	if l.settings.find(disksVariable) >= 0 && !strings.Contains(u.ExecStart, disksVariable) {
+		return protocol.Errorf(protocol.PreconditionFailed, "ExecStart of %s names its own folders; write $%s there with `systemctl edit %[1]s`", u.Name, disksVariable)
+	}
+	return nil
 }
 
 func (s serviceSettings) find(name string) int {
 	return slices.IndexFunc(s, func(one serviceSetting) bool { return one.name == name })
 }
 
-// get returns the value of a role's flag, or "".
-func (s serviceSettings) get(role, flag string) string {
-	if at := s.find(config.EnvName(role + "." + flag)); at >= 0 {
-		return s[at].value
-	}
-	return ""
+var exportedSetting = regexp.MustCompile(`(?m)^[ \t]*export[ \t]+`)
+
+// cleanSettings removes what makes systemd ignore a line: a byte order mark, and the shell's word export.
+func cleanSettings(file string) string {
+	return exportedSetting.ReplaceAllString(textfile.Decode([]byte(file)), "")
 }
 
-// withRemoved makes s delete the variable of a role's flag.
-func (s serviceSettings) withRemoved(role, flag string) serviceSettings {
-	name := config.EnvName(role + "." + flag)
-	s = slices.DeleteFunc(s, func(one serviceSetting) bool { return one.name == name })
-	return append(s, serviceSetting{name: name, isRemoved: true})
-}
-
-// applyTo returns the text of an environment file after these changes.
+// applyTo returns the text of an environment file after these changes. A variable keeps its place.
 func (s serviceSettings) applyTo(file string) string {
 	var out strings.Builder
-	for line := range strings.Lines(file) {
+	isWritten := make([]bool, len(s))
+	write := func(at int) {
+		if !isWritten[at] && !s[at].isRemoved {
+			out.WriteString(s[at].name + "=" + quoteSetting(s[at].value) + "\n")
+		}
+		isWritten[at] = true
+	}
+	for line := range strings.Lines(cleanSettings(file)) {
 		name, _, _ := strings.Cut(line, "=")
-		if s.find(strings.TrimSpace(name)) < 0 {
+		if at := s.find(strings.TrimSpace(name)); at >= 0 {
+			write(at)
+		} else {
 			out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
 		}
 	}
-	for _, one := range s {
-		if !one.isRemoved {
-			out.WriteString(one.name + "=" + quoteSetting(one.value) + "\n")
-		}
+	for at := range s {
+		write(at)
 	}
 	return out.String()
 }
@@ -102,7 +214,18 @@ func (s serviceSettings) applyTo(file string) string {
 var (
 	plainSetting   = regexp.MustCompile(`^[\w.,:/=@+-]*$`)
 	specialInQuote = regexp.MustCompile("[\"\\\\$`]")
+	escapedInQuote = regexp.MustCompile(`\\(` + specialInQuote.String() + `)`)
+	settingLine    = regexp.MustCompile(`(?m)^[ \t]*(\w+)[ \t]*=[ \t]*(?:"(.*)"|'(.*)'|(.*?))[ \t]*$`)
 )
+
+// parseSettings returns the variables of an environment file whose values have one line each.
+func parseSettings(file string) map[string]string {
+	values := map[string]string{}
+	for _, found := range settingLine.FindAllStringSubmatch(cleanSettings(file), -1) {
+		values[found[1]] = escapedInQuote.ReplaceAllString(found[2], "$1") + found[3] + found[4]
+	}
+	return values
+}
 
 // quoteSetting writes a value as systemd.exec(5) asks for EnvironmentFile.
 func quoteSetting(value string) string {

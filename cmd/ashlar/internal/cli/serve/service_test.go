@@ -2,12 +2,15 @@ package serve
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,40 +18,119 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-func parseService(line ...string) (serviceSettings, error) {
+func parseService(line ...string) (serviceLine, error) {
 	a := app.New(app.Config{Out: &bytes.Buffer{}, Err: io.Discard, Env: func(string) (string, bool) { return "", false }})
 	root := &cobra.Command{Use: "ashlar"}
 	a.BindFlags(root)
-	root.AddCommand(MetaserverCommand(a), BlockserverCommand(a))
+	server, _ := ServerCommands(a)
+	root.AddCommand(server, MetaserverCommand(a), BlockserverCommand(a))
 	role, _, err := root.Find(line[:1])
 	if err != nil {
-		return nil, err
+		return serviceLine{}, err
 	}
-	return parseServiceFlags(role, line[1:])
+	return parseServiceLine(role, line[1:])
 }
 
-func TestServiceSettings(t *testing.T) {
-	settings, err := parseService("blockserver", "--data", "/a", "--data=/b", "--zone", "old", "--zone", `"rack" $1`, "--log-level", "debug", "--token", "secret")
+func mustParseService(t *testing.T, line ...string) serviceLine {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("services have the paths of Unix")
+	}
+	l, err := parseService(line...)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return l
+}
+
+func TestServiceSettings(t *testing.T) {
+	l := mustParseService(t, "blockserver", "--data", "/a", "--data=/b", "--zone", "old", "--zone", `"rack" $1`, "--log-level", "debug",
+		"--token", "secret", "--format", "--old-root-key-file", "/old.key", "--root-key-file", "/new.key", "-o", "json")
 	const (
 		kept   = "# A comment.\n#ASHLAR_BLOCKSERVER_DATA=/example\n"
-		before = kept + " ASHLAR_BLOCKSERVER_DATA=/old\nASHLAR_BLOCKSERVER_TOKEN=old\nASHLAR_BLOCKSERVER_LISTEN=host4"
-		want   = kept + "ASHLAR_BLOCKSERVER_LISTEN=host4\nASHLAR_BLOCKSERVER_DATA=/a,/b\n" +
-			`ASHLAR_BLOCKSERVER_ZONE="\"rack\" \$1"` + "\nASHLAR_LOG_LEVEL=debug\n"
+		before = "\uFEFF" + kept + " ASHLAR_BLOCKSERVER_DATA=/old\r\nASHLAR_BLOCKSERVER_TOKEN=old\nASHLAR_OUTPUT=json\n" +
+			"ASHLAR_BLOCKSERVER_ROOT_KEY_COMMAND=vault\nASHLAR_BLOCKSERVER_DATA=/older\nexport ASHLAR_BLOCKSERVER_LISTEN='host4'"
+		want = kept + "ASHLAR_BLOCKSERVER_DATA=/a,/b\nASHLAR_BLOCKSERVER_LISTEN='host4'\n" +
+			`ASHLAR_BLOCKSERVER_ZONE="\"rack\" \$1"` + "\nASHLAR_LOG_LEVEL=debug\nASHLAR_BLOCKSERVER_ROOT_KEY_FILE=/new.key\n"
 	)
-	if got := settings.withRemoved("blockserver", "token").applyTo(before); got != want {
-		t.Errorf("the file is\n%s\nand not\n%s", got, want)
+	for _, file := range []string{before, want} {
+		if got := l.withoutOneStart(l.settings).applyTo(file); got != want {
+			t.Errorf("the file is\n%s\nand not\n%s", got, want)
+		}
+	}
+	if values := parseSettings(want); len(values) != 5 || values[l.variable("zone")] != `"rack" $1` || values[l.variable("listen")] != "host4" {
+		t.Errorf("it is read as %q", values)
+	}
+	if l.once["token"] != "secret" || l.once["old-root-key-file"] != "/old.key" || !slices.Equal(l.confirmations, []string{"--format=true"}) {
+		t.Errorf("for one start: %v and %v", l.once, l.confirmations)
+	}
+}
+
+func TestServiceStoresAbsolutePaths(t *testing.T) {
+	l := mustParseService(t, "server", "a=1TB", "b", "--metadata-dir", "ssd", "--root-key-file", "key", "--restore-from", "found", "--recovery-key-file", "-")
+	folders, err := l.listFolders(parseSettings(l.settings.applyTo("")))
+	if err != nil || !slices.Equal(folders, []string{absolute("ssd"), absolute("a"), absolute("b")}) {
+		t.Errorf("%v, %v", folders, err)
+	}
+	if l.get("root-key-file") != absolute("key") || l.once["restore-from"] != absolute("found") || l.once["recovery-key-file"] != "-" {
+		t.Errorf("%+v", l)
+	}
+}
+
+func TestAStoredBootstrapDoesNotOverruleAToken(t *testing.T) {
+	for line, want := range map[string]string{"metaserver": "true", "metaserver --join host1 --token t": ""} {
+		l := mustParseService(t, strings.Fields(line)...)
+		l.adoptOneStartSettings("ASHLAR_METASERVER_BOOTSTRAP=true\n")
+		if l.once["bootstrap"] != want {
+			t.Errorf("%s: %v", line, l.once)
+		}
+	}
+}
+
+func TestServiceComparesTheRunningSettings(t *testing.T) {
+	s := roleService{serviceLine: mustParseService(t, "blockserver", "--zone", "a"), stored: "ASHLAR_LOG_LEVEL=warn\n"}
+	s.former.environment = "ASHLAR_BLOCKSERVER_ROOT_KEY_FILE=/run/credentials/key"
+	const same = "ASHLAR_BLOCKSERVER_ZONE=a ASHLAR_LOG_LEVEL=warn"
+	for environ, want := range map[string]bool{
+		same + " HOME=/ ASHLAR_BLOCKSERVER_TOKEN=t " + s.former.environment: true,
+		same + " ASHLAR_BLOCKSERVER_ZONE=b":                                 false,
+		same + " ASHLAR_BLOCKSERVER_INSECURE=true":                          false,
+		"ASHLAR_BLOCKSERVER_ZONE=a":                                         false,
+	} {
+		if s.hasSettings(parseSettings(strings.ReplaceAll(environ, " ", "\n"))) != want {
+			t.Errorf("%s is not %v", environ, want)
+		}
+	}
+}
+
+func TestASecondRotationWithTheSameNamesIsAnotherLine(t *testing.T) {
+	old := filepath.Join(t.TempDir(), "old.key")
+	l := mustParseService(t, "blockserver", "--old-root-key-file", old)
+	digests := map[string]bool{}
+	for _, day := range []int{1, 1, 2} {
+		made := time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC)
+		if err := errors.Join(os.WriteFile(old, []byte("key"), 0o600), os.Chtimes(old, made, made)); err != nil {
+			t.Fatal(err)
+		}
+		digests[l.digest()] = true
+	}
+	if len(digests) != 2 || mustParseService(t, "blockserver", "--token", "t").digest() != "" {
+		t.Error(digests)
+	}
+}
+
+func TestServiceLeavesOutTheStepsOfAFailedLine(t *testing.T) {
+	const log = "msg=waits next=\"ashlar service s3\"\nashlar: why\n        `ashlar doctor` finds:\nCRITICAL what\n  -> step\nFailed to start."
+	if got := stepsInLog.ReplaceAllString(log, ""); got != "msg=waits\nashlar: why" {
+		t.Errorf("%q", got)
 	}
 }
 
 func TestServiceRefusesFlags(t *testing.T) {
 	for line, says := range map[string]string{
-		"blockserver --format":                 "by hand",
 		"metaserver --listen-first 1s":         "by hand",
-		"metaserver --restore-from backup":     "by hand",
-		"metaserver --recover-from-survivor":   "by hand",
+		"server status":                        "no command",
+		"server a\tb":                          "spaces",
 		"metaserver --dir meta":                "/var/lib/ashlar-meta",
 		"metaserver --quorum many":             "--quorum",
 		"metaserver --lisen host1":             "--lisen",
@@ -85,7 +167,7 @@ func TestServiceOffersNoFolderOfTheSystem(t *testing.T) {
 	for dir, isOffered := range map[string]bool{
 		"/srv/ashlar/disk1": true, "/srv/ashlar/disk1/link": false, "/srv/ashlar": false, "/var/lib": false, "/": false,
 	} {
-		err := refuseFolder(filepath.FromSlash(dir))
+		err := refuseFolder(filepath.FromSlash(dir), "ashlar-block")
 		if strings.Contains(err.Error(), "install -d") != isOffered {
 			t.Error(err)
 		}

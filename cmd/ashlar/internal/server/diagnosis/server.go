@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -44,7 +45,7 @@ func (j *judge) judgeProcess() {
 	switch {
 	case j.isStopped():
 		j.addStopped()
-	case j.isUnlisted() && !j.IsStarting:
+	case j.IsUnlisted() && !j.IsStarting:
 		j.add(advice.ServerStopped.New(j.subject(), j.command()+" still runs on this machine, but its node is no longer in the cluster",
 			advice.StopServer("if the node was removed, stop the server for good"),
 			advice.Wait("if the metadata was just restored, wait until the node has registered again").Else()))
@@ -100,7 +101,7 @@ func (j *judge) addStopped() {
 		j.hasFailedStart = true
 	}
 	// Only the cluster can say that one of its members is gone for good.
-	isNeeded := j.IsMember() && !j.IsRemoved && !j.isUnlisted()
+	isNeeded := j.IsMember() && !j.IsRemoved && !j.IsUnlisted()
 	if j.Record != "" && !isNeeded {
 		steps = append(steps, j.deleteRecord())
 	}
@@ -124,20 +125,42 @@ func (j *judge) chooseOriginal() []advice.Step {
 // joinAgain returns the steps that start the server with a new join token.
 func (j *judge) joinAgain() []advice.Step {
 	where := "--token, and a metaserver's admin address in --join"
-	if unit := j.Place.Unit; unit != nil && unit.EnvironmentFile != "" {
+	var flags []string
+	switch unit := j.Place.Unit; {
+	case unit.Role() != "":
+		where, flags = "place of TOKEN", []string{"--token", "TOKEN"}
+		if others := j.listAdminAddresses(); len(others) > 0 {
+			flags = append(flags, "--join", strings.Join(others, ","))
+		} else {
+			where += ", and add a metaserver's admin address in --join"
+		}
+	case unit != nil && unit.EnvironmentFile != "":
 		where = unit.Variable("--token") + ", and a metaserver's admin address in " + unit.Variable("--join") + ", both in " + unit.EnvironmentFile
 	}
 	return []advice.Step{
 		advice.Run("with an operator's login, create a join token", "token", "create", "--role", tokenRoles[j.Role]),
-		advice.StartServer("start the server with that token in " + where),
+		advice.StartServer("start the server with that token in "+where, flags...),
 	}
 }
 
-// isUnlisted reports whether the leader lacks the node of this blockserver, which learns of a removal only at its next start.
-func (j *judge) isUnlisted() bool {
-	_, node := j.FindOwnServer()
-	isOwnLeader := j.IsFromLeader() && string(j.Status.GetCluster()) == string(j.Cluster[:])
-	return j.Role == Blockserver && j.IsMember() && isOwnLeader && node == nil
+// listAdminAddresses returns those of the metaservers on other machines, as far as they are known.
+func (j *judge) listAdminAddresses() (addresses []string) {
+	for _, m := range j.Status.GetMembers() {
+		addresses = append(addresses, m.GetAdminAddress())
+	}
+	if len(addresses) == 0 {
+		addresses = j.AdminPeers
+	}
+	return filter(addresses, func(address string) bool {
+		return j.Role != Metaserver || hostport.Host(address) != hostport.Host(j.Address)
+	})
+}
+
+// IsUnlisted reports whether the leader lacks the node of this blockserver, which learns of a removal only at its next start.
+func (f Facts) IsUnlisted() bool {
+	_, node := f.FindOwnServer()
+	isOwnLeader := f.IsFromLeader() && string(f.Status.GetCluster()) == string(f.Cluster[:])
+	return f.Role == Blockserver && f.IsMember() && isOwnLeader && node == nil
 }
 
 // setFoldersAside returns the steps before a removed server joins again. Package aside finds a metaserver's new name.

@@ -60,6 +60,14 @@ func Unlock(dirs []string, keys atrest.Keys) error {
 	return nil
 }
 
+// ownersDir leaves no key file that only root can read.
+type ownersDir struct{ atrest.Dir }
+
+// Replace implements atrest.Files.
+func (d ownersDir) Replace(name string, content []byte) error {
+	return ReplaceAsOwner(d.Path(), filepath.Join(d.Path(), name), content)
+}
+
 type unlocker struct {
 	keys    atrest.Keys
 	folders []*atrest.Folder
@@ -104,7 +112,7 @@ func (u *unlocker) open(dir string, kind keyedKind) error {
 	if err != nil {
 		return err
 	}
-	folder, err := atrest.OpenFolder(atrest.Dir(filepath.Dir(path)), u.keys)
+	folder, err := atrest.OpenFolder(ownersDir{atrest.Dir(filepath.Dir(path))}, u.keys)
 	if err != nil {
 		return err
 	}

@@ -35,8 +35,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// These are the commands of package control that call [Monitor.Facts] at `ashlar server`, and [Monitor.Report] at a
-// single role.
+// These are the commands of package control that call [Monitor.Facts] at `ashlar server`, and [Monitor.Report] at any
+// server.
 const (
 	PathFacts  = "/facts"
 	PathReport = "/role-report"

@@ -1,0 +1,205 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+const (
+	// maxReportWait bounds the wait for a server's report, and maxDialWait that for a connection to another server.
+	maxReportWait = 20 * time.Second
+	maxDialWait   = 3 * time.Second
+	// A check is repeated for maxCheckWait, because the leader needs a moment to notice that a server has restarted.
+	maxCheckWait, checkEvery = 15 * time.Second, time.Second
+)
+
+// readFacts asks the running server what it knows of itself and of its cluster.
+func (s *roleService) readFacts(ctx context.Context) (diagnosis.Facts, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxReportWait)
+	defer cancel()
+	sockets := slices.Collect(maps.Values(monitor.ListRunning(app.MemoryIn(s.home()))))
+	if s.role == "server" {
+		sockets = app.ListServiceLogins()
+	}
+	err := control.ErrNoServer
+	for _, socket := range sockets {
+		var report monitor.Report
+		if err = control.Call(ctx, socket, monitor.PathReport, struct{}{}, &report); err == nil {
+			return report.Facts(), nil
+		}
+	}
+	return diagnosis.Facts{}, err
+}
+
+// runsAsAsked reports whether a restart would change nothing. It trusts the environment of the process, because the file
+// may have been edited since.
+func (s *roleService) runsAsAsked(ctx context.Context) bool {
+	environ, err := os.ReadFile(fmt.Sprintf("/proc/%s/environ", s.former.pid))
+	if err != nil || !s.former.isActive {
+		return false
+	}
+	running := map[string]string{}
+	for pair := range strings.SplitSeq(string(environ), "\x00") {
+		name, value, _ := strings.Cut(pair, "=")
+		running[name] = value
+	}
+	switch digest := s.digest(); {
+	case !s.hasSettings(running), len(s.formerFacts.Disks) > 0 && !s.hasWorkingDisk():
+		return false
+	case len(s.once) == 0 && digest == "":
+		return true
+	case !s.formerFacts.IsFromLeader():
+		return false
+	case digest != "" && (digest != running[digestVariable] || slices.ContainsFunc(s.formerFacts.Disks, diagnosis.Disk.IsFaulty)):
+		return false
+	}
+	return s.once["token"] == "" || isTokenOf(ctx, s.once["token"], s.formerFacts.Status)
+}
+
+func (s *roleService) hasWorkingDisk() bool {
+	return slices.ContainsFunc(s.formerFacts.Disks, func(d diagnosis.Disk) bool { return !d.IsFaulty() || d.Fault == diagnosis.Full })
+}
+
+// hasSettings reports whether the environment of a process has the wanted settings, and no others from the file.
+func (s *roleService) hasSettings(running map[string]string) bool {
+	wanted, ignored := s.wanted(), s.withoutOneStart(nil)
+	for name, value := range wanted {
+		if have, isSet := running[name]; !isSet || have != value {
+			return false
+		}
+	}
+	for name := range running {
+		_, isWanted := wanted[name]
+		if strings.HasPrefix(name, config.EnvPrefix) && !isWanted && ignored.find(name) < 0 && !strings.Contains(s.former.environment, name+"=") {
+			return false
+		}
+	}
+	return true
+}
+
+// isTokenOf reports whether a join token names the CA of this cluster. It does not use the token.
+func isTokenOf(ctx context.Context, text string, status *pb.ClusterStatus) bool {
+	token, err := join.ParseToken(text)
+	return err == nil && slices.ContainsFunc(status.GetMembers(), func(m *pb.MetaMember) bool {
+		ctx, cancel := context.WithTimeout(ctx, maxDialWait)
+		defer cancel()
+		connect := func(ctx context.Context) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", m.GetAdminAddress())
+		}
+		conn, err := trust.DialPinned(ctx, m.GetAdminAddress(), token.Pin, connect)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	})
+}
+
+// repeatCheck returns the last error of check, unless that passes in time.
+func repeatCheck(ctx context.Context, check func() error) error {
+	for deadline := time.Now().Add(maxCheckWait); ; {
+		err := check()
+		if err == nil || time.Now().After(deadline) || !sleep.For(ctx, checkEvery) {
+			return err
+		}
+	}
+}
+
+// findOmittedDisk returns the folder of a working disk that the server would lose, or "". `ashlar server` may drop a
+// drained disk, so only its start shows more than that all are left out.
+func (s *roleService) findOmittedDisk() string {
+	folders, _ := s.listFolders(s.wanted()) // giveFolders reports the error
+	for _, d := range s.formerFacts.Disks {
+		if len(folders) == 0 || d.IsFaulty() || d.IsSurplus || slices.Contains(folders, d.Path) {
+			continue
+		}
+		// The disk may have got another path.
+		candidates := s.listAddedFolders()
+		if s.role == "server" {
+			candidates = folders
+		}
+		if !disks.HasAnyStore(candidates) {
+			return d.Path
+		}
+	}
+	return ""
+}
+
+// checkRestart refuses to stop a server that serves, if that would harm the cluster.
+func (s *roleService) checkRestart(ctx context.Context) error {
+	if !s.former.isServing() || s.role == "s3" {
+		return nil
+	}
+	override := fmt.Sprintf("To go on anyway, run `systemctl stop %s`, and then this line", s.unit)
+	if dir := s.findOmittedDisk(); dir != "" {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s has data in %s, which this line leaves out; name the folders of all disks. Nothing was changed", s.unit, dir)
+	}
+	return repeatCheck(ctx, func() error {
+		facts, err := s.readFacts(ctx)
+		if err != nil {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s does not say whether it may stop, so nothing was changed. %s", s.unit, override)
+		}
+		if why := facts.FindRestartObstacle(facts.DialOthers(ctx, maxDialWait)); why != "" {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s may not restart now, so nothing was changed: %s. Start what is down first. %s", s.unit, why, override)
+		}
+		return nil
+	})
+}
+
+// checkResult fails if the server serves, but not as the line has asked.
+func (s *roleService) checkResult(ctx context.Context) error {
+	err := repeatCheck(ctx, func() error {
+		s.facts, _ = s.readFacts(ctx) // a server also serves if it cannot keep a record
+		return s.judgeResult(s.facts)
+	})
+	for _, d := range s.facts.Disks {
+		if err == nil && d.IsFaulty() && d.Fault != diagnosis.Full {
+			s.app.Screen.Notef("ashlar: warning: it runs without the disk %s (%s); `ashlar doctor` says what to do", cmp.Or(d.Path, d.ID), d.Fault)
+		}
+	}
+	return err
+}
+
+func (s *roleService) judgeResult(now diagnosis.Facts) error {
+	_, node := now.FindOwnServer()
+	switch {
+	case now.IsRefused:
+		return protocol.Errorf(protocol.Unauthorized, "the cluster refuses its certificate; add --join, and a --token from `ashlar token create`")
+	case now.IsUnlisted():
+		return protocol.Errorf(protocol.Removed, "the cluster has removed this blockserver; `ashlar doctor` says how it joins again")
+	case node != nil && node.RefusedZone != nil && s.get("zone") != "":
+		return protocol.Errorf(protocol.PreconditionFailed, "the cluster keeps it in the zone %s, so that objects survive the loss of a zone; `%s` shows what a change would lose",
+			protocol.Quote(node.GetZone()), advice.Join("ashlar", "layout", "plan", "--zone", fmt.Sprintf("%d=%s", node.GetNode(), s.get("zone"))))
+	}
+	added := s.listAddedFolders()
+	for _, d := range now.Disks {
+		hasWorked := slices.ContainsFunc(s.formerFacts.Disks, func(was diagnosis.Disk) bool { return was.ID == d.ID && !was.IsFaulty() })
+		switch {
+		case !d.IsFaulty() || d.Fault == diagnosis.Full:
+		case slices.Contains(added, d.Path) && !d.IsUnnamed:
+			return protocol.Errorf(protocol.PreconditionFailed, "it does not use %s: %s", d.Path, d.Error)
+		case hasWorked && !s.began.IsZero():
+			return protocol.Errorf(protocol.PreconditionFailed, "it has lost the disk %s, which worked before; name the folders of all disks", cmp.Or(d.Path, d.ID))
+		}
+	}
+	return nil
+}

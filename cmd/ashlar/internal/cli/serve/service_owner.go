@@ -1,0 +1,209 @@
+package serve
+
+import (
+	"context"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/hung"
+	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// disksFolder is where ashlar-blockserver.service may write.
+const disksFolder = "/srv/ashlar/"
+
+// diskParents has the folders below which each unit may write.
+var diskParents = map[string][]string{"blockserver": {disksFolder}, "server": {"/srv", "/mnt", "/data"}}
+
+func (s *roleService) lookUpOwner() (disks.Owner, error) {
+	u, err := user.Lookup(s.user)
+	if err != nil {
+		return disks.Owner{}, protocol.Errorf(protocol.PreconditionFailed, "%w; install the package, or run systemd/install of the archive", err)
+	}
+	uid, _ := strconv.Atoi(u.Uid)
+	gid, _ := strconv.Atoi(u.Gid)
+	return disks.Owner{UID: uid, GID: gid}, nil
+}
+
+// may reports whether the service's user passes a test such as -r.
+func (s *roleService) may(ctx context.Context, test, path string) bool {
+	_, err := runProgram(ctx, "runuser", "-u", s.user, "--", "test", test, path)
+	return err == nil
+}
+
+// wanted returns all variables that the service is to have.
+func (s *roleService) wanted() map[string]string {
+	return parseSettings(s.withoutOneStart(s.settings).applyTo(s.stored))
+}
+
+// giveRootKey makes the root key readable for the service, unless another service would lose it.
+func (s *roleService) giveRootKey(ctx context.Context) error {
+	file := s.wanted()[s.variable("root-key-file")]
+	if file == "" || strings.HasPrefix(file, "/run/credentials/") || s.may(ctx, "-r", file) {
+		return nil
+	}
+	if _, err := atrest.ReadRootKey(file); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%s. For a new server, make one: `%s`", describe(err), advice.Join("ashlar", "root-key", "new", file))
+	}
+	for role := range serviceUsers {
+		other, _ := os.ReadFile(settingsFolder + role + ".env") // that role need not be installed
+		if role != s.role && parseSettings(string(other))[serviceLine{role: role}.variable("root-key-file")] == file {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s is the root key of ashlar-%s, which runs as another user; name a copy of it, or another key", file, role)
+		}
+	}
+	if !s.may(ctx, "-x", filepath.Dir(file)) {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s cannot reach %s; move the key to %s, and name it there", s.user, file, settingsFolder)
+	}
+	_, err := runProgram(ctx, "chown", "-h", s.user, file)
+	return err
+}
+
+// listFolders returns the data folders that the variables of a service name.
+func (l serviceLine) listFolders(values map[string]string) ([]string, error) {
+	names := strings.Split(values[l.variable("data")]+","+values[l.variable("metadata-dir")], ",")
+	names = slices.DeleteFunc(append(names, strings.Fields(values[disksVariable])...), func(name string) bool { return name == "" || name == "none" })
+	if len(names) == 0 {
+		return nil, nil
+	}
+	dirs, err := parseDataDirs(names)
+	return pathsOf(dirs), err
+}
+
+// listAddedFolders returns the folders of the line that the stored settings lack.
+func (s *roleService) listAddedFolders() []string {
+	wanted, _ := s.listFolders(s.wanted()) // giveFolders reports the error
+	stored, _ := s.listFolders(parseSettings(s.stored))
+	return slices.DeleteFunc(wanted, func(dir string) bool { return slices.Contains(stored, dir) })
+}
+
+// giveFolders gives the service's user its disks, and its files on them: a reinstalled system may have other user ids.
+// A mount point without its disk stays root's, so that the server cannot fill the system disk if a mount fails.
+func (s *roleService) giveFolders(ctx context.Context) error {
+	if s.role == "metaserver" && !s.former.isActive {
+		_, err := runProgram(ctx, "chown", "-hR", s.user+":", s.home())
+		return err
+	}
+	folders, err := s.listFolders(s.wanted())
+	if err != nil {
+		return err
+	}
+	for _, dir := range folders {
+		// The server runs without a disk that is missing or hangs, unless that is a new one.
+		err := s.giveFolder(ctx, dir)
+		if err != nil && slices.Contains(s.listAddedFolders(), dir) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *roleService) giveFolder(ctx context.Context, dir string) error {
+	if _, err := hung.Call(new(hung.Guard), disks.SurveyTimeout, func() ([]os.DirEntry, error) { return os.ReadDir(dir) }); err != nil && !os.IsNotExist(err) {
+		return protocol.Errorf(protocol.Disk, "%s: %w", dir, err)
+	}
+	if s.role == "blockserver" && disks.Exists(filepath.Join(filepath.Dir(dir), disks.MarkerFile)) {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s is a disk of `ashlar server`; name another disk in --data", filepath.Dir(dir))
+	}
+	place := dir
+	if !disks.Exists(dir) {
+		place = filepath.Dir(dir)
+	}
+	for _, parent := range diskParents[s.role] {
+		if found := resolveBelow(dir, parent); found != "" && disks.HasStore(found) {
+			if err := s.giveStore(ctx, found); err != nil {
+				return err
+			}
+		}
+		for _, path := range []string{dir, filepath.Dir(dir)} {
+			// The disks of `ashlar server` are among those of other programs.
+			if disk := findDisk(path, parent); disk != "" && (s.role == "blockserver" || path == place && isUnused(disk)) {
+				if _, err := runProgram(ctx, "chown", "-h", s.user, disk); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if !s.may(ctx, "-w", place) && !disks.HasStore(dir) {
+		if s.role == "server" {
+			return protocol.Errorf(protocol.PreconditionFailed,
+				"%s is not an empty disk that is mounted below /srv, /mnt or /data, and %s cannot write to it; check the path and the mount, or give the folder to that user", dir, s.user)
+		}
+		return refuseFolder(place, s.user)
+	}
+	return nil
+}
+
+// serverEntry matches what `ashlar server` keeps in its folder, which may also have files of other programs.
+var serverEntry = regexp.MustCompile(`^(\.?ashlar-.*|\.growth\.json|(login|https)\.pem|\.?(blocks|meta)([.-].*)?)$`)
+
+// giveStore can be repeated after an interruption, because chown changes a folder after its content.
+func (s *roleService) giveStore(ctx context.Context, dir string) error {
+	owner, err := s.lookUpOwner()
+	if err != nil {
+		return err
+	}
+	entries, _ := os.ReadDir(dir) // the server reports the error
+	for _, e := range entries {
+		isOurs := serverEntry.MatchString(e.Name()) || s.role == "blockserver" && e.Name() != "lost+found"
+		if info, err := e.Info(); err != nil || !isOurs || disks.OwnerOf(info).UID == owner.UID {
+			continue
+		}
+		if e.Name() == disks.BlocksFolder || e.Name() == disks.BlockKeysFolder {
+			s.app.Screen.Notef("giving %s to %s; with many blocks, this takes a while", dir, s.user)
+		}
+		if _, err := runProgram(ctx, "chown", "-hR", s.user+":", filepath.Join(dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	if s.may(ctx, "-w", dir) {
+		return nil
+	}
+	_, err = runProgram(ctx, "chown", "-h", s.user+":", dir)
+	return err
+}
+
+func isUnused(disk string) bool {
+	entries, err := os.ReadDir(disk)
+	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" })
+}
+
+// resolveBelow returns the folder that dir leads to, or "" unless that is below parent. The service's user can replace
+// a folder on its disk by a link to any other.
+func resolveBelow(dir, parent string) string {
+	dir, dirErr := filepath.EvalSymlinks(dir)
+	parent, parentErr := filepath.EvalSymlinks(parent)
+	if dirErr != nil || parentErr != nil || !strings.HasPrefix(dir, parent+string(filepath.Separator)) {
+		return ""
+	}
+	return dir
+}
+
+// findDisk returns the mount point below parent that dir leads to, or "".
+func findDisk(dir, parent string) string {
+	if dir = resolveBelow(dir, parent); dir == "" {
+		return ""
+	}
+	if isDisk, _ := mount.IsPoint(dir); !isDisk {
+		return ""
+	}
+	return dir
+}
+
+// refuseFolder offers to give only a folder directly in disksFolder to the service's user. Any other may be one of the
+// system, such as /var/lib.
+func refuseFolder(dir, user string) error {
+	next := "mount the disk there, and name a new folder on it, such as " + disksFolder + "disk1/blocks"
+	if filepath.Dir(dir) == filepath.Clean(disksFolder) {
+		next = "mount the disk, or if this folder needs none, run `" + advice.Join("install", "-d", "-o", user, dir) + "`"
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "%s is not a disk that is mounted below %s, and %s cannot write to it; %s", dir, disksFolder, user, next)
+}
