@@ -143,9 +143,12 @@ func TestAFullMetadataDisk(t *testing.T) {
 	}
 	p.checkReadsBack("kept", kept)
 
-	p.stop("host2")
+	steps := page.blocks("Move a metaserver to a larger disk", 2)
 	p.mount("host2", "/mnt/large")
-	page.follow("Move a metaserver to a larger disk")
+	p.follow(steps[0])
+	p.mount("host2", metaDisk)
+	p.must("host2#", "mv /mnt/large/data "+metaDir)
+	p.follow(steps[1])
 	p.awaitMembers("three metaservers", 3, 0)
 	p.await("new objects to be accepted", func() bool { return put() == nil })
 	p.checkReadsBack("kept", kept)

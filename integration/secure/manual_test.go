@@ -76,6 +76,9 @@ func (s *site) follow(blocks ...string) (output string) {
 		code := 0
 		for i, c := range commands {
 			prompt, command := c[1], c[2]
+			if !strings.HasPrefix(command, "ashlar service ") {
+				s.awaitServices()
+			}
 			switch kind := shownError.FindString(shown[i]); {
 			case command == "echo $?":
 				if want := strings.TrimSpace(shown[i]); strconv.Itoa(code) != want {

@@ -46,7 +46,7 @@ func TestReplaceAMetaserver(t *testing.T) {
 
 	p.kill("host3")
 	p.awaitMembers("one of three is silent again", 2, 1)
-	p.replaceMetaDisk("host7")
+	p.install("host8", binary)
 	page.follow("Its machine is lost")
 	p.awaitMembers("three metaservers, one of them new", 3, 0)
 	page.follow("Remove a metaserver that runs")

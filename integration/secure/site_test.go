@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -60,6 +61,8 @@ type server struct {
 	cmd    *exec.Cmd
 	mayEnd atomic.Bool
 	ended  chan struct{}
+	// isAwaited is set until awaitServices has seen the server ready.
+	isAwaited bool
 }
 
 const (
@@ -213,7 +216,11 @@ func (s *site) command(h *host, user, script string) *exec.Cmd {
 // try runs a script to its end. The prompt is a host and $, or # for root.
 func (s *site) try(prompt, script string) (string, error) {
 	h, user := s.parsePrompt(prompt)
-	out, err := s.command(h, user, script).CombinedOutput()
+	cmd := s.command(h, user, script)
+	if strings.HasPrefix(script, "ashlar service ") {
+		cmd = s.setUpService(h, script)
+	}
+	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
@@ -233,7 +240,7 @@ func (s *site) must(prompt, command string) string {
 		s.systemctl(h, strings.Fields(command)[1:])
 		return ""
 	case strings.HasPrefix(command, "ashlar service "):
-		s.setUpService(h, strings.Fields(strings.ReplaceAll(command, "\\\n", ""))[2:])
+		s.start(h, &server{cmd: s.setUpService(h, command), isAwaited: strings.HasPrefix(command, "ashlar service metaserver")})
 		return ""
 	case serverStart.MatchString(command):
 		if !strings.HasPrefix(command, "runuser") {
@@ -325,34 +332,54 @@ func (s *site) systemctl(h *host, args []string) {
 	}
 }
 
-// setUpService stands in for `ashlar service`, which needs systemd, and which earlier releases lack. Package dist runs
-// the real one. args are the role and its flags.
-func (s *site) setUpService(h *host, args []string) {
+// forOneStart has the flags that `ashlar service` does not store.
+var forOneStart = []string{
+	"bootstrap", "token", "format", "restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor", "accept-loss",
+}
+
+// setUpService stands in for a line of `ashlar service`, which needs systemd, and which earlier releases lack. Package
+// dist runs the real one. It stops the server, stores the flags, and returns the command for the next start.
+func (s *site) setUpService(h *host, line string) *exec.Cmd {
 	s.t.Helper()
-	role, values := args[0], map[string][]string{}
-	for _, flag := range strings.Split(" "+strings.Join(args[1:], " "), " --")[1:] {
-		name, value, _ := strings.Cut(flag, " ")
-		values[name] = append(values[name], cmp.Or(value, "true"))
+	words := strings.Fields(strings.ReplaceAll(line, "\\\n", ""))
+	role, values := words[2], map[string][]string{}
+	var once []string
+	for _, flag := range strings.Split(" "+strings.Join(words[3:], " "), " --")[1:] {
+		if name, value, _ := strings.Cut(flag, " "); slices.Contains(forOneStart, name) {
+			once = append(once, "--"+flag)
+		} else {
+			values[name] = append(values[name], cmp.Or(value, "true"))
+		}
 	}
 	for _, dir := range values["data"] {
 		s.must(h.name+"#", "chown ashlar-block "+filepath.Dir(dir))
 	}
-	store := func() {
-		var settings string
-		for name, list := range values {
-			variable := strings.ToUpper(strings.ReplaceAll("ashlar-"+role+"-"+name, "-", "_"))
-			settings += variable + "=" + strings.Join(list, ",") + "\n"
-		}
-		s.check(os.WriteFile(h.root+"/etc/ashlar/"+role+".env", []byte(s.localize(h, settings)), 0o600))
+	// Of two lines for a variable, the later one counts.
+	file, err := os.OpenFile(h.root+"/etc/ashlar/"+role+".env", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	s.check(err)
+	for name, list := range values {
+		variable := strings.ToUpper(strings.ReplaceAll("ashlar-"+role+"-"+name, "-", "_"))
+		_, err := file.WriteString(s.localize(h, variable+"="+strings.Join(list, ",")+"\n"))
+		s.check(err)
 	}
-	store()
-	s.systemctl(h, []string{"restart", "ashlar-" + role})
-	delete(values, "bootstrap")
-	delete(values, "token")
-	store()
+	s.check(file.Close())
+	s.stop(h.name)
+	return s.service(h, "ashlar-"+role, once...)
 }
 
-func (s *site) service(h *host, name string) *exec.Cmd {
+// awaitServices waits for the metaservers that `ashlar service` would have waited for. The stand-in cannot do that
+// itself, because several lines may need each other for a quorum.
+func (s *site) awaitServices() {
+	s.t.Helper()
+	for _, h := range s.hosts {
+		if h.server != nil && h.server.isAwaited {
+			h.server.isAwaited = false
+			s.must("you$", "until curl -fs --insecure https://"+h.address+":7430/readyz; do sleep 0.2; done")
+		}
+	}
+}
+
+func (s *site) service(h *host, name string, flags ...string) *exec.Cmd {
 	s.t.Helper()
 	unit, err := os.ReadFile(h.root + "/etc/systemd/system/" + name + ".service")
 	s.check(err)
@@ -367,7 +394,7 @@ func (s *site) service(h *host, name string) *exec.Cmd {
 	s.check(errors.Join(os.MkdirAll(state, 0o755), os.Chown(state, id, id)))
 	settings, err := os.ReadFile(h.root + value("EnvironmentFile"))
 	s.check(err)
-	cmd := s.command(h, value("User"), "umask "+value("UMask")+"; exec "+value("ExecStart"))
+	cmd := s.command(h, value("User"), "umask "+value("UMask")+"; exec "+value("ExecStart")+" "+strings.Join(flags, " "))
 	cmd.Env = append(cmd.Env, strings.Fields(string(settings))...)
 	return cmd
 }
