@@ -52,6 +52,8 @@ LINKS    ?= 100
 INCIDENTS   ?= 50
 DEPLOYMENTS ?= server,roles
 SITES       ?= 4
+# How many seeds each test of slips runs.
+STORIES     ?= 5
 MODULE   := github.com/ashlar/ashlar
 PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-vtproto \
 	--go_out=. --go_opt=module=$(MODULE) \
@@ -66,7 +68,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test $(TAGS) -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist site demo test ci full search release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product promise \
-	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links stops operator kubernetes browser sign-in screenshots vuln generate clean
+	soak scale many powercut codes spec fuzz bench table peers integration outside faults partial links stops operator slips kubernetes browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -115,7 +117,7 @@ release-check: ## what must pass before figures in the docs are renewed; takes h
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
-	$(MAKE) partial links stops operator kubernetes
+	$(MAKE) partial links stops operator slips kubernetes
 	$(MAKE) soak many
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
@@ -240,6 +242,9 @@ stops: ## stop what may stop, while a link is broken: LINKS (100) seeds from SEE
 operator: ## a scripted operator follows `ashlar doctor` after random accidents: INCIDENTS (50) from SEED on in each of DEPLOYMENTS (server,roles), SITES (4) at a time (root)
 	$(RELEASE) -timeout 0 -run TestRandomIncidents ./integration/partial -operator.seed $(SEED) -operator.seeds $(INCIDENTS) \
 		-operator.deployments $(DEPLOYMENTS) -partial.at-once $(SITES)
+
+slips: ## an operator mistypes each line of the deployment and recovery pages under systemd: STORIES (5) seeds from SEED on; CHAPTERS chooses some (root)
+	$(if $(filter-out 0,$(SEED)),ASHLAR_SEED=$(SEED)) $(FULL) -timeout 0 -run TestSlips ./integration/dist -slips.seeds $(STORIES) -slips.chapters '$(CHAPTERS)'
 
 kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, scaling, an upgrade and a rollback (root)
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes

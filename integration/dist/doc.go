@@ -2,6 +2,7 @@
 // the rpm, follows the pages about separate roles and blocks, and runs the image
 // alone and as the compose files say.
 // It also runs the image ashlar-minio in setups that were written for MinIO.
+// The tests of slips type the pages about deployment and recovery, and get each line wrong first.
 //
 // All of this happens on throwaway machines. Each is a set of Linux namespaces with a real
 // systemd, an overlay of this machine's root, and its own address. So the units run with

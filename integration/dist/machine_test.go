@@ -28,6 +28,8 @@ type machine struct {
 	address string
 	// systemd is the process id of its first process.
 	systemd string
+	// home is the folder in which root's commands keep their files.
+	home string
 }
 
 // boot starts machines on one network. They end with the test.
@@ -57,7 +59,7 @@ func bootOn(ctx context.Context, t *testing.T, host *machines.Machine) *machine 
 	cmd.Stderr = os.Stderr
 	cluster.EndWithTest(cmd)
 	check(t, cmd.Start())
-	m := &machine{t: t, ctx: ctx, address: host.Address}
+	m := &machine{t: t, ctx: ctx, address: host.Address, home: "/tmp"}
 	t.Cleanup(func() {
 		if t.Failed() {
 			m.ctx = context.WithoutCancel(ctx)
@@ -127,7 +129,7 @@ const onlyThrowaway = "test -e /run/throwaway; "
 func (m *machine) try(script string, args ...string) (string, error) {
 	line := []string{"--target", m.systemd, "--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "bash", "-o", "pipefail", "-ec", onlyThrowaway + script, "bash"}
 	cmd := exec.CommandContext(m.ctx, "nsenter", append(line, args...)...)
-	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp", "LC_ALL=C"}
+	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.home, "LC_ALL=C"}
 	return output(cmd)
 }
 

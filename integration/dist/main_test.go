@@ -60,13 +60,18 @@ func releaseAndRun(m *testing.M) int {
 // begin skips a test that cannot run, and bounds the others.
 func begin(t *testing.T) context.Context {
 	t.Helper()
+	return beginWithin(t, 5*time.Minute)
+}
+
+func beginWithin(t *testing.T, limit time.Duration) context.Context {
+	t.Helper()
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	if err := machines.Missing(); err != nil {
 		t.Skip(err)
 	}
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	return ctx
 }

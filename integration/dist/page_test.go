@@ -22,17 +22,15 @@ type reader struct {
 	typed map[string]int
 }
 
-// readBlocks returns the blocks of code below a heading of a page.
+// readBlocks returns the blocks of code between a heading of a page and the next one, of whatever level.
 func readBlocks(t *testing.T, page, heading string) (blocks []string) {
 	t.Helper()
 	text, err := os.ReadFile(repository + "/docs/" + page + ".md")
 	check(t, err)
-	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for i, part := range strings.Split(section, "```\n") {
-		if i%2 == 1 {
-			blocks = append(blocks, part)
-		}
+	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	for _, found := range fenced.FindAllStringSubmatch(section, -1) {
+		blocks = append(blocks, found[1])
 	}
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no commands below %q", page, heading)
@@ -41,8 +39,9 @@ func readBlocks(t *testing.T, page, heading string) (blocks []string) {
 }
 
 var (
+	fenced = regexp.MustCompile("(?s)```\\w*\n(.*?)```")
 	// prompted finds a prompt and its command, with its continuation lines.
-	prompted    = regexp.MustCompile(`(?m)^(host\d#|you\$) ((?:.*\\\n)*.*)\n`)
+	prompted    = regexp.MustCompile(`(?m)^(host\d[#$]|you\$|app\$) ((?:.*\\\n)*.*)\n`)
 	placeholder = regexp.MustCompile(`\b(10\.0\.0\.\d|[A-Z]+-TOKEN|ID|SECRET)\b`)
 	// onlyLooks finds the commands that a reader repeats until the cluster has caught up.
 	onlyLooks = regexp.MustCompile(`^ashlar (status|explain) ?`)

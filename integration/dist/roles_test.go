@@ -23,7 +23,7 @@ const (
 // roles has the role of host1 to host7, and users the user of each role's unit.
 var (
 	roles = []string{"metaserver", "metaserver", "metaserver", "blockserver", "blockserver", "blockserver", "s3"}
-	users = map[string]string{"metaserver": "ashlar-meta", "blockserver": "ashlar-block", "s3": "ashlar-s3"}
+	users = map[string]string{"server": "ashlar", "metaserver": "ashlar-meta", "blockserver": "ashlar-block", "s3": "ashlar-s3"}
 )
 
 // TestSeparateRoles follows the page that deploys them, and then the page about blocks.
