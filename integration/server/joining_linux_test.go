@@ -88,7 +88,7 @@ func TestRefusedBlockserversLeaveNothingBehind(t *testing.T) {
 	m.Run("root-key", "new", fresh)
 	rotating := append(lineWith("--root-key-file", fresh), "--old-root-key-file", key)
 	must(t, os.Rename(key, key+".kept"))
-	expect(t, m.RefusedRole("blockserver", rotating...), "the old root key is gone")
+	expect(t, m.RefusedRole("blockserver", rotating...), "--old-root-key-file to rotate")
 	must(t, os.Rename(key+".kept", key))
 	m.LaunchRole("blockserver", rotating...)
 	m.AwaitSuccess("doctor")

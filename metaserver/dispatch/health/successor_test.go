@@ -46,7 +46,6 @@ func TestTheBlocksOfAPredecessorAreRebuiltAtOnce(t *testing.T) {
 }
 
 func TestOnlyAnEmptyNodeOfAMistypedStartIsAbandoned(t *testing.T) {
-	const up = pb.NodeState_NODE_STATE_UP
 	restarted := [][]byte{{1}}
 	for name, c := range map[string]struct {
 		nodes             []*record.Node
