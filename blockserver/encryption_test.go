@@ -125,9 +125,7 @@ func TestEachDiskSealsTheCertificateKey(t *testing.T) {
 	meta := newTLSRegistrar(t, trusttest.Open(t, a.Issue(trust.Meta)))
 	cfg := configFor(t)
 	cfg.Join = []string{meta.addr}
-	if _, err := Start(t.Context(), cfg); err == nil { // This formats the plain disk.
-		t.Fatal("started without a certificate")
-	}
+	formatDisks(t, cfg)
 	plainFile := filepath.Join(cfg.Data[0].Path, join.FileName)
 	saveCertificate(t, plainFile, a, meta.addr)
 	withRootKey(&cfg)

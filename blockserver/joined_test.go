@@ -1,10 +1,12 @@
 package blockserver
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -24,6 +26,13 @@ func saveCertificate(t *testing.T, path string, a *trusttest.Authority, metaserv
 	}
 }
 
+func formatDisks(t *testing.T, cfg Config) {
+	t.Helper()
+	disks, err := store.Open(store.Config{Dirs: cfg.Data, Marks: store.DefaultMarks})
+	mustDo(t, err)
+	mustDo(t, disks.Close())
+}
+
 // TestJoinedNode: a node with a certificate from its cluster ignores an old token that was left in a
 // script. It learns which metaservers there are, and finds them again after a restart.
 func TestJoinedNode(t *testing.T) {
@@ -38,7 +47,11 @@ func TestJoinedNode(t *testing.T) {
 	if _, err := Start(t.Context(), cfg); protocol.KindOf(err) != protocol.WrongCluster {
 		t.Fatalf("without a certificate, and with the token of another cluster: %v", err)
 	}
+	if left, _ := os.ReadDir(cfg.Data[0].Path); len(left) > 0 {
+		t.Fatalf("the refused start has left %v", left)
+	}
 
+	formatDisks(t, cfg)
 	path := filepath.Join(cfg.Data[0].Path, join.FileName)
 	saveCertificate(t, path, a, first.addr)
 	n := startNode(t, cfg)

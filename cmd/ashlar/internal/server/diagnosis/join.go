@@ -100,7 +100,7 @@ func (j Joining) refuseOtherCluster(t joinTarget) error {
 		commands = append(commands, "`"+advice.Join("rm", j.Memory)+"`")
 	}
 	return protocol.Errorf(protocol.WrongCluster,
-		"%s belongs to cluster %s, but --join leads to cluster %s at %s. To stay in its cluster, correct --join, and leave out --token. "+
+		"the data in %s belongs to cluster %s, but --join leads to cluster %s at %s. To stay in its cluster, correct --join, and leave out --token. "+
 			"To join the other one, set the server's data aside, which its cluster then lacks, and repeat this line: %s",
 		strings.Join(j.Folders, ", "), j.Cluster, t.cluster, t.address, strings.Join(commands, ", then "))
 }
