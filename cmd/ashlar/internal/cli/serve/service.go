@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -87,6 +88,8 @@ type roleService struct {
 	// stored is the text of the settings file, and execStart the unit's command line.
 	stored, execStart string
 	former            unitState
+	// isKnown means that this machine had that server before.
+	isKnown bool
 	// formerFacts and facts are what the server has reported before and after the line, or zero.
 	formerFacts, facts diagnosis.Facts
 	// began is when the unit was started, or zero. Its log counts from then.
@@ -120,10 +123,8 @@ func (s *roleService) setUp(ctx context.Context) error {
 	} else {
 		err = s.restart(ctx)
 	}
-	isWaiting := errors.Is(err, errServiceWaits)
-	isFirstJoin := s.once["token"] != "" && !s.former.isEnabled
-	// Without a leader, a server waits whatever its settings are. It needs the new ones when the others come back.
-	keepsWaiting := isWaiting && !s.formerFacts.IsFromLeader() && !isFirstJoin
+	// Without a leader, a server waits whatever its settings are. It needs the new ones when the others come.
+	keepsWaiting := errors.Is(err, errServiceWaits) && !s.formerFacts.IsFromLeader() && (s.isKnown || s.get("peers") != "")
 	if err != nil && !keepsWaiting {
 		return s.undo(context.WithoutCancel(ctx), err)
 	}
@@ -168,10 +169,31 @@ func (s *roleService) inspect(ctx context.Context) error {
 	if s.former, err = s.unit.show(ctx); err != nil {
 		return err
 	}
+	s.isKnown = s.former.isEnabled || s.former.isServing() || s.hasServed()
+	if !s.isKnown && s.isEmpty() {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"this machine has no %s yet; check the role, or give the arguments of a new one, which `ashlar service %s --help` lists", s.unit, s.role)
+	}
 	if s.former.isServing() {
 		s.formerFacts, _ = s.readFacts(ctx) // checkRestart refuses a server that does not report
 	}
 	return nil
+}
+
+func (s *roleService) hasServed() bool {
+	folders, _ := s.listFolders(s.wanted()) // giveFolders reports the error
+	hasServed := func(r monitor.Record) bool { return r.HasServed }
+	return slices.ContainsFunc(monitor.ReadRoles(app.MemoryIn(s.home())), hasServed) || disks.HasAnyStore(append(folders, s.home()+"/data"))
+}
+
+// isEmpty reports whether the line has no arguments, and the settings are those of the package.
+func (s *roleService) isEmpty() bool {
+	stored := parseSettings(s.stored)
+	delete(stored, s.variable("require-keys"))
+	if stored[disksVariable] == s.home()+"/data" {
+		delete(stored, disksVariable)
+	}
+	return len(stored)+len(s.settings)+len(s.once) == 0
 }
 
 // restart starts the unit with the line, and waits for the result.
