@@ -488,6 +488,8 @@ systemctl stop ashlar-metaserver.service; chown root /var/lib/ashlar-meta/data/a
 await 'chown -R'; follow 2
 await 'servers of this machine are well' runuser -u ashlar-block --
 
+ashlar metaserver --dir /var/lib/ashlar-meta/data 2>&1 | grep 'ashlar service metaserver'
+
 # Releases before 0.7 have left no record.
 systemctl stop ashlar-blockserver.service; rm -r /var/lib/ashlar-block/.config
 await 'ashlar service blockserver'; follow 1
