@@ -123,6 +123,9 @@ func (s *roleService) setUp(ctx context.Context) error {
 	} else {
 		err = s.restart(ctx)
 	}
+	if err != nil && ctx.Err() != nil {
+		err = protocol.Errorf(protocol.Canceled, "this command was stopped by a signal")
+	}
 	// Without a leader, a server waits whatever its settings are. It needs the new ones when the others come.
 	keepsWaiting := errors.Is(err, errServiceWaits) && !s.formerFacts.IsFromLeader() && (s.isKnown || s.get("peers") != "")
 	if err != nil && !keepsWaiting {
@@ -264,7 +267,8 @@ func (s *roleService) undo(ctx context.Context, cause error) error {
 		s.forgetFailedStart(ctx)
 	}
 	if err != nil {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s has failed: %s. Going back has failed too, and `ashlar doctor` says why: %s", s.unit, cause, err)
+		return protocol.Errorf(protocol.PreconditionFailed, "%s has failed: %s. Going back has failed too, and `ashlar doctor` says why: %s",
+			s.unit, describe(cause), describe(err))
 	}
 	failure := protocol.Errorf(protocol.PreconditionFailed, "%s has failed: %s. Its log is above, and %s", s.unit, describe(cause), state)
 	return app.WithHint(failure, "nothing of this line is stored; remove the cause or correct the line, and run the whole line again")
