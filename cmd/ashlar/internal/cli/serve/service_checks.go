@@ -201,5 +201,9 @@ func (s *roleService) judgeResult(now diagnosis.Facts) error {
 			return protocol.Errorf(protocol.PreconditionFailed, "it has lost the disk %s, which worked before; name the folders of all disks", cmp.Or(d.Path, d.ID))
 		}
 	}
+	// Its status in systemd stays "serving" when it loses the cluster.
+	if now.IsSelfReported && !now.IsFromLeader() && now.Status.GetNotServing() == "" {
+		return fmt.Errorf("%w for a leader (%s); `ashlar doctor` says why", errServiceWaits, cmp.Or(now.ReadError, "the metaservers have none"))
+	}
 	return nil
 }
