@@ -255,6 +255,10 @@ func (o *operator) learn(l line, printed string) {
 		o.words["ID"], o.words["SECRET"] = found[1], found[2]
 	}
 	if l.setsUpService() && l.refusal == "" {
+		// A restore begins a new group, and ends the former --join.
+		if strings.Contains(l.command, "--restore-from") {
+			delete(o.hostOf(l).flags, "join")
+		}
 		values := map[string][]string{}
 		for _, found := range flagAndValue.FindAllStringSubmatch(l.command, -1) {
 			values[found[1]] = append(values[found[1]], found[2])

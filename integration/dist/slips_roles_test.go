@@ -249,7 +249,13 @@ func restoreWithRecoveryKey(o *operator) {
 func restoreWithoutRecoveryKey(o *operator) {
 	generation := o.chooseGeneration()
 	o.you.must("rm -f ~/ashlar-monday")
-	o.follow(restorePage, "Back up the metadata")
+	if o.isEncrypted {
+		// Only the recovery key opens the backup files of an encrypted cluster.
+		o.you.must("ashlar cluster backup --into-blocks")
+		o.typeLines(rewrite(o.read(restorePage, "Restore without a backup file"), "rebuild found", "rebuild ashlar-monday --plain")[0])
+	} else {
+		o.follow(restorePage, "Back up the metadata")
+	}
 	o.send("ashlar-monday", o.hosts["host1"])
 	for _, h := range o.listHosts("metaserver") {
 		h.kill()
