@@ -257,6 +257,7 @@ func restoreWithoutRecoveryKey(o *operator) {
 		o.follow(restorePage, "Back up the metadata")
 	}
 	o.send("ashlar-monday", o.hosts["host1"])
+	gatewayKeys := o.you.must(`ashlar key list | awk '/gateway/ { print $1 }'`)
 	for _, h := range o.listHosts("metaserver") {
 		h.kill()
 		h.mountEmpty(metaDisk)
@@ -267,6 +268,8 @@ func restoreWithoutRecoveryKey(o *operator) {
 	o.typeLines(o.read(deployPage, "Log in")[0])
 	o.follow(deployPage, "Start the other metaservers", "Start the blockservers", "Start the gateway")
 	o.typeLines(lines[1:]...)
+	// The gateway has got a new key when it joined again.
+	o.you.must("for id in $1; do ashlar key revoke $id; done", gatewayKeys)
 	o.you.must(inSession("ashlar certificate ca >ca.pem; AWS_SECRET_ACCESS_KEY=$(cut -d : -f 2 new.key)"))
 	o.follow(restorePage, "Check, then resume garbage collection")
 }
