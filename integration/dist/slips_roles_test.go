@@ -276,7 +276,7 @@ func restoreWithoutRecoveryKey(o *operator) {
 
 // restoreFromExport brings deleted objects back.
 func restoreFromExport(o *operator) {
-	o.you.must("mkdir -p /mnt/usb/ashlar; ashlar export /mnt/usb/ashlar; ashlar rm kept/$1", fmt.Sprint(o.objects))
+	o.you.must("mkdir -p /mnt/usb/ashlar; ashlar export /mnt/usb/ashlar --allow-unencrypted; ashlar rm kept/$1", fmt.Sprint(o.objects))
 	lines := slices.Concat(o.read("recover/export", "Check the export"), o.read("recover/export", "Restore a bucket or a prefix"))
 	o.typeLines(rewrite(lines, "photos/2024/", "kept", "--at 3d", "--at 1", "--at 12 --into recovered", "--at 1")...)
 	heal := o.read("recover/heal", "Heal damaged objects")
