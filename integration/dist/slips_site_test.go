@@ -70,8 +70,7 @@ func (s *site) bootHost(name, address string) *host {
 	// A new machine at a former address is reached at once, because the others' ARP caches stay right.
 	h.must(`ip link set eth0 address $(printf 02:00:00:00:01:%02x ${1##*.})`, address)
 	// Root finds the services only with its usual home folder.
-	h.must("mount -t tmpfs -o mode=700 none /root")
-	h.home = "/root"
+	h.home = h.must("mount -t tmpfs -o mode=700 none ~root; echo ~root")
 	h.moveTo(address)
 	return h
 }
@@ -86,7 +85,7 @@ func (s *site) install(h *host) {
 // send copies files from the operator's home folder to that of root on a machine.
 func (s *site) send(pattern string, to *host) {
 	s.t.Helper()
-	mustOutput(s.t, exec.CommandContext(s.ctx, "sh", "-ec", `cp -a /proc/$0/root/root/$1 /proc/$2/root/root/`, s.you.systemd, pattern, to.systemd))
+	mustOutput(s.t, exec.CommandContext(s.ctx, "sh", "-ec", `cp -a /proc/$0/root$3/$1 /proc/$2/root$3/`, s.you.systemd, pattern, to.systemd, to.home))
 }
 
 // addHost boots a machine with empty disks, such as host4 at 10.0.0.4, and installs the units.
