@@ -148,6 +148,8 @@ func (o *operator) slip(kind string, wrong, right line) {
 		}
 		_ = o.write()
 	case !wrong.setsUpService():
+	case got.code == exitUnavailable && strings.Contains(settings, "ashlar-"+wrong.startedRole()+".service"):
+		// This is no refusal. An enabled service that waits for its cluster keeps the new settings, and says so.
 	case h.readSettings() != settings:
 		o.t.Errorf("%s is refused, but has changed\n%s\ninto\n%s", wrong, settings, h.readSettings())
 	case running != "" && h.listRunning() != running:
