@@ -24,7 +24,10 @@ type Joining struct {
 	// Join has the addresses that each value of --join stands for.
 	Join  [][]string
 	Token string
-	Place advice.Place
+	// NeedsNoToken is set for a metaserver of a cluster without a CA. Peers are the admin addresses that its folder lists.
+	NeedsNoToken bool
+	Peers        []string
+	Place        advice.Place
 }
 
 // joinTarget is the server at a value of --join. It is zero if none has responded.
@@ -54,9 +57,12 @@ func (j Joining) Check(ctx context.Context) error {
 			others = append(others, t)
 		}
 	}
-	// One old address may have gone to another cluster. A token of that cluster is no such accident.
+	// An old address may have gone to another cluster, and the server must still start. A token of that cluster is no
+	// such accident.
 	at := slices.IndexFunc(others, func(t joinTarget) bool { return t.hasMadeToken })
-	isCertain := len(others) > 0 && (at >= 0 || len(others) == len(j.Join))
+	wasPeer := slices.ContainsFunc(others, func(t joinTarget) bool { return slices.Contains(j.Peers, t.address) })
+	doAddressesDecide := j.Cluster.IsZero() || j.NeedsNoToken && !wasPeer
+	isCertain := len(others) > 0 && (at >= 0 || doAddressesDecide && len(others) == len(j.Join))
 	if !isCertain {
 		return nil
 	}

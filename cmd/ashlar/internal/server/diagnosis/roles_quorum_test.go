@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/internal/advice"
@@ -22,6 +23,21 @@ func TestAMetaserverKeepsItsDiskUntilItHasAToken(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("with a link in the state %v, the steps are %q", peer, got)
+		}
+	}
+}
+
+func TestAServerThatReachesNoMetaserverLearnsOfTheirReplacement(t *testing.T) {
+	for peer, want := range map[LinkState]bool{Open: false, Refused: true} {
+		var f Facts
+		f.Role, f.IsRunning = Blockserver, true
+		f.Links = []Link{{Machine: "h2", Address: "h2:7400", State: peer}, {Machine: "h3", Address: "h3:7400", State: Refused}}
+		got := false
+		for _, cause := range Diagnose(f).Causes {
+			got = got || slices.ContainsFunc(advice.StepsOf(cause), func(s advice.Step) bool { return strings.Contains(s.Text, "all replaced") })
+		}
+		if got != want {
+			t.Errorf("with a link in the state %v, the advice is given: %v", peer, got)
 		}
 	}
 }

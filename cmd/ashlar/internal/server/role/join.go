@@ -2,6 +2,8 @@ package role
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -18,6 +20,11 @@ func (p *Process) CheckJoin(ctx context.Context, cluster protocol.ID, folders []
 	j := diagnosis.Joining{Cluster: cluster, Folders: monitor.MakeAbsolute(folders), Token: token, Place: p.cfg.Place}
 	for _, address := range p.cfg.Join {
 		j.Join = append(j.Join, []string{address})
+	}
+	if p.cfg.Role == diagnosis.Metaserver && !cluster.IsZero() {
+		peers, err := hung.Call(new(hung.Guard), disks.Timeout, func() (join.Servers, error) { return monitor.ReadPeers(folders[0]) })
+		isKnown := err == nil || errors.Is(err, fs.ErrNotExist)
+		j.Peers, j.NeedsNoToken = peers.Admin, isKnown && !disks.Exists(filepath.Join(folders[0], join.FileName))
 	}
 	return j.Check(ctx)
 }
@@ -53,8 +60,12 @@ func (p *Process) NameMemberFolders(err error) error {
 	if !isFound {
 		return err
 	}
+	other := ""
+	if kind == protocol.Removed {
+		other = ". If that was the mistake, move " + strings.Join(p.cfg.Folders, ", ") + " elsewhere, and repeat this line, with a new --token if the cluster takes them"
+	}
 	return protocol.Errorf(kind,
-		"%s. The blockserver at this address has its data in %s", protocol.AsError(err).Detail, strings.Join(member.Folders, ", "))
+		"%s. The blockserver at this address has its data in %s%s", protocol.AsError(err).Detail, strings.Join(member.Folders, ", "), other)
 }
 
 // findMember is monitor.Start.FindMember. A disk that hangs proves nothing.
