@@ -72,8 +72,8 @@ type Config struct {
 	// is missing. Without Format, empty folders are ignored while a disk is missing.
 	Format bool
 	// RefuseEmpty refuses an existing empty folder unless Format is set, because it may be
-	// the mount point of a disk that is not mounted. It also refuses to begin a new node at the address of one that has
-	// blocks, so the first start waits for a leader.
+	// the mount point of a disk that is not mounted. Run then also refuses to begin a new node at the address of one that
+	// has blocks, so its first start waits for a leader.
 	RefuseEmpty bool
 	// Keys unlock encrypted disks. If they include a root key, new disks are encrypted. Only the ashlar command sets
 	// this field.

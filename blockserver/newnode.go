@@ -50,8 +50,8 @@ var (
 // describeCandidate takes a zero cluster for a node that has never registered.
 func (s *Server) describeCandidate(cluster protocol.ID, isPlain bool) join.Candidate {
 	self := join.Candidate{Plain: isPlain, Cluster: cluster}
-	// `ashlar server` has checked its address for the whole machine.
-	if cluster.IsZero() && (s.cfg.RefuseEmpty || s.cfg.folders != nil) {
+	// Only Run has folders. `ashlar server` has checked its address for the whole machine.
+	if cluster.IsZero() && s.cfg.folders != nil {
 		self.Address, self.Replaces = s.cfg.Advertise, s.cfg.Format || !s.cfg.RefuseEmpty
 	}
 	return self

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -89,12 +91,37 @@ func (d *disk) checkCapacity() error {
 	if err != nil {
 		return err
 	}
-	if space.Total == 0 {
+	return d.checkSize(space.Total)
+}
+
+// checkFutureCapacity is checkCapacity for a folder that does not exist yet. Its creation reports any other error.
+func (d *disk) checkFutureCapacity() error {
+	for dir := d.path; d.fs == nil && dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+		parent, err := durable.OpenReal(dir)
+		if durable.IsAbsent(err) {
+			continue
+		}
+		var space durable.Space
+		if err == nil {
+			space, err = parent.Space()
+			_ = parent.Close() // nothing was written
+		}
+		if err == nil {
+			return d.checkSize(cmp.Or(space.Total, d.capacity))
+		}
+		break
+	}
+	return nil
+}
+
+func (d *disk) checkSize(total uint64) error {
+	if total == 0 {
 		return invalidArgument("the file system of %s reports no size, as some FUSE pools do; give the data folder a capacity, as in FOLDER=2TB", d.path)
 	}
-	if d.capacity > space.Total {
+	if d.capacity > total {
 		return invalidArgument("the capacity set for %s is %d bytes, and its file system has %d in all; set less, or leave the capacity out to use the whole disk; is the right disk mounted?",
-			d.path, d.capacity, space.Total)
+			d.path, d.capacity, total)
 	}
 	return nil
 }

@@ -32,6 +32,11 @@ func (s *Store) formatDisks(cfg *Config, agreed *marker) error {
 		}
 	}
 	if len(agreed.Disks) == 0 && cfg.Admit != nil {
+		for _, d := range s.disks {
+			if err := d.checkFutureCapacity(); err != nil {
+				return err
+			}
+		}
 		if err := cfg.Admit(agreed.Identity); err != nil {
 			return err
 		}
