@@ -107,8 +107,13 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 		if len(commands) > 0 || !v.isAbandoned(protocol.NodeID(i+1), n) {
 			continue
 		}
-		// If a guard refuses, the node stays, and the findings report it.
-		if remove, err := state.PlanRemoval(r, uint32(i+1), false); err == nil {
+		// For a node that responds, the log checks that it is still empty. That is refused in a cluster with too few
+		// nodes, where the log only checks that no block needs it. If that fails too, the findings report the node.
+		remove, err := state.PlanRemoval(r, uint32(i+1), true)
+		if err != nil {
+			remove, err = state.PlanRemoval(r, uint32(i+1), false)
+		}
+		if err == nil {
 			commands = append(commands, &record.Command{Body: &record.Command_RemoveNode{RemoveNode: remove}})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/joining"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -43,12 +44,16 @@ func CheckNotReplaced(r state.Reader, q *pb.RegisterRequest) error {
 	if err != nil {
 		return err
 	}
+	return refuseReplaced(nodes, q)
+}
+
+func refuseReplaced(nodes []*record.Node, q *pb.RegisterRequest) error {
 	isEmpty := false
 	for i, n := range nodes {
 		switch {
 		case !state.IsMember(n) || n.GetAddress() != q.GetAddress():
 		case bytes.Equal(n.GetIdentity(), q.GetIdentity()):
-			isEmpty = n.GetCopies() == 0
+			isEmpty = n.GetCopies() == 0 && !bytes.Equal(n.GetStart(), q.GetStart()) // a retry gets the same response
 		case isEmpty && n.GetCopies() > 0:
 			return protocol.Errorf(protocol.Removed,
 				"these folders have no blocks, and node %d has taken their place at %s; start on the folders of that node", i+1, q.GetAddress())
