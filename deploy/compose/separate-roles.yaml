@@ -12,7 +12,10 @@
 #   docker compose exec console ashlar key create --name first --allow 'all:*'
 #   docker compose exec console ashlar cluster recovery-key
 #
-# Later starts need no variable. Never keep BOOTSTRAP in a file .env.
+# Later starts need no variable. Never keep BOOTSTRAP or FORMAT in a file .env.
+# If a blockserver has lost its volume, start it once with a new token, and go on as docs/recover/machine.md says:
+#
+#   FORMAT=true BLOCK_TOKEN=… docker compose up -d block1
 name: ashlar-roles
 
 x-role: &role
@@ -62,19 +65,19 @@ services:
   block1:
     <<: *role
     hostname: block1
-    command: [blockserver, --listen, block1]
+    command: [blockserver, --listen, block1, "--format=${FORMAT:-false}"]
     environment: *block
     volumes: ["block1:/data"]
   block2:
     <<: *role
     hostname: block2
-    command: [blockserver, --listen, block2]
+    command: [blockserver, --listen, block2, "--format=${FORMAT:-false}"]
     environment: *block
     volumes: ["block2:/data"]
   block3:
     <<: *role
     hostname: block3
-    command: [blockserver, --listen, block3]
+    command: [blockserver, --listen, block3, "--format=${FORMAT:-false}"]
     environment: *block
     volumes: ["block3:/data"]
   s3:
