@@ -74,7 +74,9 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	}
 	a.DetectJSON(args)
 	a.PrintError(err)
-	if socket, _ := a.Env("NOTIFY_SOCKET"); socket != "" && protocol.KindOf(err) == protocol.Removed {
+	// Scripts in a unit have that variable too.
+	isRole := cmd.CommandPath() == "ashlar metaserver" || cmd.CommandPath() == "ashlar blockserver"
+	if socket, _ := a.Env("NOTIFY_SOCKET"); isRole && socket != "" && protocol.KindOf(err) == protocol.Removed {
 		return app.ExitRemoved
 	}
 	return app.ExitCode(err)

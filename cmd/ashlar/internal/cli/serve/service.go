@@ -1,11 +1,13 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,8 +41,9 @@ func ServiceCommand(a *app.App) *cobra.Command {
 		Long: "service takes the arguments of `ashlar server`, `metaserver`, `blockserver` or `s3`, and starts the unit\n" +
 			"ashlar-ROLE with them. When that serves, it stores them in /etc/ashlar/ROLE.env, where other settings stay,\n" +
 			"and enables the unit at boot. Run it as root, after installing the package.\n\n" +
-			"A line that changes nothing restarts nothing. A restart is refused while another server is down and the\n" +
-			"cluster needs this one. If the server fails, service shows its log, and starts it as it was before.\n\n" +
+			"A line that changes nothing restarts nothing, unless the program was replaced. A restart is refused while\n" +
+			"another server is down and the cluster needs this one. If the server fails, service shows its log, and\n" +
+			"starts it as it was before.\n\n" +
 			"Flags for one start are not stored: --bootstrap, --token, --format, --old-root-key-file, and those of a\n" +
 			"restore or a recovery. The service's user gets the root key and the mounted disks.",
 		Example: "  ashlar service server /srv/disk1 /srv/disk2 --listen host1\n" +
@@ -118,6 +121,11 @@ func (s *roleService) setUp(ctx context.Context) error {
 		return err
 	}
 	defer s.removeTrialFiles()
+	dismiss, err := s.startCleaner(lock)
+	if err != nil {
+		return err
+	}
+	defer dismiss()
 	if s.runsAsAsked(ctx) {
 		err = s.awaitResult(ctx, s.former.invocation)
 	} else {
@@ -131,11 +139,11 @@ func (s *roleService) setUp(ctx context.Context) error {
 	if err != nil && !keepsWaiting {
 		return s.undo(context.WithoutCancel(ctx), err)
 	}
-	if err := s.store(s.settings); err != nil {
-		return err
+	if err = s.store(s.settings); err == nil {
+		err = s.unit.enable(context.WithoutCancel(ctx))
 	}
-	if _, err := systemctl(context.WithoutCancel(ctx), "enable", string(s.unit)); err != nil {
-		return err
+	if err != nil {
+		return app.WithHint(err, "the server runs with this line, but its next start may not; remove the cause, and run the line again")
 	}
 	if keepsWaiting {
 		return protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
@@ -153,7 +161,14 @@ func (s *roleService) inspect(ctx context.Context) error {
 		return protocol.Errorf(protocol.PreconditionFailed, "%w; run this as root", err)
 	}
 	s.stored = string(stored)
-	s.adoptOneStartSettings(s.stored)
+	// A run that was killed may have left it.
+	if err := s.unit.removeDropIn(ctx); err != nil {
+		return err
+	}
+	if s.former, err = s.unit.show(ctx); err != nil {
+		return err
+	}
+	s.adoptOneStartSettings(s.stored, s.former.isServing())
 	if old := s.once["old-root-key-file"]; old != "" {
 		if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
 			s.app.Screen.Notef("ashlar: warning: the old root key %s does not exist, so it is left out", old)
@@ -162,14 +177,7 @@ func (s *roleService) inspect(ctx context.Context) error {
 	}
 	definition, _ := advice.ReadRoleUnit(os.DirFS("/"), s.role)
 	s.execStart = definition.ExecStart
-	if err := s.refuseOverridden(definition); err != nil {
-		return err
-	}
-	// A run that was killed may have left it.
-	if err := s.unit.removeDropIn(ctx); err != nil {
-		return err
-	}
-	if s.former, err = s.unit.show(ctx); err != nil {
+	if err := cmp.Or(s.refuseOverridden(definition), s.refuseUnitVariables(definition)); err != nil {
 		return err
 	}
 	s.isKnown = s.former.isEnabled || s.former.isServing() || s.hasServed()
@@ -179,6 +187,24 @@ func (s *roleService) inspect(ctx context.Context) error {
 	}
 	if s.former.isServing() {
 		s.formerFacts, _ = s.readFacts(ctx) // checkRestart refuses a server that does not report
+	}
+	return nil
+}
+
+// refuseUnitVariables refuses a line that would work in its trial, but whose settings the unit overrules at later starts.
+func (s *roleService) refuseUnitVariables(u *advice.Unit) error {
+	var later map[string]string
+	if u.EnvironmentFile != s.file() {
+		text, _ := os.ReadFile(u.EnvironmentFile) // the file may be optional
+		later = parseSettings(string(text))
+	}
+	for _, one := range s.settings {
+		if value, isSet := later[one.name]; isSet && (one.isRemoved || value != one.value) {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s also reads %s, which sets %s; remove it there", u.Name, u.EnvironmentFile, one.name)
+		}
+		if one.isRemoved && strings.Contains(s.former.environment, one.name+"=") {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s sets %s, which does not go with this line; remove it with `systemctl edit %[1]s`", u.Name, one.name)
+		}
 	}
 	return nil
 }
@@ -257,7 +283,7 @@ func (s *roleService) undo(ctx context.Context, cause error) error {
 	log := s.unit.readLog(ctx, s.began)
 	s.app.Screen.Notef("%s", stepsInLog.ReplaceAllString(log, ""))
 	state := "its settings are as before"
-	if strings.Contains(log, rotationComplete) || strings.Contains(log, rotationIncomplete) {
+	if s.isRotating() && s.readRotation(ctx) != "" {
 		state += ", except that its folders have the new root key already"
 		err = errors.Join(err, s.store(s.listRootKeySettings()))
 	}
@@ -294,10 +320,16 @@ func (s *roleService) forgetFailedStart(ctx context.Context) {
 	if s.former.isEnabled {
 		return
 	}
+	// The service's user can make links in its home folder.
+	home, err := os.OpenRoot(s.home())
+	if err != nil {
+		return
+	}
+	defer home.Close()
 	memory := app.MemoryIn(s.home())
 	for _, r := range slices.Concat(monitor.ReadRoles(memory), monitor.ListRefused(memory)) {
-		if !r.HasServed {
-			_ = os.Remove(r.File) // `ashlar doctor` says how to delete it
+		if name, err := filepath.Rel(s.home(), r.File); err == nil && !r.HasServed {
+			_ = home.Remove(name) // `ashlar doctor` says how to delete it
 		}
 	}
 }
@@ -312,16 +344,12 @@ type serviceStarted struct {
 	Invitation string `json:"invitation,omitempty"`
 }
 
-// rotationComplete and rotationIncomplete begin the messages of atrest.Keys.LogRotation.
-const rotationComplete, rotationIncomplete = "the rotation is complete", "keep the old root key"
-
 func (s *roleService) report(ctx context.Context) error {
 	started := serviceStarted{Unit: string(s.unit), Settings: s.file(), Restarted: !s.began.IsZero()}
-	if started.Restarted && s.once["old-root-key-file"] != "" {
-		for line := range strings.Lines(s.unit.readLog(ctx, s.began)) {
-			if strings.Contains(line, rotationIncomplete) {
-				return protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s", s.unit, strings.TrimSpace(line))
-			}
+	if started.Restarted && s.isRotating() {
+		if said := s.readRotation(ctx); !strings.Contains(said, rotationComplete) {
+			return protocol.Errorf(protocol.PreconditionFailed, "%s serves, but its root key is not rotated: %s",
+				s.unit, cmp.Or(said, "the journal does not confirm it, so keep the old key"))
 		}
 	}
 	// Only a running metaserver can end this state, so the line is not undone.

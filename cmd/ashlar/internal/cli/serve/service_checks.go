@@ -55,7 +55,10 @@ func (s *roleService) readFacts(ctx context.Context) (diagnosis.Facts, error) {
 // may have been edited since.
 func (s *roleService) runsAsAsked(ctx context.Context) bool {
 	environ, err := os.ReadFile(fmt.Sprintf("/proc/%s/environ", s.former.pid))
-	if err != nil || !s.former.isActive {
+	if err != nil || !s.former.isActive || hasReplacedProgram(s.former.pid) {
+		return false
+	}
+	if s.isRotating() && !strings.Contains(s.readRotation(ctx), rotationComplete) {
 		return false
 	}
 	running := map[string]string{}
@@ -76,6 +79,12 @@ func (s *roleService) runsAsAsked(ctx context.Context) bool {
 	return s.once["token"] == "" || isTokenOf(ctx, s.once["token"], s.formerFacts.Status)
 }
 
+// hasReplacedProgram reports whether a process runs a program that an upgrade has replaced.
+func hasReplacedProgram(pid string) bool {
+	program, _ := os.Readlink("/proc/" + pid + "/exe") // the process may have ended
+	return strings.HasSuffix(program, " (deleted)")
+}
+
 func (s *roleService) hasWorkingDisk() bool {
 	return slices.ContainsFunc(s.formerFacts.Disks, func(d diagnosis.Disk) bool { return !d.IsFaulty() || d.Fault == diagnosis.Full })
 }
@@ -83,6 +92,9 @@ func (s *roleService) hasWorkingDisk() bool {
 // hasSettings reports whether the environment of a process has the wanted settings, and no others from the file.
 func (s *roleService) hasSettings(running map[string]string) bool {
 	wanted, ignored := s.wanted(), s.withoutOneStart(nil)
+	for _, one := range s.listRotationSettings() {
+		wanted[one.name] = one.value
+	}
 	for name, value := range wanted {
 		if have, isSet := running[name]; !isSet || have != value {
 			return false

@@ -2,6 +2,8 @@ package serve
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -56,7 +58,7 @@ func (s *roleService) giveRootKey(ctx context.Context) error {
 	}
 	for role := range serviceUsers {
 		other, _ := os.ReadFile(settingsFolder + role + ".env") // that role need not be installed
-		if role != s.role && parseSettings(string(other))[serviceLine{role: role}.variable("root-key-file")] == file {
+		if role != s.role && isSameFile(parseSettings(string(other))[serviceLine{role: role}.variable("root-key-file")], file) {
 			return protocol.Errorf(protocol.PreconditionFailed, "%s is the root key of ashlar-%s, which runs as another user; name a copy of it, or another key", file, role)
 		}
 	}
@@ -65,6 +67,12 @@ func (s *roleService) giveRootKey(ctx context.Context) error {
 	}
 	_, err := runProgram(ctx, "chown", "-h", s.user, file)
 	return err
+}
+
+func isSameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 // listFolders returns the data folders that the variables of a service name.
@@ -99,7 +107,7 @@ func (s *roleService) giveFolders(ctx context.Context) error {
 	for _, dir := range folders {
 		// The server runs without a disk that is missing or hangs, unless that is a new one.
 		err := s.giveFolder(ctx, dir)
-		if err != nil && slices.Contains(s.listAddedFolders(), dir) {
+		if err != nil && (slices.Contains(s.listAddedFolders(), dir) || errors.Is(err, disks.ErrInUse)) {
 			return err
 		}
 	}
@@ -110,18 +118,16 @@ func (s *roleService) giveFolder(ctx context.Context, dir string) error {
 	if _, err := hung.Call(new(hung.Guard), disks.SurveyTimeout, func() ([]os.DirEntry, error) { return os.ReadDir(dir) }); err != nil && !os.IsNotExist(err) {
 		return protocol.Errorf(protocol.Disk, "%s: %w", dir, err)
 	}
-	if s.role == "blockserver" && disks.Exists(filepath.Join(filepath.Dir(dir), disks.MarkerFile)) {
-		return protocol.Errorf(protocol.PreconditionFailed, "%s is a disk of `ashlar server`; name another disk in --data", filepath.Dir(dir))
+	if err := refuseOtherRole(s.role, dir); err != nil {
+		return err
 	}
 	place := dir
 	if !disks.Exists(dir) {
 		place = filepath.Dir(dir)
 	}
 	for _, parent := range diskParents[s.role] {
-		if found := resolveBelow(dir, parent); found != "" && disks.HasStore(found) {
-			if err := s.giveStore(ctx, found); err != nil {
-				return err
-			}
+		if err := s.giveStore(ctx, dir, parent); err != nil {
+			return err
 		}
 		for _, path := range []string{dir, filepath.Dir(dir)} {
 			// The disks of `ashlar server` are among those of other programs.
@@ -145,13 +151,67 @@ func (s *roleService) giveFolder(ctx context.Context, dir string) error {
 // serverEntry matches what `ashlar server` keeps in its folder, which may also have files of other programs.
 var serverEntry = regexp.MustCompile(`^(\.?ashlar-.*|\.growth\.json|(login|https)\.pem|\.?(blocks|meta)([.-].*)?)$`)
 
-// giveStore can be repeated after an interruption, because chown changes a folder after its content.
-func (s *roleService) giveStore(ctx context.Context, dir string) error {
+// storeMarkers has the file by which each role knows its folders.
+var storeMarkers = map[string]string{"server": disks.MarkerFile, "blockserver": disks.BlockKeysFolder + "/ashlar-disk.json"}
+
+// refuseOtherRole keeps a mistyped folder from being taken from the service that uses it.
+func refuseOtherRole(role, dir string) error {
+	for other, marker := range storeMarkers {
+		for _, path := range []string{dir, filepath.Dir(dir)} {
+			if other != role && disks.Exists(filepath.Join(path, marker)) {
+				return protocol.Errorf(protocol.PreconditionFailed, "%s is a disk of `ashlar %s`; name another disk", path, other)
+			}
+		}
+	}
+	return nil
+}
+
+// openStore returns the folder that dir leads to if that is below parent and has the marker, and otherwise nil.
+func openStore(dir, parent, marker string) *os.File {
+	top, err := filepath.EvalSymlinks(parent)
+	name, isBelow := strings.CutPrefix(resolveBelow(dir, parent), top+string(filepath.Separator))
+	if err != nil || !isBelow {
+		return nil
+	}
+	root, err := os.OpenRoot(top)
+	if err != nil {
+		return nil
+	}
+	defer root.Close()
+	store, err := root.OpenRoot(name)
+	if err != nil {
+		return nil
+	}
+	defer store.Close()
+	if _, err := store.Stat(marker); err != nil {
+		return nil
+	}
+	folder, _ := store.Open(".") // the server reports the error
+	return folder
+}
+
+// pathOfOpen returns a path that leads to the open folder, even if its name is replaced by a link.
+func pathOfOpen(folder *os.File) string {
+	return fmt.Sprintf("/proc/%d/fd/%d/", os.Getpid(), folder.Fd())
+}
+
+// giveStore can be repeated after an interruption, because chown changes a folder after its content. It holds the
+// folder open, because the service still runs, and its user could replace the folder by a link to /etc.
+func (s *roleService) giveStore(ctx context.Context, dir, parent string) error {
+	folder := openStore(dir, parent, storeMarkers[s.role])
+	if folder == nil {
+		return nil
+	}
+	defer folder.Close()
 	owner, err := s.lookUpOwner()
 	if err != nil {
 		return err
 	}
-	entries, _ := os.ReadDir(dir) // the server reports the error
+	held := pathOfOpen(folder)
+	if s.role == "server" && !s.former.isStarted && disks.IsLocked(held) {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s is in use by another `ashlar server`; %w", dir, disks.ErrInUse)
+	}
+	entries, _ := os.ReadDir(held) // the server reports the error
 	for _, e := range entries {
 		isOurs := serverEntry.MatchString(e.Name()) || s.role == "blockserver" && e.Name() != "lost+found"
 		if info, err := e.Info(); err != nil || !isOurs || disks.OwnerOf(info).UID == owner.UID {
@@ -160,15 +220,17 @@ func (s *roleService) giveStore(ctx context.Context, dir string) error {
 		if e.Name() == disks.BlocksFolder || e.Name() == disks.BlockKeysFolder {
 			s.app.Screen.Notef("giving %s to %s; with many blocks, this takes a while", dir, s.user)
 		}
-		if _, err := runProgram(ctx, "chown", "-hR", s.user+":", filepath.Join(dir, e.Name())); err != nil {
-			return err
+		if _, err := runProgram(ctx, "chown", "-hR", s.user+":", held+e.Name()); err != nil {
+			return protocol.Errorf(protocol.PreconditionFailed, "cannot give %s to %s: %s", dir, s.user, describe(err))
 		}
 	}
 	if s.may(ctx, "-w", dir) {
 		return nil
 	}
-	_, err = runProgram(ctx, "chown", "-h", s.user+":", dir)
-	return err
+	if err := folder.Chown(owner.UID, owner.GID); err != nil {
+		return protocol.Errorf(protocol.PreconditionFailed, "cannot give %s to %s: %w", dir, s.user, err)
+	}
+	return nil
 }
 
 func isUnused(disk string) bool {

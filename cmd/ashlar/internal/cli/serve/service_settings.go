@@ -23,9 +23,9 @@ const (
 
 // oneStartFlags are never stored. As settings, they could begin a second cluster, turn off the repair from peers, or
 // restore an old backup whenever the folder is empty.
-var oneStartFlags = []string{
-	"bootstrap", "token", "old-root-key-file", "lost", "restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor",
-}
+var oneStartFlags = append([]string{"bootstrap", "token", "old-root-key-file", "lost"}, recoveryFlags...)
+
+var recoveryFlags = []string{"restore-from", "restore-generation", "recovery-key-file", "recover-from-survivor"}
 
 // excludedFlags has the setting that must go when a flag is given.
 var excludedFlags = map[string]string{"root-key-file": "root-key-command", "root-key-command": "root-key-file", "restore-from": "join"}
@@ -83,20 +83,27 @@ func (l *serviceLine) addFlag(f *pflag.Flag, value string, isInherited bool) err
 		return protocol.Errorf(protocol.InvalidArgument, "--%s cannot be a setting of a service; run `ashlar %s` by hand for it", f.Name, l.role)
 	case f.Name == "dir" && l.role == "metaserver":
 		return protocol.Errorf(protocol.InvalidArgument, "the service keeps its state in /var/lib/ashlar-meta; leave out --dir, and mount a disk there if it has one")
-	case strings.ContainsAny(value, "\r\n"):
-		return protocol.Errorf(protocol.InvalidArgument, "--%s must not contain a line break", f.Name)
 	}
 	if err := f.Value.Set(value); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "--%s: %w", f.Name, config.ExplainBadValue(f, value, err))
 	}
-	if list, isList := f.Value.(pflag.SliceValue); isList {
+	given := value
+	list, isList := f.Value.(pflag.SliceValue)
+	if isList {
 		value = strings.Join(list.GetSlice(), ",")
 	}
 	if f.Value.Type() == "bool" {
 		value = f.Value.String()
 	}
-	if kind, _ := pflag.UnquoteUsage(f); slices.Contains([]string{"file", "folder", "folders"}, kind) {
+	switch kind, _ := pflag.UnquoteUsage(f); {
+	case !slices.Contains([]string{"file", "folder", "folders"}, kind):
+	case isList || kind == "folders":
 		value = strings.Join(makePathsAbsolute(strings.Split(value, ",")), ",")
+	default:
+		value = makePathsAbsolute([]string{value})[0]
+	}
+	if strings.ContainsAny(given+value, "\r\n") {
+		return protocol.Errorf(protocol.InvalidArgument, "--%s must not contain a line break", f.Name)
 	}
 	name := l.variable(f.Name)
 	if isInherited {
@@ -137,14 +144,15 @@ func (l serviceLine) get(flag string) string {
 	return ""
 }
 
-// adoptOneStartSettings takes the flags for one start from a settings file, unless the line has its own.
-func (l serviceLine) adoptOneStartSettings(file string) {
+// adoptOneStartSettings takes the flags for one start from a settings file, unless the line has its own. A server
+// that serves has finished its restore or its recovery, whose flags release 0.7 has stored for good.
+func (l serviceLine) adoptOneStartSettings(file string, isServing bool) {
 	if len(l.once) > 0 {
 		return
 	}
 	stored := parseSettings(file)
 	for _, flag := range oneStartFlags {
-		if value := stored[l.variable(flag)]; value != "" {
+		if value := stored[l.variable(flag)]; value != "" && (!isServing || !slices.Contains(recoveryFlags, flag)) {
 			l.once[flag] = value
 		}
 	}

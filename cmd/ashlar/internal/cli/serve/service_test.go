@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,7 +83,7 @@ func TestServiceStoresAbsolutePaths(t *testing.T) {
 func TestAStoredBootstrapDoesNotOverruleAToken(t *testing.T) {
 	for line, want := range map[string]string{"metaserver": "true", "metaserver --join host1 --token t": ""} {
 		l := mustParseService(t, strings.Fields(line)...)
-		l.adoptOneStartSettings("ASHLAR_METASERVER_BOOTSTRAP=true\n")
+		l.adoptOneStartSettings("ASHLAR_METASERVER_BOOTSTRAP=true\n", false)
 		if l.once["bootstrap"] != want {
 			t.Errorf("%s: %v", line, l.once)
 		}
@@ -171,5 +174,117 @@ func TestServiceOffersNoFolderOfTheSystem(t *testing.T) {
 		if strings.Contains(err.Error(), "install -d") != isOffered {
 			t.Error(err)
 		}
+	}
+}
+
+func writeFileAndFolder(t *testing.T, path, content string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func needLinux(t *testing.T) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("this test needs /proc of Linux")
+	}
+}
+
+func TestAFileNameMayHaveAComma(t *testing.T) {
+	if l := mustParseService(t, "blockserver", "--root-key-file", "/etc/a,b.key"); l.get("root-key-file") != "/etc/a,b.key" {
+		t.Errorf("%+v", l)
+	}
+}
+
+func TestAServerThatServesRepeatsNoStoredRestore(t *testing.T) {
+	for isServing, want := range map[bool]string{true: "", false: "/gone"} {
+		l := mustParseService(t, "metaserver")
+		l.adoptOneStartSettings("ASHLAR_METASERVER_RESTORE_FROM=/gone\n", isServing)
+		if l.once["restore-from"] != want {
+			t.Errorf("serving %v: %v", isServing, l.once)
+		}
+	}
+}
+
+func TestServiceRefusesWhatItsUnitOverrules(t *testing.T) {
+	unit := &advice.Unit{Name: "ashlar-blockserver.service", EnvironmentFile: filepath.Join(t.TempDir(), "site.env")}
+	writeFileAndFolder(t, unit.EnvironmentFile, "ASHLAR_BLOCKSERVER_ZONE=a\n")
+	for flag, isRefused := range map[string]bool{"--zone=a": false, "--zone=b": true, "--root-key-command=vault": true, "--root-key-file=/new": false} {
+		s := roleService{serviceLine: mustParseService(t, "blockserver", flag)}
+		s.former.environment = "ASHLAR_BLOCKSERVER_ROOT_KEY_FILE=/run/credentials/key"
+		if err := s.refuseUnitVariables(unit); (err != nil) != isRefused {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+}
+
+func TestTheResultOfARotationIsFound(t *testing.T) {
+	noise := strings.Repeat("level=DEBUG\n", 10*maxLogLines)
+	for log, want := range map[string]string{
+		noise:                           "",
+		rotationComplete + "\n" + noise: rotationComplete,
+		rotationIncomplete + "\n" + rotationComplete + "\n" + noise: rotationIncomplete,
+	} {
+		if got := findRotation(strings.NewReader(log)); got != want {
+			t.Errorf("%q is not %q", got, want)
+		}
+	}
+	s := roleService{serviceLine: mustParseService(t, "blockserver", "--old-root-key-file", "/old"), stored: "ASHLAR_LOG_LEVEL=error\n"}
+	if !s.hasSettings(parseSettings(s.listRotationSettings().applyTo(s.stored))) || s.hasSettings(parseSettings(s.stored)) {
+		t.Error("the rotation runs at a log level that hides its result")
+	}
+}
+
+func TestServiceTakesNoFolderOfAnotherRole(t *testing.T) {
+	for owner, marker := range storeMarkers {
+		dir := t.TempDir()
+		writeFileAndFolder(t, filepath.Join(dir, marker), "")
+		for role := range storeMarkers {
+			for _, named := range []string{dir, filepath.Join(dir, "blocks")} {
+				if err := refuseOtherRole(role, named); (err == nil) != (role == owner) {
+					t.Errorf("%s on a disk of %s: %v", role, owner, err)
+				}
+			}
+		}
+	}
+}
+
+func TestAStoreStaysTheSameWhileItIsGivenAway(t *testing.T) {
+	needLinux(t)
+	parent, outside, marker := t.TempDir(), t.TempDir(), storeMarkers["server"]
+	dir := filepath.Join(parent, "store")
+	writeFileAndFolder(t, filepath.Join(dir, marker), "inside")
+	writeFileAndFolder(t, filepath.Join(outside, marker), "outside")
+	folder := openStore(dir, parent, marker)
+	if folder == nil || openStore(dir, parent, storeMarkers["blockserver"]) != nil {
+		t.Fatal("the store is not known by its marker")
+	}
+	defer folder.Close()
+	if err := errors.Join(os.Rename(dir, dir+".moved"), os.Symlink(outside, dir)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(pathOfOpen(folder) + marker); string(got) != "inside" || openStore(dir, parent, marker) != nil {
+		t.Errorf("the link was followed: %q, %v", got, err)
+	}
+}
+
+func TestAReplacedProgramIsNoticed(t *testing.T) {
+	needLinux(t)
+	content, err := os.ReadFile("/bin/sh")
+	if err != nil {
+		t.Skip(err)
+	}
+	program := filepath.Join(t.TempDir(), "sh")
+	writeFileAndFolder(t, program, string(content))
+	shell := exec.CommandContext(t.Context(), program)
+	input, err := shell.StdinPipe()
+	if err = errors.Join(err, shell.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = input.Close(), shell.Wait() }()
+	pid := strconv.Itoa(shell.Process.Pid)
+	if hasReplacedProgram(pid) || os.Remove(program) != nil || !hasReplacedProgram(pid) {
+		t.Error("the program of the process is misjudged")
 	}
 }

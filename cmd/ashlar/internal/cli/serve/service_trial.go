@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -28,6 +29,33 @@ func (s *roleService) backupCopy() string { return s.home() + "/.backup-to-resto
 
 func (s *roleService) removeTrialFiles() {
 	_, _ = os.RemoveAll(s.trialFolder()), os.Remove(s.backupCopy()) // the next run tries again
+}
+
+// cleanerScript waits until its input ends. It then removes the files that its arguments name, and starts the unit $1
+// unless that is empty.
+const cleanerScript = `read -r _; unit=$1; shift; rm -rf -- "$@"; systemctl daemon-reload
+[ -z "$unit" ] || { systemctl reset-failed "$unit"; systemctl start --no-block "$unit"; }`
+
+// startCleaner starts a process that ends the trial if this command is killed. Otherwise the drop-in would repeat
+// --format at each start, a recovery key would stay in /run, and a server that was just stopped would stay down.
+func (s *roleService) startCleaner(lock io.Closer) (dismiss func(), err error) {
+	unit := ""
+	if s.former.isStarted {
+		unit = string(s.unit)
+	}
+	cleaner := exec.CommandContext(context.Background(), "setsid", "sh", "-c", cleanerScript, "sh", unit, s.unit.dropInFile(), s.trialFolder(), s.backupCopy())
+	// The next line must not begin before the cleaner has ended.
+	if file, isFile := lock.(*os.File); isFile {
+		cleaner.ExtraFiles = []*os.File{file}
+	}
+	// cleaner keeps the pipe open until Wait.
+	if _, err = cleaner.StdinPipe(); err == nil {
+		err = cleaner.Start()
+	}
+	if err != nil {
+		return nil, protocol.Errorf(protocol.PreconditionFailed, "%w; install util-linux", err)
+	}
+	return func() { _, _ = cleaner.Process.Kill(), cleaner.Wait() }, nil
 }
 
 // digest identifies the flags for one start and their files, or is "". It leaves out those for joining, because the
@@ -55,7 +83,7 @@ func (s *roleService) prepareTrial(ctx context.Context) (dropIn string, err erro
 	if err := errors.Join(os.Mkdir(s.trialFolder(), 0o700), os.Chmod(s.trialFolder(), 0o711)); err != nil {
 		return "", protocol.Errorf(protocol.Disk, "%w", err)
 	}
-	once := serviceSettings{{name: digestVariable, value: s.digest()}}
+	once := append(s.listRotationSettings(), serviceSetting{name: digestVariable, value: s.digest()})
 	for flag, value := range s.once {
 		if value, err = s.handOver(ctx, flag, value); err != nil {
 			return "", err

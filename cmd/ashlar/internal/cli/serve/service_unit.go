@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -84,6 +85,19 @@ func (u systemdUnit) restartWith(ctx context.Context, dropIn string) (invocation
 	return now.invocation, err
 }
 
+// enable also syncs the link, which systemd does not.
+func (u systemdUnit) enable(ctx context.Context) error {
+	if _, err := systemctl(ctx, "enable", string(u)); err != nil {
+		return err
+	}
+	for _, dir := range []string{"/etc/systemd/system/multi-user.target.wants", "/etc/systemd/system"} {
+		if err := durablefile.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return protocol.Errorf(protocol.Disk, "%w", err)
+		}
+	}
+	return nil
+}
+
 // resetFailed also resets systemd's count for the start limit.
 func (u systemdUnit) resetFailed(ctx context.Context) {
 	_, _ = systemctl(ctx, "reset-failed", string(u)) // it fails for a unit that is not loaded
@@ -102,7 +116,7 @@ func (u systemdUnit) removeDropIn(ctx context.Context) error {
 
 // awaitServing returns errServiceEnded if this invocation ends, and errServiceWaits if it reports an obstacle after limit.
 func (u systemdUnit) awaitServing(ctx context.Context, invocation string, limit time.Duration, note func(string, ...any)) error {
-	for began, said := time.Now(), ""; ; {
+	for began, said := time.Now(), map[string]bool{}; ; {
 		now, err := u.show(ctx)
 		switch waited := time.Since(began); {
 		case err != nil:
@@ -113,9 +127,9 @@ func (u systemdUnit) awaitServing(ctx context.Context, invocation string, limit 
 			return nil
 		case waited > maxServiceStart, waited > limit && now.status != "starting":
 			return fmt.Errorf("%w (%s)", errServiceWaits, now.status)
-		case now.status != said:
-			said = now.status
-			note("%s: %s", u, said)
+		case !said[now.status]:
+			said[now.status] = true
+			note("%s: %s", u, now.status)
 		}
 		if !sleep.For(ctx, pollServiceEvery) {
 			return ctx.Err()
@@ -123,11 +137,15 @@ func (u systemdUnit) awaitServing(ctx context.Context, invocation string, limit 
 	}
 }
 
+// selectLog returns the arguments of journalctl for the unit's log.
+func (u systemdUnit) selectLog(since time.Time) []string {
+	return []string{"--unit", string(u), "--output", "cat", "--since", since.UTC().Format("2006-01-02 15:04:05.000000 UTC")}
+}
+
 // readLog returns the unit's last lines in the journal, or why they cannot be read.
 func (u systemdUnit) readLog(ctx context.Context, since time.Time) string {
 	_, _ = runProgram(ctx, "journalctl", "--sync") // without it, the last lines may be missing
-	out, err := runProgram(ctx, "journalctl", "--unit", string(u), "--output", "cat", "--lines", strconv.Itoa(maxLogLines),
-		"--since", since.UTC().Format("2006-01-02 15:04:05.000000 UTC"))
+	out, err := runProgram(ctx, "journalctl", append(u.selectLog(since), "--lines", strconv.Itoa(maxLogLines))...)
 	if err != nil {
 		return err.Error()
 	}
