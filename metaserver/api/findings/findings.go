@@ -295,7 +295,8 @@ func (j *judge) judgeService() {
 	case j.ReadOnly != "":
 		j.add(advice.OnlyReads, "", steps{advice.CheckDisk(readonly.Next, "")}, "%s", j.ReadOnly)
 	case !j.led:
-		last := j.advise("if there is still no leader, run `ashlar doctor` on each machine; if most voters are lost for good, `ashlar metaserver --recover-from-survivor` says what a recovery would lose",
+		last := j.advise("if there is still no leader, run `ashlar doctor` on each machine; if most voters are lost for good, "+
+			nameRoleLine("metaserver --recover-from-survivor")+" says what a recovery would lose",
 			"if there is still no leader, run `ashlar doctor` on each machine, where it checks the disks and links")
 		revive := j.reviveVoters().all()
 		if len(revive) == 0 {

@@ -29,6 +29,11 @@ func (j *judge) advise(roles, server string) string {
 	return roles
 }
 
+// nameRoleLine names both ways to start a role, because the leader does not know whether the other machine has a unit.
+func nameRoleLine(args string) string {
+	return "`ashlar service " + args + "` (without systemd: `ashlar " + args + "`)"
+}
+
 // countMachines counts the reachable machines, which are the only ones that can host a new Raft voter.
 func (j *judge) countMachines() int {
 	hosts := map[string]bool{}
@@ -58,19 +63,19 @@ func (j *judge) judgeQuorum() {
 		}
 	}
 	const what = "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
-	join := advice.Join(slices.Concat([]string{"ashlar", "metaserver"}, advice.AccessFlags(j.Status.GetAccessRules()), []string{"--join"})...)
+	join := nameRoleLine(advice.Join(slices.Concat([]string{"metaserver"}, advice.AccessFlags(j.Status.GetAccessRules()), []string{"--join"})...))
 	switch needed := voters/2 + 1; {
 	case responding != needed:
 	case responding < voters:
 		j.add(advice.NoSpareMetaserver, "", j.reviveVoters().all(), what, responding, voters, needed)
 	case j.countMachines() >= spareMachines:
-		next := advice.Read("start another one with `" + join + "`")
+		next := advice.Read("start another one with " + join)
 		if j.isRunByServer() {
 			next = advice.Wait("`ashlar server` adds voters on three machines by itself; if this lasts, its log says why")
 		}
 		j.add(advice.NoSpareMetaserver, "", steps{next}, what, responding, voters, needed)
 	case !j.isRunByServer():
-		next := advice.Read("with three machines, run one on each: `" + join + "`")
+		next := advice.Read("with three machines, run one on each: " + join)
 		f := j.add(advice.NoSpareMetaserver, "", steps{next}, what, responding, voters, needed)
 		f.Severity = pb.Finding_NOTE
 	}

@@ -141,7 +141,7 @@ func (j *judge) moreNodes() steps {
 	}) {
 		return steps{advice.Wait("wait: a blockserver has joined, and gets its place in the layout automatically")}
 	}
-	add := advice.InsertDisk(j.advise("start more: `ashlar blockserver --help`", "give `ashlar server` another disk, or add a machine with `ashlar server --join`"), "")
+	add := advice.InsertDisk(j.advise("start more: "+nameRoleLine("blockserver --help"), "give `ashlar server` another disk, or add a machine with `ashlar server --join`"), "")
 	placed := j.countPlaced()
 	if placed == 0 {
 		return steps{add}

@@ -172,7 +172,7 @@ func removeMember(ctx context.Context, a *app.App, c *client.Client, name string
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
 		status, _ := c.Status(ctx) // The member is removed, so a failure here only shortens the note.
-		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver %s`",
+		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar service metaserver %s`, or without systemd `ashlar metaserver %[2]s`",
 			text.Count(uint64(resp.GetVoters()), "voter"), advice.Join(append(advice.AccessFlags(status.GetAccessRules()), "--join")...))
 	}
 	return nil

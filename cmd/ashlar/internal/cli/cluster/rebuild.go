@@ -99,6 +99,7 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 	if err != nil {
 		return err
 	}
+	defer r.giveFoldersBack(a)
 	sources, err := r.openSources(ctx, a, keys)
 	if err != nil {
 		return err
@@ -191,6 +192,16 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App, keys atrest.Keys)
 		return nil, err
 	}
 	return sources, nil
+}
+
+// giveFoldersBack leaves no file in the folders that only root can read.
+func (r *rebuild) giveFoldersBack(a *app.App) {
+	folders, _ := disks.FindBlockFolders(r.folders) // openSources names the absent ones
+	for _, folder := range folders {
+		if err := disks.GiveBlocksToOwner(folder); err != nil {
+			a.Screen.Notef("ashlar: warning: files in %s may now belong to root; give them back with `chown -R`: %v", folder, err)
+		}
+	}
 }
 
 // openServers opens the blockserver at an address, or all those of a host.
@@ -292,6 +303,7 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 	}
 	a.Screen.Printf("\nNothing was changed or deleted. To begin a new group, on one machine:\n\n"+
 		"  ashlar metaserver --dir NEW-FOLDER --restore-from %s --restore-generation %d%s\n\n"+
+		"Under systemd, type `ashlar service metaserver` as root, with the flags after NEW-FOLDER.\n"+
 		"If the cluster required keys, add --require-keys: a backup from before feature level 7 does not record that.\n"+
 		"Then start the blockservers. With `ashlar server`, add the flags after NEW-FOLDER to its line instead.\n"+
 		"Nothing is deleted until you run `ashlar gc resume`.\n", r.File, r.Generation, withKey)

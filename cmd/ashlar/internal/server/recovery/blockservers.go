@@ -113,6 +113,7 @@ func (s Site) openOwnNodes() (open blockservers) {
 		if source, err := inventory.OpenReadOnly(d.File(disks.BlocksFolder), s.Disks.Config().Keys); err == nil {
 			open = append(open, source)
 		}
+		d.GiveBlockLock()
 	}
 	return open
 }

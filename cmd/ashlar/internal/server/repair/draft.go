@@ -133,6 +133,7 @@ func (rp *repairer) listAllMetaFolders() []string {
 func (rp *repairer) openBlocks() (sources []inventory.Source, failures []string) {
 	for _, d := range rp.disks.DataDisks() {
 		s, err := inventory.OpenReadOnly(d.File(disks.BlocksFolder), rp.keys)
+		d.GiveBlockLock()
 		if err != nil {
 			failures = append(failures, err.Error())
 			continue
@@ -142,11 +143,9 @@ func (rp *repairer) openBlocks() (sources []inventory.Source, failures []string)
 	return sources, failures
 }
 
-// closeBlocks also gives away the lock files, which openBlocks may have created as root.
 func closeBlocks(sources []inventory.Source) {
 	for _, s := range sources {
 		_ = s.Close() // it was only read
-		_ = disks.GiveToOwner(filepath.Dir(s.Name()), filepath.Join(s.Name(), disks.BlockKeysFolder, "ashlar-lock"))
 	}
 }
 
