@@ -73,7 +73,8 @@ func TestRefusedBlockserversLeaveNothingBehind(t *testing.T) {
 		{"--token", c.createToken("gateway"), "for the role gateway"},
 		{"--listen", "", "--listen HOST"},
 		{"--join", meta.Address + ":7400", "admin port"},
-		{"--data", "/proc/blocks", "cannot write"},
+		{"--data", "/proc/blocks=1GB", "cannot write"},
+		{"--data", "blocks=900000TB", "capacity set for"},
 	} {
 		expect(t, m.RefusedRole("blockserver", lineWith(slip.flag, slip.value)...), slip.said)
 		expectAbsent(m.Machine, "blocks")
