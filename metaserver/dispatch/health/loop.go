@@ -103,6 +103,20 @@ func (l *Loop) planCommands(r state.Reader) (commands []*record.Command, err err
 	for _, q := range Decide(v) {
 		commands = append(commands, &record.Command{Body: &record.Command_SetNodeState{SetNodeState: q}})
 	}
+	for i, n := range nodes {
+		if len(commands) > 0 || !v.isAbandoned(protocol.NodeID(i+1), n) {
+			continue
+		}
+		// For a node that responds, the log checks that it is still empty. That is refused in a cluster with too few
+		// nodes, where the log only checks that no block needs it. If that fails too, the findings report the node.
+		remove, err := state.PlanRemoval(r, uint32(i+1), true)
+		if err != nil {
+			remove, err = state.PlanRemoval(r, uint32(i+1), false)
+		}
+		if err == nil {
+			commands = append(commands, &record.Command{Body: &record.Command_RemoveNode{RemoveNode: remove}})
+		}
+	}
 	if joining := PlanJoins(v); len(joining) > 0 && len(commands) == 0 {
 		plan, err := state.PlanLayout(r, joining)
 		if err != nil {
@@ -135,6 +149,9 @@ func describeCommand(c *record.Command) string {
 			word += " and away: its blocks are re-replicated"
 		}
 		return fmt.Sprintf("node %d is %s", q.GetNode(), word)
+	}
+	if q := c.GetRemoveNode(); q != nil {
+		return fmt.Sprintf("node %d is removed, because it has no blocks, and another node has its address", q.GetNode())
 	}
 	return c.GetChangeLayout().GetReason()
 }

@@ -1,12 +1,15 @@
 package diagnosis
 
 import (
+	"cmp"
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -42,6 +45,10 @@ func (j *judge) judgeProcess() {
 	switch {
 	case j.isStopped():
 		j.addStopped()
+	case j.IsUnlisted() && !j.IsStarting:
+		j.add(advice.ServerStopped.New(j.subject(), j.command()+" still runs on this machine, but its node is no longer in the cluster",
+			advice.StopServer("if the node was removed, stop the server for good"),
+			advice.Wait("if the metadata was just restored, wait until the node has registered again").Else()))
 	case len(j.Causes) > 0:
 		return
 	case j.IsFrozen:
@@ -78,10 +85,10 @@ func (j *judge) addStopped() {
 		if j.Role == Metaserver {
 			what += ", or its folder is an older copy"
 		}
-		steps = append([]advice.Step{j.setFoldersAside()}, j.joinAgain()...)
-	case len(j.LaterFolders) > 0:
+		steps = append(j.setFoldersAside(), j.joinAgain()...)
+	case len(j.RefusedFolders) > 0:
 		former := strings.Join(pathsOf(j.Disks), ", ")
-		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.LaterFolders, ", ")
+		what = j.command() + " has its data in " + former + ", but was last started on " + strings.Join(j.RefusedFolders, ", ")
 		steps = []advice.Step{advice.RestartServer("if that was a mistake, correct the server's settings, and start it on " + former)}
 		steps[0].Path = j.Disks[0].Path
 	case needsToken:
@@ -94,7 +101,7 @@ func (j *judge) addStopped() {
 		j.hasFailedStart = true
 	}
 	// Only the cluster can say that one of its members is gone for good.
-	isNeeded := j.IsMember() && !j.IsRemoved
+	isNeeded := j.IsMember() && !j.IsRemoved && !j.IsUnlisted()
 	if j.Record != "" && !isNeeded {
 		steps = append(steps, j.deleteRecord())
 	}
@@ -118,23 +125,51 @@ func (j *judge) chooseOriginal() []advice.Step {
 // joinAgain returns the steps that start the server with a new join token.
 func (j *judge) joinAgain() []advice.Step {
 	where := "--token, and a metaserver's admin address in --join"
-	if unit := j.Place.Unit; unit != nil && unit.EnvironmentFile != "" {
+	var flags []string
+	switch unit := j.Place.Unit; {
+	case unit.Role() != "":
+		where, flags = "place of TOKEN", []string{"--token", "TOKEN"}
+		if others := j.listAdminAddresses(); len(others) > 0 {
+			flags = append(flags, "--join", strings.Join(others, ","))
+		} else {
+			where += ", and add a metaserver's admin address in --join"
+		}
+	case unit != nil && unit.EnvironmentFile != "":
 		where = unit.Variable("--token") + ", and a metaserver's admin address in " + unit.Variable("--join") + ", both in " + unit.EnvironmentFile
 	}
 	return []advice.Step{
 		advice.Run("with an operator's login, create a join token", "token", "create", "--role", tokenRoles[j.Role]),
-		advice.StartServer("start the server with that token in " + where),
+		advice.StartServer("start the server with that token in "+where, flags...),
 	}
 }
 
-// setFoldersAside returns the step before a removed server joins again. It uses a name that package aside finds.
-func (j *judge) setFoldersAside() advice.Step {
-	if j.Role != Metaserver || len(j.Disks) != 1 || j.Disks[0].Member == "" {
-		return advice.Read("to use this machine again, keep the old folders elsewhere, and begin on empty ones")
+// listAdminAddresses returns those of the metaservers on other machines, as far as they are known.
+func (j *judge) listAdminAddresses() (addresses []string) {
+	for _, m := range j.Status.GetMembers() {
+		addresses = append(addresses, m.GetAdminAddress())
 	}
-	d := j.Disks[0]
-	return advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
-		"mv", d.Path, d.Path+".removed-"+d.Member)
+	if len(addresses) == 0 {
+		addresses = j.AdminPeers
+	}
+	return filter(addresses, func(address string) bool {
+		return j.Role != Metaserver || hostport.Host(address) != hostport.Host(j.Address)
+	})
+}
+
+// IsUnlisted reports whether the leader lacks the node of this blockserver, which learns of a removal only at its next start.
+func (f Facts) IsUnlisted() bool {
+	_, node := f.FindOwnServer()
+	isOwnLeader := f.IsFromLeader() && string(f.Status.GetCluster()) == string(f.Cluster[:])
+	return f.Role == Blockserver && f.IsMember() && isOwnLeader && node == nil
+}
+
+// setFoldersAside returns the steps before a removed server joins again. Package aside finds a metaserver's new name.
+func (j *judge) setFoldersAside() (steps []advice.Step) {
+	for _, d := range filter(j.Disks, func(d Disk) bool { return d.Fault != Missing }) {
+		steps = append(steps, advice.RunProgram("to use this machine again, set the old folder aside; if it is a mount point, move its files elsewhere instead",
+			"mv", d.Path, d.Path+".removed-"+cmp.Or(d.Member, fmt.Sprint("node-", d.Node))))
+	}
+	return steps
 }
 
 func (j *judge) deleteRecord() advice.Step {
