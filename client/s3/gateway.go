@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/loglimit"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -84,6 +85,8 @@ type Config struct {
 	// CheckRedundancy and CheckMaintenance may be nil. They let storage servers in the same process fail two health checks:
 	// one with the header "X-Ashlar-Check: redundancy", and one with the query "maintenance=true".
 	CheckRedundancy, CheckMaintenance func(context.Context) error
+	// Move is set by `ashlar minio server`, whose gateway also serves what is still in MinIO's folders. Others leave it nil.
+	Move *moving.Move
 	// Now replaces the clock in tests.
 	Now func() time.Time
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
@@ -74,6 +75,9 @@ type Import struct {
 	// name waits for it. await returns when all earlier names are imported or reported as problems. Its result is false if
 	// the bucket's import has failed instead.
 	BeforeName func(bucket, name string, size int64, await func() bool)
+	// Move is set by `ashlar minio server`, and others leave it nil. With OnlySettings, the import then begins the move of each
+	// bucket. Otherwise it copies the names that MinIO still owns, and changes no setting.
+	Move *moving.Move
 }
 
 // ImportSource says how to reach the other store.

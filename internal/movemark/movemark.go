@@ -1,0 +1,56 @@
+// Package movemark is what the metaservers know of a move from MinIO (package moving): which buckets are still moving,
+// and which requests come from the one server that can see MinIO's files. It uses only what feature level 3 stores.
+package movemark
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Cursor is the import cursor that a bucket has while it moves.
+const Cursor = "move from MinIO"
+
+// Key is the access key in the change feed events and audit records of the move's own imports. They send no notifications.
+const Key = "minio-move"
+
+// Sender says who has marked a request. The mark is the first byte in the place of a gateway's delegation, and follows the
+// format numbers of access.Delegation and exportaccess. Earlier releases refuse it.
+type Sender byte
+
+const (
+	// Other cannot see MinIO's files.
+	Other Sender = 0
+	// Gateway serves clients from both stores. A client's delegation may follow the mark.
+	Gateway Sender = 4
+	// Mover copies and verifies objects. Bucket policies do not apply to it.
+	Mover Sender = 5
+)
+
+// Mark returns the delegation with the sender's mark. delegation may be empty.
+func (s Sender) Mark(delegation []byte) []byte { return append([]byte{byte(s)}, delegation...) }
+
+// Cut is the reverse of Mark.
+func Cut(marked string) (s Sender, delegation string) {
+	if marked == "" || Sender(marked[0]) != Gateway && Sender(marked[0]) != Mover {
+		return Other, marked
+	}
+	return Sender(marked[0]), marked[1:]
+}
+
+const reason = " is still moving in from MinIO"
+
+// Refuse returns the error for a request that must wait until the bucket has moved. Its kind is one that clients do not retry,
+// because that can take days.
+func Refuse(bucket, consequence string) error {
+	return protocol.Errorf(protocol.Conflict, "bucket %s%s, so %s; try again when `ashlar status` shows that it has moved", bucket, reason, consequence)
+}
+
+// IsRefusal reports whether err comes from Refuse.
+func IsRefusal(err error) bool {
+	if err == nil || protocol.KindOf(err) != protocol.Conflict {
+		return false
+	}
+	_, rest, _ := strings.Cut(strings.TrimPrefix(protocol.AsError(err).Detail, "bucket "), " ")
+	return strings.HasPrefix(" "+rest, reason)
+}
