@@ -143,6 +143,9 @@ func (q *request) getACL() error {
 func (q *request) putACL() (err error) {
 	var o client.Object
 	if q.name != "" {
+		if err := q.takeTarget(); err != nil {
+			return err
+		}
 		if o, err = q.statTarget(); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -71,7 +72,7 @@ func (d *delegate) Delegation() []byte {
 
 // RenewTicket implements client.Delegate.
 func (d *delegate) RenewTicket(ctx context.Context) error {
-	if d.renew == nil {
+	if d == nil || d.renew == nil {
 		return protocol.Errorf(protocol.Internal, "a metaserver rejected a gateway ticket (delegated authentication), although the gateway sent none")
 	}
 	ticket, err := d.renew(ctx)
@@ -120,12 +121,44 @@ func (q *request) delegateToClient(h http.Header) error {
 	if err := d.change(func(to *access.Delegation) { to.Facts = q.factsOfMinIO(q.collectFacts(h)) }); err != nil {
 		return err
 	}
-	q.delegate, *q.http = d, *q.http.WithContext(client.ForDelegate(q.ctx(), d)) // q.http is a copy already
+	q.delegate, *q.http = d, *q.http.WithContext(forDelegate(q.ctx(), d)) // q.http is a copy already
 	return nil
 }
 
 // asGateway returns a context with the gateway's own identity, for work that reveals nothing to the client.
-func asGateway(ctx context.Context) context.Context { return client.ForDelegate(ctx, nil) }
+func asGateway(ctx context.Context) context.Context { return forDelegate(ctx, nil) }
+
+// forDelegate returns a context whose calls run on behalf of d, or of the gateway if d is nil.
+func forDelegate(ctx context.Context, d *delegate) context.Context {
+	switch {
+	case ctx.Value(movingKey{}) != nil:
+		return client.ForDelegate(ctx, movingDelegate{d})
+	case d == nil:
+		return client.ForDelegate(ctx, nil)
+	}
+	return client.ForDelegate(ctx, d)
+}
+
+type movingKey struct{}
+
+// markForMove returns a context whose calls the metaservers admit to the buckets that are moving in from MinIO.
+func (g *Gateway) markForMove(ctx context.Context) context.Context {
+	if !g.cfg.Move.IsActive() {
+		return ctx
+	}
+	return asGateway(context.WithValue(ctx, movingKey{}, true))
+}
+
+// movingDelegate adds the mark of markForMove. Its delegate is nil if the gateway acts as itself, and then has no ticket.
+type movingDelegate struct{ *delegate }
+
+// Delegation implements client.Delegate.
+func (d movingDelegate) Delegation() []byte {
+	if d.delegate == nil {
+		return movemark.Gateway.Mark(nil)
+	}
+	return movemark.Gateway.Mark(d.delegate.Delegation())
+}
 
 // addFacts adds values of policy condition keys that were not in the request's headers (see decidedLater).
 func (q *request) addFacts(facts access.Facts) error {
@@ -179,7 +212,7 @@ func (q *request) serving(r access.Request, facts ...access.Fact) (context.Conte
 	other := &delegate{renew: q.delegate.renew, delegation: q.delegate.delegation}
 	q.delegate.mu.Unlock()
 	err := other.change(func(to *access.Delegation) { to.Serves, to.Facts = r, slices.Concat(to.Facts, facts) })
-	return client.ForDelegate(q.ctx(), other), err
+	return forDelegate(q.ctx(), other), err
 }
 
 // isLikelyAllowed reports whether the request will probably be authorized. If so, it may use cached bucket metadata and

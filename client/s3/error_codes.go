@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -138,6 +139,9 @@ func asS3(err error) *sigv4.Error {
 	var known *sigv4.Error
 	if errors.As(err, &known) {
 		return known
+	}
+	if movemark.IsRefusal(err) {
+		return refuse("ServiceUnavailable", protocol.AsError(err).Detail)
 	}
 	code := codes[protocol.KindOf(err)]
 	if code == "" {

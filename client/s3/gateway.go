@@ -266,7 +266,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	q := &request{gateway: g, response: response, visit: v}
 	q.trace.Start(r.Context())
 	// Work on a copy, because an http.Handler must not modify its request.
-	own := r.WithContext(&q.trace)
+	own := r.WithContext(g.markForMove(&q.trace))
 	q.http, q.id = own, q.trace.ID()
 	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	response.limit, q.body.limit = &q.limit, &q.limit

@@ -159,7 +159,10 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if m.Parallel = cmp.Or(m.Parallel, DefaultImportParallel); m.Parallel < 1 || m.Parallel > MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "an import must copy 1 to %d objects in parallel, not %d", MaxImportParallel, m.Parallel)
 	}
-	store, err := m.Source.open(ctx)
+	if m.Move != nil {
+		ctx = moving.Context(ctx)
+	}
+	store, err := m.open(ctx)
 	if err != nil {
 		return err
 	}
@@ -189,6 +192,9 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	limit := bwlimit.New(m.BytesPerSecond)
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
+		if m.Move != nil && !m.OnlySettings && !m.Move.IsMoving(place.Into) {
+			continue
+		}
 		b := &bucketImport{
 			Import: m, place: place, store: store, online: online, advice: advice, limit: limit, usage: usage, webhooks: webhooks,
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
@@ -209,6 +215,13 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		return folders.Store.CheckStopped()
 	}
 	return nil
+}
+
+func (m Import) open(ctx context.Context) (remote.Source, error) {
+	if store := m.Move.Store(); store != nil {
+		return remote.Folders{Store: store}, nil
+	}
+	return m.Source.open(ctx)
 }
 
 // bucketImport is the state of importing one source bucket, or one prefix of it.
@@ -281,6 +294,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err := b.begin(ctx); err != nil {
 		return err
 	}
+	if b.Move != nil {
+		return b.runMove(ctx, settings)
+	}
 	// The bucket policy must be in force before the first object arrives.
 	if err := b.bringSettings(ctx, settings, false); err != nil {
 		return err
@@ -310,6 +326,10 @@ func (b *bucketImport) count(change func(*ImportProgress)) {
 	if change(&b.progress); b.Progress != nil {
 		b.Progress(b.progress)
 	}
+}
+
+func (b *bucketImport) countPresent(v remote.Version) {
+	b.count(func(p *ImportProgress) { p.Present, p.PresentBytes = p.Present+1, p.PresentBytes+v.Size })
 }
 
 // fail reports a problem of a version, or of the bucket if v is zero.

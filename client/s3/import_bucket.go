@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
@@ -119,6 +120,7 @@ func (b *bucketImport) recall(ctx context.Context) error {
 			if b.cursor = c.Version; json.Unmarshal(c.Value, &b.memory) != nil || b.memory.Format != importMemoryFormat {
 				return protocol.Errorf(protocol.Unsupported, "a newer release has imported into this bucket; use that release")
 			}
+		case c.Name == movemark.Cursor:
 		case b.Delete:
 			return protocol.Errorf(protocol.Conflict,
 				"the bucket has another source too (%s), whose objects would be deleted; leave out --delete, or run `ashlar import --forget` for the bucket first", c.Name)

@@ -233,7 +233,7 @@ const maxNamedOutvoted = 100
 // bringObjects imports the versions of each name in order.
 func (b *bucketImport) bringObjects(ctx context.Context) error {
 	work, unlisted := b.newNameGroup(ctx), map[string]bool{}
-	if protocol.CheckName(b.place.Prefix) == nil {
+	if protocol.CheckName(b.place.Prefix) == nil && b.Move == nil {
 		unlisted[b.place.Prefix] = true
 	}
 	listing, outvoted := b.listing(), 0
@@ -249,6 +249,8 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 			delete(unlisted, theirs[0].Name)
 			b.names.Add(1)
 			b.announceName(theirs, work)
+		case b.Move != nil: // A name that MinIO lacks is Ashlar's.
+			return
 		case !b.isWholeSource() || !slices.ContainsFunc(ours, func(o ownVersion) bool { return o.imported }):
 		case len(unlisted) < maxNotedNames:
 			unlisted[ours[0].Name] = true
@@ -256,13 +258,10 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 			b.leave("more than %d imported names are not in the source's listing, and only those are checked by name; import again", maxNotedNames)
 		}
 		work.start(func(ctx context.Context) error {
-			if len(theirs) > 0 && theirs[0].Err != nil {
-				return b.check(ctx, theirs[0], theirs[0].Err)
+			if b.Move != nil {
+				return b.moveName(ctx, theirs, ours)
 			}
-			if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
-				return err
-			}
-			return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.onlyVerified(b.verifyCurrent(ctx, theirs[0].Name, ours)))
+			return b.bringListedName(ctx, theirs, ours)
 		})
 	})
 	if err := cmp.Or(work.wait(), err); err != nil {
@@ -273,6 +272,17 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 			outvoted, maxNamedOutvoted)
 	}
 	return b.bringUnlisted(ctx, unlisted)
+}
+
+// bringListedName imports a name as the two listings have shown it.
+func (b *bucketImport) bringListedName(ctx context.Context, theirs []remote.Version, ours []ownVersion) error {
+	if len(theirs) > 0 && theirs[0].Err != nil {
+		return b.check(ctx, theirs[0], theirs[0].Err)
+	}
+	if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
+		return err
+	}
+	return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.onlyVerified(b.verifyCurrent(ctx, theirs[0].Name, ours)))
 }
 
 // isInterrupted reports whether err comes from an outage or from the end of the run, and so says nothing about one setting.
@@ -294,6 +304,8 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 		return nil
 	case endsImport(ctx, err):
 		return err
+	case b.isOverwritten(ctx, v):
+		return nil
 	}
 	b.failWith(v, "", err)
 	if outage.IsTemporary(err) || b.isOfCluster(err) {
@@ -306,7 +318,7 @@ func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) e
 // affect other objects too.
 func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	for _, v := range p.present {
-		b.count(func(p *ImportProgress) { p.Present, p.PresentBytes = p.Present+1, p.PresentBytes+v.Size })
+		b.countPresent(v)
 		if err := b.check(ctx, v, cmp.Or(b.completePartTable(ctx, v, p.here[v.ID]), b.compareVersion(ctx, v, p.here[v.ID]))); err != nil {
 			return err
 		}
@@ -361,6 +373,8 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 		switch {
 		case b.Verify:
 			b.lose(v, "the version is missing here, or has another date, size or ETag")
+		case p.conflict && b.isOverwritten(ctx, v):
+			b.countPresent(v)
 		case p.conflict && !b.Overwrite:
 			b.lose(v, "an object with this name was written in this cluster; move it away, or import with --overwrite")
 		case p.replaces && b.otherSource != "" && !b.Overwrite:

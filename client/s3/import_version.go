@@ -43,6 +43,9 @@ func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error
 	case errors.Is(err, client.ErrVersionExists): // Another run was faster.
 		b.count(func(p *ImportProgress) { p.Present++ })
 		return nil
+	case err != nil && b.isOverwritten(ctx, v):
+		b.countPresent(v)
+		return nil
 	case err == nil:
 		b.count(func(p *ImportProgress) {
 			if p.Copied, p.Bytes = p.Copied+1, p.Bytes+v.Size; !checked {

@@ -217,6 +217,9 @@ func (q *request) setLock(change client.LockChange) error {
 	if !q.row.ObjectLock {
 		return refuseUnlocked()
 	}
+	if err := q.takeTarget(); err != nil {
+		return err
+	}
 	err := q.gateway.client.SetLock(q.ctx(), q.bucket, q.name, change, append(q.bypassOptions(), q.inVersion())...)
 	if errors.Is(err, client.ErrNotFound) { // The lookup tells a delete marker from a missing version.
 		_, why := q.statTarget()

@@ -327,6 +327,7 @@ func ageOf(id string, elapsedMs uint64) time.Duration {
 // hour, and several gateways may do so at once. It also deletes the tags, ACLs and part tables left by replaced or
 // deleted objects, and resumes interrupted migrations of bucket settings.
 func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error) {
+	ctx = g.markForMove(ctx)
 	status, err := g.client.Status(ctx)
 	if err != nil {
 		return 0, err

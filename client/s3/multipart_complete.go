@@ -81,6 +81,7 @@ func (q *request) completeUpload() error {
 		}
 		o = made
 	}
+	q.endWrite()
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
 	q.showETagLikeMinIO(o)
@@ -116,7 +117,7 @@ func (q *request) checkSameParts(made client.Object, wanted []wantedPart) error 
 
 func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart) (o client.Object, err error) {
 	q.inheritCondition(upload)
-	condition, err := q.readWriteCondition()
+	condition, err := q.beginWrite()
 	if err == nil {
 		err = q.unlockCompletion(upload, wanted)
 	}

@@ -147,13 +147,18 @@ func hasWriteCondition(h http.Header) bool {
 	return listIn(h, "If-Match") != "" || listIn(h, "If-None-Match") != ""
 }
 
+// hasAnyCondition includes those that readWriteCondition refuses.
+func hasAnyCondition(h http.Header) bool {
+	return hasWriteCondition(h) || h.Get("If-Modified-Since") != "" || h.Get("If-Unmodified-Since") != ""
+}
+
 // keepCondition tests If-Match and If-None-Match at the start of a multipart upload, and adds them to the metadata of
 // its record. S3 has them only in the completion, but a client that sends them here must not overwrite an object unawares.
 func (q *request) keepCondition(metadata map[string]string) error {
 	if !hasWriteCondition(q.http.Header) {
 		return nil
 	}
-	if _, err := q.readWriteCondition(); err != nil {
+	if _, err := q.beginWrite(); err != nil {
 		return err
 	}
 	for _, kept := range keptConditions {

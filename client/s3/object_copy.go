@@ -87,7 +87,10 @@ func (q *request) allowCopySource() (bucket, name string, err error) {
 			return "", "", refuse("AccessDenied", "the owner of the copy source's bucket differs from x-amz-source-expected-bucket-owner")
 		}
 	}
-	return bucket, name, nameMissing(q.checkGrant(bucket, name, readObject), name)
+	if err := q.checkGrant(bucket, name, readObject); err != nil {
+		return "", "", nameMissing(err, name)
+	}
+	return bucket, name, q.takeName(q.ctx(), bucket, name, q.wantedID())
 }
 
 // checkCopySource fails unless this version of the source may be read and meets the conditions.
@@ -143,6 +146,7 @@ func (q *request) copyObject() error {
 	if err != nil {
 		return err
 	}
+	q.endWrite()
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
 	q.showETagLikeMinIO(o)
@@ -254,7 +258,7 @@ func (q *request) planCopy(from client.Object) (p copyPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	if p.condition, err = q.readWriteCondition(); err != nil {
+	if p.condition, err = q.beginWrite(); err != nil {
 		return p, err
 	}
 	if err := q.checkAbsentEarly(from.Size); err != nil {

@@ -75,6 +75,9 @@ func (q *request) deleteObject() error {
 	if err := q.beginDelete(); err != nil {
 		return err
 	}
+	if err := q.takeDeleted(q.ctx(), client.Deletion{Name: q.name, VersionID: q.wantedID()}, hasAnyCondition(q.http.Header)); err != nil {
+		return err
+	}
 	condition, err := q.readWriteCondition()
 	if err != nil {
 		return cmp.Or(q.freshRow(), err)
@@ -223,6 +226,7 @@ func (q *request) deleteObjects() error {
 	if err := q.beginDeletes(names); err != nil {
 		return err
 	}
+	allowed = q.takeAllDeleted(allowed, fail)
 	for i, done := range q.deleteInBatches(allowed) {
 		if o := allowed[i]; done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
 			fail(o, done.Err)

@@ -33,7 +33,7 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err != nil {
 		return o, nil, err
 	}
-	condition, err := q.readWriteCondition()
+	condition, err := q.beginWrite()
 	if err != nil {
 		return o, nil, err
 	}
@@ -56,5 +56,6 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err != nil {
 		return o, nil, q.explain(q.ctx(), condition, err)
 	}
+	q.endWrite()
 	return o, src.sum, nil
 }

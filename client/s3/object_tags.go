@@ -91,6 +91,9 @@ func (q *request) putTags() error {
 func (q *request) deleteTags() error { return q.replaceTags(nil, http.StatusNoContent) }
 
 func (q *request) replaceTags(tags client.Tags, status int) error {
+	if err := q.takeTarget(); err != nil {
+		return err
+	}
 	o, err := q.statTarget()
 	if err != nil {
 		return err

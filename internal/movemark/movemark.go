@@ -3,16 +3,28 @@
 package movemark
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Cursor is the import cursor that a bucket has while it moves.
 const Cursor = "move from MinIO"
 
-// Key is the access key in the change feed events and audit records of the move's own imports. They send no notifications.
-const Key = "minio-move"
+// HasCursor reports whether the cursors of one bucket say that it is moving. They fit into one page.
+func HasCursor(list *pb.CursorListAnswer) bool {
+	return slices.ContainsFunc(list.GetCursors(), func(c *pb.ImportCursor) bool { return c.GetName() == Cursor })
+}
+
+// Address returns the sender's address in the change feed events and audit records of the move's own imports. It is 0.0.0.0,
+// from which no client can connect.
+func Address() []byte { return make([]byte, 4) }
+
+// IsImport reports whether an event comes from the move. Nobody is notified of it.
+func IsImport(e *pb.FeedEvent) bool { return bytes.Equal(e.GetFrom(), Address()) }
 
 // Sender says who has marked a request. The mark is the first byte in the place of a gateway's delegation, and follows the
 // format numbers of access.Delegation and exportaccess. Earlier releases refuse it.

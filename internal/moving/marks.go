@@ -58,7 +58,7 @@ type mark struct {
 type bucket struct {
 	name  string
 	marks map[string]mark
-	// kept has the names with that mark, sorted.
+	// kept has the names with that mark, sorted. Views share it, so its elements never change.
 	kept []string
 }
 
@@ -97,6 +97,9 @@ func (m *Move) noteMark(b *bucket, name string, k kind, gives bool) {
 		m.markBytes += sizeOfMark(name)
 	}
 	if at, isListed := slices.BinarySearch(b.kept, name); k == kept && !isListed {
+		if at < len(b.kept) {
+			b.kept = slices.Clip(b.kept) // Insert must copy.
+		}
 		b.kept = slices.Insert(b.kept, at, name)
 	}
 	entry.kinds |= k
@@ -233,7 +236,7 @@ func (m *Move) forgetMarks(names []Position) {
 		m.markBytes -= sizeOfMark(p.Name)
 	}
 	for b := range hadKept {
-		b.kept = slices.DeleteFunc(b.kept, func(name string) bool { return b.marks[name].kinds&kept == 0 })
+		b.kept = slices.DeleteFunc(slices.Clone(b.kept), func(name string) bool { return b.marks[name].kinds&kept == 0 })
 	}
 }
 

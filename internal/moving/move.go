@@ -3,7 +3,6 @@ package moving
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -26,7 +25,8 @@ func (p Position) hasPassed(bucket, name string) bool {
 type Config struct {
 	// Client needs the role admin.
 	Client *client.Client
-	Store  *miniofolder.Store
+	// Store is nil if MinIO's folders are gone. Then the move can only be finished.
+	Store *miniofolder.Store
 	// Passed is the cursor in the move's record.
 	Passed Position
 }
@@ -137,16 +137,16 @@ func (m *Move) Buckets() (names []string) {
 // Begin makes a bucket a moving one. It can be repeated, but only until clients are served. Finish sets the quota, in bytes,
 // which would refuse imports if MinIO's bucket exceeds it.
 func (m *Move) Begin(ctx context.Context, bucket string, quota int64) error {
+	ctx = Context(ctx)
 	cursor, err := m.readCursor(ctx, bucket)
 	if err != nil {
 		return err
 	}
 	move := client.CursorMove{Name: movemark.Cursor, From: cursor.Version, Value: strconv.AppendInt(nil, quota, 10)}
-	if _, err := carry.MoveCursor(Context(ctx), m.client, bucket, move); err != nil {
+	if _, err := carry.MoveCursor(ctx, m.client, bucket, move); err != nil {
 		return err
 	}
 	// Metaservers cache whether a bucket is moving, until its settings get a new version.
-	ctx = client.ForDelegate(ctx, nil)
 	row, err := m.client.Bucket(ctx, bucket)
 	if err != nil {
 		return err
@@ -212,13 +212,11 @@ func (m *Move) Finish(ctx context.Context, bucket string) error {
 	return m.removeAllMarks(ctx, bucket)
 }
 
-var errNotPassed = errors.New("the move has not passed it")
-
 func (m *Move) checkPassed(ctx context.Context, bucket string) error {
 	v := m.View(bucket)
 	defer v.Close()
 	after, all := v.Passed()
-	if all {
+	if all || m.store == nil {
 		return nil
 	}
 	for o, err := range m.store.ObjectsAfter(ctx, bucket, "", after) {
@@ -229,7 +227,7 @@ func (m *Move) checkPassed(ctx context.Context, bucket string) error {
 			return err
 		}
 		if o.Exists() && !v.IsAshlars(o.Name) {
-			return fmt.Errorf("bucket %s has not moved, because MinIO has %s, and %w", bucket, protocol.Quote(o.Name), errNotPassed)
+			return protocol.Errorf(protocol.PreconditionFailed, "bucket %s has not moved, because %s is not copied", bucket, protocol.Quote(o.Name))
 		}
 	}
 	return nil
@@ -241,7 +239,11 @@ func (m *Move) removeCursor(ctx context.Context, bucket string) error {
 	if err != nil || cursor.Version.IsZero() {
 		return err
 	}
-	if quota, _ := strconv.ParseInt(string(cursor.Value), 10, 64); quota > 0 {
+	row, err := m.client.Bucket(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	if quota, _ := strconv.ParseInt(string(cursor.Value), 10, 64); quota > 0 && row.Quota.Bytes == 0 {
 		if _, err := m.client.SetBucket(ctx, bucket, client.BucketChange{QuotaBytes: &quota}); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -133,6 +134,7 @@ func (m *Move) Find(ctx context.Context, bucket, name string) (*Original, error)
 type View struct {
 	hold   *hold
 	passed Position
+	kept   []string
 }
 
 // View returns nil if the bucket is not moving.
@@ -146,7 +148,7 @@ func (m *Move) View(bucket string) *View {
 	if b == nil {
 		return nil
 	}
-	return &View{m.addHold(b, ""), m.passed}
+	return &View{m.addHold(b, ""), m.passed, b.kept}
 }
 
 // Close may be called more than once.
@@ -177,28 +179,17 @@ func (v *View) Passed() (after string, all bool) {
 	return "", false
 }
 
-// Kept returns the sorted names with a prefix that are MinIO's although the cursor has passed them.
+// Kept returns the sorted exceptions with a prefix that the cursor has passed. Some may have become Ashlar's. The caller must not
+// change the result.
 func (v *View) Kept(prefix string) []string {
 	if v == nil {
 		return nil
 	}
-	return slices.DeleteFunc(v.listKept(prefix), func(name string) bool { return !v.passed.hasPassed(v.hold.bucket.name, name) })
-}
-
-func (v *View) listKept(prefix string) (names []string) {
-	v.hold.move.mu.Lock()
-	defer v.hold.move.mu.Unlock()
-	b := v.hold.bucket
-	first, _ := slices.BinarySearch(b.kept, prefix)
-	for _, name := range b.kept[first:] {
-		if !strings.HasPrefix(name, prefix) {
-			break
-		}
-		if !b.isAshlars(name, v.passed, v.hold.step) {
-			names = append(names, name)
-		}
-	}
-	return names
+	first, _ := slices.BinarySearch(v.kept, prefix)
+	names := v.kept[first:]
+	return names[:sort.Search(len(names), func(i int) bool {
+		return !strings.HasPrefix(names[i], prefix) || !v.passed.hasPassed(v.hold.bucket.name, names[i])
+	})]
 }
 
 // Kept returns the sorted exceptions of a bucket that are still MinIO's.
@@ -208,5 +199,5 @@ func (m *Move) Kept(bucket string) []string {
 		return nil
 	}
 	defer v.Close()
-	return v.listKept("")
+	return slices.DeleteFunc(slices.Clone(v.kept), v.IsAshlars)
 }

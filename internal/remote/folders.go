@@ -53,22 +53,28 @@ func (f Folders) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, erro
 			if o.Outvoted && l.Outvoted != nil {
 				l.Outvoted(o.Name)
 			}
-			versions := versionsOf(o)
-			switch {
-			case o.Err != nil || l.Versions || len(versions) == 0:
-			case len(versions) > 1 || versions[0].ID != protocol.NullVersionID || versions[0].Marker:
-				o.Err = errors.New("it has versions, but its bucket has no versioning, so the bucket's settings may be lost; enable versioning in MinIO")
-			default:
-				versions[0].ID = ""
-			}
-			if o.Err != nil {
-				versions = []Version{{Bucket: l.Bucket, Name: o.Name, Err: markUnreadable(o.Err)}}
-			}
+			versions := ListVersions(o, l)
 			if len(versions) > 0 && !yield(versions, nil) {
 				return
 			}
 		}
 	}
+}
+
+// ListVersions returns what Folders.Names lists for an object.
+func ListVersions(o miniofolder.Object, l Listing) []Version {
+	versions := versionsOf(o)
+	switch {
+	case o.Err != nil || l.Versions || len(versions) == 0:
+	case len(versions) > 1 || versions[0].ID != protocol.NullVersionID || versions[0].Marker:
+		o.Err = errors.New("it has versions, but its bucket has no versioning, so the bucket's settings may be lost; enable versioning in MinIO")
+	default:
+		versions[0].ID = ""
+	}
+	if o.Err != nil {
+		versions = []Version{{Bucket: l.Bucket, Name: o.Name, Err: markUnreadable(o.Err)}}
+	}
+	return versions
 }
 
 func versionsOf(o miniofolder.Object) []Version {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/ashlar/ashlar/internal/exportaccess"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -27,6 +28,8 @@ type caller struct {
 	isVisitor bool
 	// exportSnapshot is set in the requests of an export (authz_export.go).
 	exportSnapshot string
+	// mark is set in the requests of the server that moves MinIO's data in (authz_move.go).
+	mark movemark.Sender
 }
 
 // The grants of clients without a key, by the role of their certificate. Without TLS, everybody is an operator.
@@ -38,13 +41,16 @@ var (
 // findCaller returns the principal on whose behalf ctx's request runs. A gateway acts for its client only in requests
 // that name buckets or objects. In requests about client sessions, blocks and keys, it acts as itself.
 func (a *API) findCaller(ctx context.Context, namesObjects bool) (caller, error) {
-	if delegation := rpc.DelegationOf(ctx); delegation != "" && namesObjects {
-		if snapshot := exportaccess.Parse(delegation); snapshot != "" {
-			return caller{Principal: senderOf(ctx), exportSnapshot: snapshot}, nil
-		}
-		return a.findDelegate(ctx, senderOf(ctx), delegation)
+	mark, delegation, err := cutMoveMark(ctx)
+	if err != nil || delegation == "" || !namesObjects {
+		return caller{Principal: senderOf(ctx), mark: mark}, err
 	}
-	return caller{Principal: senderOf(ctx)}, nil
+	if snapshot := exportaccess.Parse(delegation); snapshot != "" {
+		return caller{Principal: senderOf(ctx), exportSnapshot: snapshot}, nil
+	}
+	c, err := a.findDelegate(ctx, senderOf(ctx), delegation)
+	c.mark = mark
+	return c, err
 }
 
 // senderOf returns who has sent ctx's request.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -102,7 +103,7 @@ func (d *decider) decideNow() error {
 	}
 	decide := d.pending
 	err := d.decideAt(pb.Level_LEVEL_STALE, decide)
-	if isRefusal(err) || err == nil && len(d.check.RefusedItems) > 0 {
+	if isRefusal(err) || movemark.IsRefusal(err) || err == nil && len(d.check.RefusedItems) > 0 {
 		err = d.decideAt(pb.Level_LEVEL_LINEARIZABLE, decide)
 	}
 	if err == nil {
@@ -146,7 +147,10 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 	switch {
 	case rules.isCreated && rules.Policy != nil:
 		var isExempt bool
-		if isExempt, err = d.isExemptExport(bucket); isExempt {
+		if isExempt, err = d.isExemptExport(bucket); !isExempt && err == nil {
+			isExempt, err = d.isExemptMove(bucket)
+		}
+		if isExempt {
 			rules.Bucket = new(*rules.Bucket) // The cache shares the original.
 			rules.Policy = nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -215,7 +216,7 @@ func (d *decider) guardOldSettings(q access.Request) error {
 // checkNoDelegate refuses delegation for an operator-only request that the SDK sends as part of a bucket call.
 // Otherwise a gateway with operator rights would use them on behalf of its client.
 func checkNoDelegate[Q any](ctx context.Context, _ Q) error {
-	if rpc.DelegationOf(ctx) != "" {
+	if _, delegation := movemark.Cut(rpc.DelegationOf(ctx)); delegation != "" {
 		return protocol.RefusedGrant.Errorf("only an operator may change this setting, and not through a gateway")
 	}
 	return nil

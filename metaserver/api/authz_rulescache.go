@@ -37,6 +37,9 @@ type bucketRules struct {
 	isCreated bool
 	// hasFormerOwner is set if the bucket was deleted while its trash had objects of another owner than the default one.
 	hasFormerOwner bool
+	// wasMoving is set if the bucket was moving in from MinIO when these rules were read. A move changes the bucket's version as
+	// it begins.
+	wasMoving bool
 }
 
 // find returns a bucket's access rules in the metadata view r. cluster is the cluster row from the same view.
@@ -58,6 +61,9 @@ func (c *rulesCache) find(r state.Reader, cluster *record.Cluster, bucket string
 	if version := pbversion.From(row.GetVersion()); !known || entry.version != version {
 		entry = cachedRules{bucketRules: bucketRules{isCreated: state.IsCreated(row), hasFormerOwner: row.GetFormerOwner() != ""}, version: version}
 		if entry.Bucket, err = state.AccessRules(r, bucket, row); err != nil {
+			return bucketRules{}, err
+		}
+		if entry.wasMoving, err = hasMoveCursor(r, bucket); err != nil {
 			return bucketRules{}, err
 		}
 	}

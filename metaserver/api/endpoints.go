@@ -44,7 +44,7 @@ var endpoints = []endpoint{
 	forClients(protocol.PathVersionDelete, (*API).versionDelete, access.DeleteObjectVersion,
 		effects{Changes: access.Content}, needsOfDelete, checkDeleteConditions),
 	forClients(protocol.PathLock, (*API).setLock, access.PutObjectRetention, effects{Changes: access.Locks}, needsOfLock),
-	forOperators(protocol.PathImport, (*API).importStep, operates),
+	forOperators(protocol.PathImport, (*API).importStep, operates, checkNotMoving),
 	forOperators(protocol.PathCursorList, (*API).cursorList, inspects),
 	// Each request in a batch is authorized separately. This entry must follow those of the batched requests.
 	{
@@ -132,7 +132,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathBlockList, (*API).blockList, inspects),
 	forOperators(protocol.PathContents, (*API).contents, inspects),
 	forOperators(protocol.PathReferences, (*API).references, inspects),
-	forOperators(protocol.PathFingerprints, (*API).fingerprints, inspects),
+	forOperators(protocol.PathFingerprints, (*API).fingerprints, inspects, checkNotMoving),
 	forOperators(protocol.PathAudit, (*API).audit, inspects, checkAuditKinds),
 	forOperators(protocol.PathExplain, (*API).explainBlock, inspects),
 	forOperators(protocol.PathDamaged, (*API).damaged, inspects),

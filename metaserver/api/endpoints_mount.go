@@ -48,10 +48,16 @@ func forClients[Q any, PQ request[Q], A rpc.Message](
 	path string, handler func(*API, context.Context, PQ) (A, error),
 	action access.Action, does effects, needs func(*decider, access.Action, PQ) error, checks ...func(context.Context, PQ) error,
 ) endpoint {
+	decide := func(d *decider, q PQ) error {
+		if err := needs(d, action, q); err != nil {
+			return err
+		}
+		return d.guardMove(q)
+	}
 	admit := func(d *decider, q PQ) (err error) {
 		if needs == nil {
 			err = d.requireSomewhere(action)
-		} else if d.pending = func() error { return needs(d, action, q) }; !does.IsRead() {
+		} else if d.pending = func() error { return decide(d, q) }; !does.IsRead() {
 			err = d.decideNow()
 		}
 		if err != nil {

@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
@@ -31,6 +33,9 @@ func (a *API) feedRead(ctx context.Context, q *pb.FeedRequest) (*pb.FeedAnswer, 
 	ans, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, state.ReadFeed)
 	if err != nil {
 		return nil, err
+	}
+	if deciderOf(ctx).caller.mark == movemark.Gateway {
+		ans.Events = slices.DeleteFunc(ans.Events, movemark.IsImport)
 	}
 	if !deciderOf(ctx).caller.IsOperator() {
 		for _, e := range ans.GetEvents() {

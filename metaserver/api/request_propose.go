@@ -27,6 +27,7 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 		cmd.Request = "" // a client must not act in the leader's name
 	}
 	nameSender(ctx, cmd)
+	silenceMove(ctx, cmd)
 	if d := deciderOf(ctx); d != nil {
 		if d.effects.IsRead() {
 			return nil, protocol.Errorf(protocol.Internal, "the command %s comes from a route that is declared read-only", state.CommandName(cmd))

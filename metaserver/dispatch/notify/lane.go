@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -133,7 +134,7 @@ func (l *lane) readPage(r state.Reader) (p page, err error) {
 		newRecord = s3event.NewMinIORecord
 	}
 	for _, e := range p.feed.GetEvents() {
-		if rule := selectRule(d.RulesAt(state.VersionFromPB(e.GetVersion())), webhook, e); rule != nil {
+		if rule := selectRule(d.RulesAt(state.VersionFromPB(e.GetVersion())), webhook, e); rule != nil && !movemark.IsImport(e) {
 			source := s3event.Source{Bucket: l.bucket, Owner: state.BucketOwner(row), Region: region, Configuration: rule.GetId()}
 			p.records, p.versions = append(p.records, newRecord(source, e)), append(p.versions, e.GetVersion())
 		}
