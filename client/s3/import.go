@@ -211,7 +211,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		}
 		b.count(func(p *ImportProgress) { p.Done, p.FromMinIO = true, store.IsMinIO() })
 	}
-	if folders, ok := store.(remote.Folders); ok {
+	if folders, ok := store.(remote.Folders); ok && m.Move == nil { // A move checks before each step of its cursor.
 		return folders.Store.CheckStopped()
 	}
 	return nil
