@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -17,15 +16,6 @@ import (
 	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
-
-func errorOf[T any](_ T, err error) error { return err }
-
-func firstError[T any](list iter.Seq2[T, error]) error {
-	for _, err := range list {
-		return err
-	}
-	return nil
-}
 
 func TestOthersWaitForTheMove(t *testing.T) {
 	b := newMoveBed(t, func(b *moveBed) { // The metaserver has the bucket in its cache when the move begins.
