@@ -30,6 +30,8 @@ type volume struct {
 	drives, least, most int
 	// driveSize and free are bytes of each file system, and bulk is the bytes of that bucket on each.
 	driveSize, free, bulk int64
+	// addObjects may be nil.
+	addObjects func(*world)
 }
 
 // fullVolume is 85 % full. Its drives are about the smallest of which the rest exceeds the reserve of a metaserver.
@@ -64,6 +66,9 @@ func newFullWorld(t *testing.T, v volume) fullWorld {
 	w.minio.Restart()
 	w.minio.WriteHistory(w.random.Uint64(), historySteps)
 	w.putBulk(int(v.bulk)*max(v.drives/2, 1), v.least, v.most)
+	if v.addObjects != nil {
+		v.addObjects(w.world)
+	}
 	w.stopMinIO()
 	for _, d := range w.drives {
 		must(t, d.Fill(v.free))

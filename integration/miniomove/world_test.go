@@ -132,10 +132,15 @@ var settingValue = regexp.MustCompile(`<(Status|ObjectLockEnabled|Mode|Years|Day
 
 // observe returns what clients see of a server: its versions, its settings, and what each key may do.
 func (w *world) observe(endpoint string) map[string]string {
-	facts := map[string]string{}
+	facts := w.observeSettings(endpoint)
 	for _, v := range miniotest.Observe(w.t, endpoint, rootKey.ID, rootKey.Secret) {
 		facts[fmt.Sprintf("%s/%s, version %s", v.Bucket, v.Name, v.ID)] = describe(v)
 	}
+	return facts
+}
+
+func (w *world) observeSettings(endpoint string) map[string]string {
+	facts := map[string]string{}
 	for _, bucket := range []string{"plain", "versioned", "suspended", "locked"} {
 		for _, setting := range []string{"versioning", "object-lock", "lifecycle", "tagging"} {
 			call := "GET /" + bucket + "?" + setting
