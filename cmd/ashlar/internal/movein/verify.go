@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -217,10 +216,12 @@ func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Versio
 	return hashOf(content)
 }
 
+// hashOf uses BLAKE3. Without the CPU's help, SHA-256 would take a third of a move that frees on the way.
 func hashOf(content io.Reader) ([]byte, error) {
-	h := sha256.New()
+	h := protocol.NewHasher()
 	_, err := io.Copy(h, content)
-	return h.Sum(nil), err
+	sum := h.Sum()
+	return sum[:], err
 }
 
 // hasAttributes compares what an import can leave out, or MinIO can change without writing a new version.
