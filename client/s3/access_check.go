@@ -79,6 +79,9 @@ func (q *request) authorize(h http.Header) error {
 		}
 		return nil
 	}
+	if err := q.holdName(); err != nil {
+		return err
+	}
 	known, _ := q.gateway.rows.Find(q.bucket)
 	refusal := q.findRow()
 	if q.delegate != nil && errors.Is(refusal, client.ErrUnauthorized) && q.caller() != protocol.DefaultOwner {
@@ -190,7 +193,7 @@ func (q *request) checkOwnACLs(bucketName, name string, n need) error {
 		}
 		return denied
 	}
-	o, err := q.gateway.client.Stat(ctx, bucketName, name, q.inVersion())
+	o, err := q.stat(ctx, bucketName, name, q.wantedID())
 	if errors.Is(err, client.ErrNotFound) {
 		// Only a caller who may list the bucket learns that an object is missing.
 		if q.isGranted(rules.acl, protocol.PermissionRead, rules) {

@@ -104,6 +104,14 @@ func (d *delegate) change(change func(*access.Delegation)) error {
 	return nil
 }
 
+// derive returns a changed copy of d.
+func (d *delegate) derive(change func(*access.Delegation)) (*delegate, error) {
+	d.mu.Lock()
+	other := &delegate{renew: d.renew, delegation: d.delegation}
+	d.mu.Unlock()
+	return other, other.change(change)
+}
+
 // delegateToClient makes calls with q.ctx() run on behalf of the S3 client, if the gateway may delegate. h holds the
 // request's headers, or the equivalent fields of a form upload.
 func (q *request) delegateToClient(h http.Header) error {
@@ -130,6 +138,7 @@ func asGateway(ctx context.Context) context.Context { return forDelegate(ctx, ni
 
 // forDelegate returns a context whose calls run on behalf of d, or of the gateway if d is nil.
 func forDelegate(ctx context.Context, d *delegate) context.Context {
+	ctx = context.WithValue(ctx, delegateKey{}, d)
 	switch {
 	case ctx.Value(movingKey{}) != nil:
 		return client.ForDelegate(ctx, movingDelegate{d})
@@ -137,6 +146,14 @@ func forDelegate(ctx context.Context, d *delegate) context.Context {
 		return client.ForDelegate(ctx, nil)
 	}
 	return client.ForDelegate(ctx, d)
+}
+
+type delegateKey struct{}
+
+// delegateOf returns nil if calls with ctx have the gateway's own identity.
+func delegateOf(ctx context.Context) *delegate {
+	d, _ := ctx.Value(delegateKey{}).(*delegate)
+	return d
 }
 
 type movingKey struct{}
@@ -208,10 +225,7 @@ func (q *request) serving(r access.Request, facts ...access.Fact) (context.Conte
 	if q.delegate == nil {
 		return q.ctx(), nil
 	}
-	q.delegate.mu.Lock()
-	other := &delegate{renew: q.delegate.renew, delegation: q.delegate.delegation}
-	q.delegate.mu.Unlock()
-	err := other.change(func(to *access.Delegation) { to.Serves, to.Facts = r, slices.Concat(to.Facts, facts) })
+	other, err := q.delegate.derive(func(to *access.Delegation) { to.Serves, to.Facts = r, slices.Concat(to.Facts, facts) })
 	return forDelegate(q.ctx(), other), err
 }
 

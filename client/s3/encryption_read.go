@@ -45,7 +45,7 @@ func (k *customerKey) open(o client.Object) (d decryptedObject, err error) {
 	case k == nil && !o.IsEncrypted():
 		return d, nil
 	case k == nil:
-		return d, refuse("InvalidRequest", "the object is encrypted with a customer-provided key (SSE-C); send that key with the request")
+		return d, refuseWithoutKey()
 	case !o.IsEncrypted():
 		return d, refuse("InvalidRequest",
 			"the object is not encrypted with a customer-provided key (SSE-C); remove "+strings.ToLower(k.headers.key)+" and the other two SSE-C headers")
@@ -54,7 +54,7 @@ func (k *customerKey) open(o client.Object) (d decryptedObject, err error) {
 		d.keys, err = ssec.Open(k.secret, d.mark)
 	}
 	if errors.Is(err, ssec.ErrWrongKey) {
-		return d, refuse("InvalidArgument", strings.ToLower(k.headers.key)+" is not the key that the object was encrypted with")
+		return d, k.refuseAsWrong()
 	} else if err != nil {
 		return d, err
 	}
@@ -64,6 +64,14 @@ func (k *customerKey) open(o client.Object) (d decryptedObject, err error) {
 		err = d.openChecksums(sealed)
 	}
 	return d, err
+}
+
+func refuseWithoutKey() error {
+	return refuse("InvalidRequest", "the object is encrypted with a customer-provided key (SSE-C); send that key with the request")
+}
+
+func (k *customerKey) refuseAsWrong() error {
+	return refuse("InvalidArgument", strings.ToLower(k.headers.key)+" is not the key that the object was encrypted with")
 }
 
 // reveal returns o with its plaintext size, and with its checksums if the request's SSE-C key decrypts them. It is for
@@ -80,6 +88,9 @@ func (q *request) reveal(o client.Object) client.Object {
 
 // unlock checks the SSE-C key of a request that reads o, and returns o as its client sees it.
 func (q *request) unlock(o client.Object) (client.Object, error) {
+	if q.held.original != nil {
+		return q.unlockUnmoved(o)
+	}
 	d, err := q.encryption.key.open(o)
 	if err == nil && d.keys != nil {
 		q.encryption.opened = new(d)
@@ -164,24 +175,11 @@ func (q *request) sendDecrypted(ranged *byteRange) error {
 	if err != nil {
 		return q.explainMissing(err)
 	}
-	status, length, err := q.describeRead(o, ranged)
-	if err == nil {
-		err = q.writeTagCount(o)
-	}
-	if err != nil {
+	offset, length, err := q.beginDownload(o, ranged)
+	if err != nil || length == 0 {
 		return err
 	}
-	if q.response.setStatus(status); length == 0 {
-		q.response.WriteHeader(status)
-		return nil
-	}
-	d, offset := q.encryption.opened, int64(0)
-	if exact := q.effectiveRange(d.Object, ranged); exact != nil && exact.part > 0 {
-		offset = exact.found.offset
-	} else if exact != nil {
-		offset, _, _ = exact.resolve(d.Size) // describeRead has checked it.
-	}
-	decrypter, r, err := q.openRange(d, offset, length)
+	decrypter, r, err := q.openRange(q.encryption.opened, offset, length)
 	if err != nil {
 		return q.explainMissing(err)
 	}

@@ -228,6 +228,8 @@ type request struct {
 	// sourceRow is the metadata of a copy's source bucket, if that differs from the target bucket (rowOf).
 	sourceRow  *client.Bucket
 	encryption encryption
+	// held is zero unless the request reads an object (holdName).
+	held heldName
 	// visit is nil unless the request is for a website.
 	visit *visit
 	// hasImportedPolicy is set by findImportedPolicy.

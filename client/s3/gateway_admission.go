@@ -154,6 +154,7 @@ func (q *request) takeMemory(c charge) error {
 }
 
 func (q *request) release() {
+	q.held.original.Release()
 	q.giveBack(requestCharge)
 	q.giveBack(memoryCharge)
 }

@@ -171,7 +171,17 @@ func (q *request) listStart(out *objectList, version2 bool, show func(string) st
 
 func (q *request) listPage(l listQuery, after string) (page []client.Entry, more bool, err error) {
 	l, after = l.forSDK(after)
-	return takePage(q, l, q.gateway.client.List, client.StartAfter(after))
+	view := q.gateway.cfg.Move.View(q.bucket)
+	if view == nil {
+		return takePage(q, l, q.gateway.client.List, client.StartAfter(after))
+	}
+	defer view.Close()
+	merged, more, err := q.gateway.listMoving(q.ctx(), view, pageQuery{bucket: q.bucket, listQuery: l, after: after})
+	page = make([]client.Entry, len(merged))
+	for i, e := range merged {
+		page[i] = e.Entry
+	}
+	return page, more, err
 }
 
 // shortPage is the number of entries after which a page gets its full capacity at once, because entries are large.

@@ -22,7 +22,7 @@ import (
 const maxLookups = 16
 
 // lookUpListed returns the objects of a page with their metadata and tags, if the request asks for these. An object is nil if
-// there is nothing to add: entry returns no name for it, it is gone, or the caller may only write it.
+// there is nothing to add: entry returns no name for it, it is gone or unreadable, or the caller may only write it.
 func (q *request) lookUpListed(count int, entry func(i int) (name, versionID string)) ([]*client.Object, error) {
 	found := make([]*client.Object, count)
 	if q.query.Get("metadata") != "true" {
@@ -49,7 +49,7 @@ func (q *request) lookUp(name, versionID string) (*client.Object, error) {
 	isDecided := q.caller() == ownerOfBucket(q.row) || q.delegate != nil && isCreated(q.row)
 	o, err := client.Object{}, error(client.ErrUnauthorized)
 	if isDecided && q.key.allows(Read, q.bucket, name) {
-		o, err = q.gateway.client.Stat(q.ctx(), q.bucket, name, client.WithVersionID(idIn(q.row, versionID)))
+		o, err = q.stat(q.ctx(), q.bucket, name, idIn(q.row, versionID))
 	}
 	if err == nil {
 		o, err = q.withAttributes(o)
@@ -64,7 +64,7 @@ func (q *request) lookUp(name, versionID string) (*client.Object, error) {
 	switch {
 	case err == nil:
 		return &o, nil
-	case errors.Is(err, client.ErrNotFound):
+	case errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrDataLost):
 		return nil, nil
 	case !errors.Is(err, client.ErrUnauthorized):
 		return nil, err

@@ -114,7 +114,7 @@ func (q *request) headObject() error {
 	if err != nil {
 		return err
 	}
-	o, err := q.gateway.client.Stat(q.ctx(), q.bucket, q.name, q.inVersion())
+	o, err := q.statHeld()
 	if err != nil {
 		return q.explainMissing(err)
 	}
@@ -145,6 +145,9 @@ func (q *request) getObject() error {
 // sendObject responds with the current version of the object. If that is replaced before its first block has
 // arrived, it returns ErrChanged and has sent nothing.
 func (q *request) sendObject(ranged *byteRange) error {
+	if q.held.original != nil {
+		return q.sendUnmoved(ranged)
+	}
 	if q.encryption.key != nil {
 		return q.sendDecrypted(ranged)
 	}
@@ -169,6 +172,28 @@ func (q *request) sendObject(ranged *byteRange) error {
 	}
 	_, err = r.WriteTo(q.response)
 	return q.explainStall(err)
+}
+
+// beginDownload prepares the response with o, and returns which bytes must follow. If none do, the response is complete.
+func (q *request) beginDownload(o client.Object, ranged *byteRange) (offset, length int64, err error) {
+	status, length, err := q.describeRead(o, ranged)
+	if err == nil {
+		err = q.writeTagCount(o)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	q.response.setStatus(status)
+	o.Size = sizeOf(o)
+	switch exact := q.effectiveRange(o, ranged); {
+	case length == 0:
+		q.response.WriteHeader(status)
+	case exact != nil && exact.part > 0:
+		offset = exact.found.offset
+	case exact != nil:
+		offset, _, _ = exact.resolve(o.Size) // describeRead has checked it.
+	}
+	return offset, length, nil
 }
 
 // explainStall returns the reason why the sending of content has ended with err.

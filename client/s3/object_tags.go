@@ -53,7 +53,7 @@ func parseTags(header string) (client.Tags, error) {
 }
 
 func (q *request) statTarget() (client.Object, error) {
-	o, err := q.gateway.client.Stat(q.ctx(), q.bucket, q.name, q.inVersion())
+	o, err := q.statHeld()
 	if err == nil {
 		q.describeVersion(o)
 		err = q.checkAllowed(o)

@@ -151,7 +151,7 @@ func (q *request) lookUpName(ctx context.Context, r access.Request) error {
 		}
 		id = idIn(b, id)
 	}
-	_, err := q.gateway.client.Stat(ctx, r.Bucket, r.Name, client.WithVersionID(id))
+	_, err := q.stat(ctx, r.Bucket, r.Name, id)
 	if marker, isMarker := errors.AsType[*client.DeleteMarkerError](err); isMarker && r.VersionID == "" {
 		return marker.Unwrap()
 	}
@@ -203,7 +203,7 @@ func (q *request) checkRepeatable(r access.Request, facts ...access.Fact) error 
 	if err != nil {
 		return err
 	}
-	_, err = q.gateway.client.Stat(ctx, short.Bucket, short.Name, client.WithVersionID(short.VersionID))
+	_, err = q.stat(ctx, short.Bucket, short.Name, short.VersionID)
 	_, isMarker := errors.AsType[*client.DeleteMarkerError](err)
 	if isMarker && short.VersionID == "" && q.row.Versioning == client.VersioningEnabled {
 		return nil // A retry only adds another marker.

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/slashes"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -146,14 +145,15 @@ func (q *request) listFirst(ctx context.Context, r access.Request) (name string,
 	if protocol.CheckName(r.Name) != nil {
 		return "", true, nil
 	}
-	opts := []client.Option{client.WithPrefix(r.Name), client.WithPageSize(1)}
+	p := pageQuery{bucket: r.Bucket, listQuery: listQuery{prefix: r.Name, limit: 1}, withVersions: r.Action == access.ListBucketVersions}
 	if q.operation.action.IsListing() && q.query.Get("delimiter") == "/" { // A policy may require it.
-		opts = append(opts, client.WithDelimiter("/"))
+		p.delimiter = "/"
 	}
-	if r.Action == access.ListBucketVersions {
-		name, err = takeFirstName(q.gateway.client.ListVersions(ctx, r.Bucket, opts...))
+	if view := q.gateway.cfg.Move.View(r.Bucket); view != nil {
+		defer view.Close()
+		name, err = q.gateway.findFirstMoving(ctx, view, p)
 	} else {
-		name, err = takeFirstName(q.gateway.client.List(ctx, r.Bucket, opts...))
+		name, err = takeFirstName(p.list(ctx, q.gateway.client))
 	}
 	mayList, err = isFound(err)
 	return name, mayList, err

@@ -66,7 +66,7 @@ func (q *request) listVersions() error {
 	out.Lines = lines.Bytes()
 	if more {
 		last := page[len(page)-1]
-		if out.NextKeyMarker, out.NextVersionIDMarker = l.show(last.Key()), last.Position(); !hasVersioning(q.row) {
+		if out.NextKeyMarker, out.NextVersionIDMarker = l.show(last.Key()), positionOf(last); !hasVersioning(q.row) {
 			out.NextVersionIDMarker = protocol.NullVersionID
 		}
 	}
@@ -123,6 +123,10 @@ func (q *request) listVersionPage(l listQuery, after, afterID string) (page []cl
 	l, start := l.forSDK(after)
 	if start != after {
 		afterID = ""
+	}
+	if view := q.gateway.cfg.Move.View(q.bucket); view != nil {
+		defer view.Close()
+		return q.gateway.listMoving(q.ctx(), view, pageQuery{bucket: q.bucket, listQuery: l, after: start, afterID: afterID, withVersions: true})
 	}
 	return takePage(q, l, q.gateway.client.ListVersions, client.StartAfterVersion(start, afterID))
 }

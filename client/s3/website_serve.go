@@ -154,17 +154,26 @@ func (q *request) sendPage(asked website.Request, index string) error {
 	if err := q.sendDocument(asked.Key, ranged); !isMissingPage(err) {
 		return err
 	}
-	if _, err := q.statDocument(asked.Key + "/" + index); err != nil {
+	if err := q.turnToDocument(asked.Key + "/" + index); err != nil {
+		return err
+	}
+	if _, err := q.statDocument(); err != nil {
 		return err
 	}
 	return q.redirect(http.StatusFound, asked.FolderLocation())
 }
 
-func (q *request) statDocument(name string) (client.Object, error) {
+// turnToDocument makes name the object of the request.
+func (q *request) turnToDocument(name string) error {
 	if protocol.CheckName(name) != nil {
-		return client.Object{}, refuseMissingPage()
+		return refuseMissingPage()
 	}
-	o, err := q.gateway.client.Stat(q.ctx(), q.bucket, name, q.inVersion())
+	q.name = name
+	return q.holdName()
+}
+
+func (q *request) statDocument() (client.Object, error) {
+	o, err := q.statHeld()
 	if err == nil && o.IsEncrypted() {
 		return client.Object{}, refuseMissingPage()
 	}
@@ -172,12 +181,12 @@ func (q *request) statDocument(name string) (client.Object, error) {
 }
 
 func (q *request) sendDocument(name string, ranged *byteRange) (err error) {
-	switch q.name = name; {
-	case protocol.CheckName(name) != nil:
-		return refuseMissingPage()
-	case q.http.Method == http.MethodHead:
+	if err := q.turnToDocument(name); err != nil {
+		return err
+	}
+	if q.http.Method == http.MethodHead {
 		err = q.headDocument(ranged)
-	default:
+	} else {
 		err = q.sendObject(ranged)
 	}
 	if moved, found := errors.AsType[movedError](err); found {
@@ -193,7 +202,7 @@ func (q *request) sendDocument(name string, ranged *byteRange) (err error) {
 }
 
 func (q *request) headDocument(ranged *byteRange) error {
-	o, err := q.statDocument(q.name)
+	o, err := q.statDocument()
 	if err != nil {
 		return err
 	}

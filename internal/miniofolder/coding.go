@@ -20,6 +20,16 @@ func (v Version) StoredSize() (size int64) {
 	return size
 }
 
+// ReadMemory returns about how many bytes a reader of the content holds.
+func (v Version) ReadMemory() int64 {
+	const decompression = 2 << 20
+	size := min(v.StoredSize(), v.stored.coding.blockSize)
+	if v.stored.compressed {
+		size += min(2*v.Size, decompression)
+	}
+	return size
+}
+
 // Space returns the least that the files of the object take on all drives.
 func (o Object) Space() int64 {
 	const fileSystemBlock = 4096

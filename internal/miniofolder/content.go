@@ -60,6 +60,8 @@ type content struct {
 	part  io.Reader
 	files io.Closer
 	left  int64
+	// digest is the MD5 that the content must have, or nil.
+	digest []byte
 	// Releases of 2021 computed the ETag from the compressed bytes, so both forms are hashed.
 	plain, packed etagHash
 	err           error
@@ -68,12 +70,30 @@ type content struct {
 // Read opens the content of a version that this package has returned. Damage that parity cannot repair is ErrDamaged, and
 // is reported before the last byte.
 func (s *Store) Read(ctx context.Context, v Version) (io.ReadCloser, error) {
+	return openContent(ctx, v, 0, true)
+}
+
+// ReadFrom is Read for serving a client, from an offset within the content. It relies on the checksum of each shard, as MinIO
+// does. FS mode has none, so there a read from the start checks the ETag.
+func (s *Store) ReadFrom(ctx context.Context, v Version, offset int64) (io.ReadCloser, error) {
+	return openContent(ctx, v, offset, s.layout.FS && offset == 0)
+}
+
+func openContent(ctx context.Context, v Version, offset int64, checksETag bool) (io.ReadCloser, error) {
 	if v.Err != nil || v.Marker || v.stored == nil {
 		return nil, cmp.Or(v.Err, ErrNotFound)
 	}
 	c := &content{ctx: ctx, stored: v.stored, waiting: v.stored.parts, plain: etagHash{Hash: md5.New()}, packed: etagHash{Hash: md5.New()}}
-	if err := c.advance(); err != nil {
-		return nil, errors.Join(asFailure(err), c.Close())
+	if checksETag {
+		c.digest = v.stored.digest
+	}
+	for offset > 0 && len(c.waiting) > 0 && offset >= c.waiting[0].ActualSize {
+		offset -= c.waiting[0].ActualSize
+		c.offset += c.waiting[0].Size
+		c.waiting = c.waiting[1:]
+	}
+	if err := c.advance(offset); err != nil {
+		return nil, errors.Join(cmp.Or(ctx.Err(), asFailure(err)), c.Close())
 	}
 	return c, nil
 }
@@ -88,7 +108,7 @@ func (c *content) Read(p []byte) (int, error) {
 	n, err := io.ReadFull(c.part, p[:min(int64(len(p)), c.left)])
 	c.left -= int64(n)
 	if err == nil {
-		err = c.advance()
+		err = c.advance(0)
 	}
 	if err != nil {
 		c.err = asFailure(err)
@@ -97,8 +117,8 @@ func (c *content) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// advance moves on to a part that has bytes left. After the last part it checks the ETag.
-func (c *content) advance() error {
+// advance moves on to a part that has bytes left, without its first skip bytes. After the last part it checks the ETag.
+func (c *content) advance(skip int64) error {
 	for c.left == 0 {
 		if err := c.endPart(); err != nil {
 			return err
@@ -106,7 +126,7 @@ func (c *content) advance() error {
 		if len(c.waiting) == 0 {
 			return c.checkETag()
 		}
-		if err := c.openPart(c.waiting[0]); err != nil {
+		if err := c.openPart(c.waiting[0], skip); err != nil {
 			return err
 		}
 		c.waiting = c.waiting[1:]
@@ -114,30 +134,70 @@ func (c *content) advance() error {
 	return nil
 }
 
-func (c *content) openPart(p storedPart) error {
+// openPart opens a part at an offset of its content. Blocks and encrypted packages have fixed sizes, and are sought. Compressed
+// content is read from its start.
+func (c *content) openPart(p storedPart, offset int64) error {
 	s := c.stored
-	if s.isFS {
-		f, _, err := openFile(s.partPath(s.drives[0], p))
-		if err != nil {
-			return err
-		}
-		c.part, c.files = io.NewSectionReader(f, c.offset, p.Size), f
-	} else {
-		shards := newShardReader(s, p)
-		c.part, c.files = shards, shards
+	start, packages := offset, offset/packagePayload
+	switch {
+	case s.compressed:
+		start, packages = 0, 0
+	case s.objectKey != nil:
+		start = packages * (packagePayload + packageOverhead)
+	}
+	err := c.openStored(p, start)
+	if err != nil {
+		return err
 	}
 	if s.objectKey != nil {
-		c.part = decrypt(s.partKey(p), c.part)
+		c.part = decrypt(s.partKey(p), c.part, uint32(packages))
 	}
-	if s.compressed {
-		const firstBuffer = 4 << 10
-		c.part = s2.NewReader(io.TeeReader(c.part, c.packed), s2.ReaderAllocBlock(firstBuffer))
+	switch {
+	case s.compressed:
+		err = c.decompress(offset)
+	case s.objectKey != nil:
+		_, err = io.CopyN(io.Discard, c.part, offset%packagePayload)
 	}
-	if s.digest != nil {
+	if c.digest != nil {
 		c.part = io.TeeReader(c.part, c.plain)
 	}
 	c.offset += p.Size
-	c.left = p.ActualSize
+	c.left = p.ActualSize - offset
+	return err
+}
+
+// openStored opens the bytes of a part as MinIO has stored them, from start on.
+func (c *content) openStored(p storedPart, start int64) error {
+	s := c.stored
+	if s.isFS {
+		f, _, err := openFile(s.partPath(s.drives[0], p))
+		if err == nil {
+			c.part, c.files = io.NewSectionReader(f, c.offset+start, p.Size-start), f
+		}
+		return err
+	}
+	shards := newShardReader(s, p)
+	shards.done = start - start%s.coding.blockSize
+	c.part, c.files = shards, shards
+	_, err := io.CopyN(io.Discard, shards, start-shards.done)
+	return err
+}
+
+func (c *content) decompress(offset int64) error {
+	const firstBuffer, skipStep = 4 << 10, 16 << 20
+	if c.digest != nil {
+		c.part = io.TeeReader(c.part, c.packed)
+	}
+	stream := s2.NewReader(c.part, s2.ReaderAllocBlock(firstBuffer))
+	c.part = stream
+	for ; offset > 0; offset -= skipStep {
+		if err := c.ctx.Err(); err != nil {
+			return err
+		}
+		if err := stream.Skip(min(offset, skipStep)); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -157,7 +217,7 @@ func (c *content) endPart() error {
 }
 
 func (c *content) checkETag() error {
-	if s := c.stored; s.digest == nil || c.plain.matches(s) || s.compressed && c.packed.matches(s) {
+	if s := c.stored; c.digest == nil || c.plain.matches(s) || s.compressed && c.packed.matches(s) {
 		return nil
 	}
 	return fail(ErrDamaged, "its content does not match its ETag; restore it from a backup. If MinIO ran with --no-compat, %s", importOnline)

@@ -38,13 +38,14 @@ type decrypter struct {
 	buffer []byte
 }
 
-func decrypt(key []byte, source io.Reader) io.Reader {
-	d := &decrypter{source: source, key: key}
+// decrypt reads packages, of which the first has the given number.
+func decrypt(key []byte, source io.Reader, first uint32) io.Reader {
+	d := &decrypter{source: source, key: key, count: first}
 	return &chunkReader{next: d.next}
 }
 
 func decryptAll(key, sealed []byte) ([]byte, error) {
-	plain, err := io.ReadAll(decrypt(key, bytes.NewReader(sealed)))
+	plain, err := io.ReadAll(decrypt(key, bytes.NewReader(sealed), 0))
 	if err != nil || len(plain) == 0 {
 		return nil, errCiphertext
 	}

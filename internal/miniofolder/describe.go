@@ -15,12 +15,14 @@ import (
 // knownKeys is the internal metadata that is handled here, or that does not affect the content. Any other key might.
 var knownKeys = []string{
 	"actual-size", "actual-object-size", "compression", "crc", "inline-data", "encrypted-multipart",
-	keyIV, keyAlgorithm, keyS3, keyKMS, keyName, keyData, keyContext,
+	keyIV, keyAlgorithm, keyCustomer, keyS3, keyKMS, keyName, keyData, keyContext,
 	"objectlock-retention-timestamp", "objectlock-legalhold-timestamp", "tagging-timestamp",
 	"replica-status", "replica-timestamp", "replication-status", "replication-timestamp",
 	"transition-status", "transition-tier", "transitioned-object", "transitioned-versionid", "tier-free-versionid", "tier-free-marker",
 	"erasure-upgraded", "healing", "data-mov", "archive-type", "archive-info",
 }
+
+var errCustomerKey = fail(ErrSSEC, "it is encrypted with a client's own key (SSE-C); start MinIO, and copy it with a client that has the key")
 
 func (s *Store) describe(bucket, name string, st *stored) Version {
 	v := Version{Bucket: bucket, Name: name, ID: st.id, Modified: time.Unix(0, st.modified).UTC(), Marker: st.marker, stored: st}
@@ -40,7 +42,11 @@ func (s *Store) describe(bucket, name string, st *stored) Version {
 	}
 	sizeErr := v.setSizes()
 	v.Err = cmp.Or(st.checkSupported(), sizeErr)
-	if v.Err == nil && st.has(keyIV) {
+	switch {
+	case v.Err != nil:
+	case st.has(keyCustomer):
+		v.Err = cmp.Or(v.unsealETag(), errCustomerKey)
+	case st.has(keyIV):
 		v.Err = s.key.unlock(&v)
 	}
 	if v.Err == nil {
@@ -54,8 +60,8 @@ func (r *record) checkSupported() error {
 	switch method := r.system["compression"]; {
 	case r.system["transition-status"] == "complete":
 		return fail(ErrTiered, "its content is in the remote tier %q, not on the drives; %s", r.system["transition-tier"], importOnline)
-	case r.has(keyCustomer):
-		return fail(ErrSSEC, "it is encrypted with a client's own key (SSE-C); start MinIO, and copy it with a client that has the key")
+	case r.has(keyIV) && r.system[keyAlgorithm] != sealAlgorithm:
+		return unknownFormat("the encryption %.80q", r.system[keyAlgorithm])
 	case method != "" && method != "klauspost/compress/s2" && method != "golang/snappy/LZ77":
 		return unknownFormat("the compression %.80q", method)
 	}

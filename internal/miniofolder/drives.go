@@ -29,6 +29,27 @@ func (s set) outvotes(have, lack int) bool { return lack > have && s.isEnough(la
 
 func (d drive) isComplete() bool { return d.folder != "" && !d.healing }
 
+// checkEnoughDrives fails if so many drives have disappeared since Open that their empty folders would outvote the others.
+func (s *Store) checkEnoughDrives() error {
+	for _, drives := range s.sets {
+		var have int
+		var gone []string
+		for _, d := range drives {
+			switch {
+			case d.folder == "":
+			case isFile(formatPath(d.folder)):
+				have++
+			default:
+				gone = append(gone, d.folder)
+			}
+		}
+		if len(gone) > 0 && !drives.isEnough(have) {
+			return fail(ErrDrives, "MinIO's drives %q have disappeared; mount them", gone)
+		}
+	}
+	return nil
+}
+
 type driveFormat struct {
 	Version, Format, ID string
 	FS                  struct{ Version string }

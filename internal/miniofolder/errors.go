@@ -19,6 +19,8 @@ var (
 	ErrKES      = errors.New("encrypted with an external KMS")
 	ErrKey      = errors.New("a key is missing or wrong")
 	ErrTooLarge = errors.New("beyond a limit")
+	// ErrUnlisted accompanies another kind.
+	ErrUnlisted = errors.New("the folder cannot be listed, so objects in it may be missing")
 )
 
 const importOnline = "start MinIO, and import from its URL"

@@ -46,7 +46,7 @@ func readDocument(path string) ([]byte, error) {
 
 // readFolder iterates over a folder in no order, and follows symbolic links. An absent folder is empty.
 func readFolder(path string) iter.Seq2[fs.DirEntry, error] {
-	const page = 1024
+	const page = 64
 	return func(yield func(fs.DirEntry, error) bool) {
 		f, err := os.Open(path + string(filepath.Separator))
 		if err == nil {

@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"path"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -93,37 +94,50 @@ func (k staticKey) openDataKey(name string, sealed []byte, context map[string]st
 // unlock finds the key of an encrypted version, and the ETag and headers that clients saw.
 func (k staticKey) unlock(v *Version) error {
 	st := v.stored
-	if st.system[keyAlgorithm] != sealAlgorithm {
-		return unknownFormat("the encryption %.80q", st.system[keyAlgorithm])
-	}
-	decode := func(key string) []byte {
-		b, _ := base64.StdEncoding.DecodeString(st.system[key]) // The decryption fails if this does.
-		return b
-	}
-	domain, sealedKey := "SSE-S3", decode(keyS3)
+	domain, sealedKey := "SSE-S3", keyS3
 	v.Header.Set(encryptionHeader, "AES256")
 	if st.has(keyKMS) {
-		domain, sealedKey = "SSE-KMS", decode(keyKMS)
+		domain, sealedKey = "SSE-KMS", keyKMS
 		v.Header.Set(encryptionHeader, "aws:kms")
 		v.Header.Set(encryptionHeader+"-Aws-Kms-Key-Id", "arn:aws:kms:"+st.system[keyName])
 	}
-	object := path.Join(v.Bucket, v.Name)
-	context := map[string]string{v.Bucket: object}
+	context := map[string]string{v.Bucket: path.Join(v.Bucket, v.Name)}
 	if st.has(keyKMS) && st.has(keyContext) {
 		v.Header.Set(encryptionHeader+"-Context", st.system[keyContext])
-		if json.Unmarshal(decode(keyContext), &context) != nil {
+		if json.Unmarshal(st.decode(keyContext), &context) != nil {
 			return errMalformed
 		}
 	}
-	dataKey, err := k.openDataKey(st.system[keyName], decode(keyData), context)
+	dataKey, err := k.openDataKey(st.system[keyName], st.decode(keyData), context)
 	if err != nil {
 		return err
 	}
-	st.objectKey, err = decryptAll(mac(dataKey, string(decode(keyIV))+domain+sealAlgorithm+object), sealedKey)
-	if err != nil {
+	if err := v.openObjectKey(dataKey, domain, sealedKey); err != nil {
 		return err
 	}
 	return v.unsealETag()
+}
+
+func (r *record) decode(systemKey string) []byte {
+	b, _ := base64.StdEncoding.DecodeString(r.system[systemKey]) // The decryption fails if this does.
+	return b
+}
+
+// openObjectKey decrypts the object's key, which the internal metadata has under sealedKey.
+func (v *Version) openObjectKey(key []byte, domain, sealedKey string) (err error) {
+	st := v.stored
+	st.objectKey, err = decryptAll(mac(key, string(st.decode(keyIV))+domain+sealAlgorithm+path.Join(v.Bucket, v.Name)), st.decode(sealedKey))
+	return err
+}
+
+// WithCustomerKey returns a version whose Err is ErrSSEC in a form that can be read. A wrong key is ErrKey.
+func (v Version) WithCustomerKey(key []byte) (Version, error) {
+	v.stored, v.Header, v.Parts = new(*v.stored), v.Header.Clone(), slices.Clone(v.Parts)
+	if v.openObjectKey(key, "SSE-C", keyCustomer) != nil {
+		return v, fail(ErrKey, "it is encrypted with another key of a client (SSE-C)")
+	}
+	v.Err, v.Verified = v.setChecksums(), true
+	return v, v.Err
 }
 
 func (v *Version) unsealETag() error {
@@ -131,7 +145,7 @@ func (v *Version) unsealETag() error {
 	if notHex != nil || len(sealed) <= md5.Size {
 		return nil
 	}
-	if v.stored.has(keyKMS) {
+	if v.stored.has(keyKMS) || v.stored.has(keyCustomer) {
 		v.ETag = v.ETag[len(v.ETag)-2*md5.Size:]
 		return nil
 	}

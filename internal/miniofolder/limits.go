@@ -18,6 +18,12 @@ const (
 	maxBlock              = 16 << 20
 	maxParts, maxPartSize = 10_000, 1 << 46
 
-	// maxBatch is how many entries of a folder are sorted in memory, and maxRuns how many sorted runs are merged into one.
-	maxBatch, maxRuns = 1 << 16, 32
+	// maxRangeBytes bounds the sorted steps of one folder, which is enough for 200,000 names of 40 bytes. A larger folder is read
+	// once for each range.
+	maxRangeBytes = 32 << 20
+	// A range with minCachedSteps is cached, within maxCachedBytes and maxCachedRanges.
+	minCachedSteps                  = 512
+	maxCachedBytes, maxCachedRanges = 4 * maxRangeBytes, 256
+	// maxSampled bounds the steps that look for a name of a common prefix before its folder is sorted.
+	maxSampled = 64
 )

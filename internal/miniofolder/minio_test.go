@@ -2,8 +2,6 @@ package miniofolder
 
 import (
 	"bytes"
-	"crypto/md5"
-	"encoding/base64"
 	"errors"
 	"net/http"
 	"os"
@@ -116,10 +114,7 @@ func TestTiersReplicasAndCustomerKeys(t *testing.T) {
 		}
 		remote.Stop()
 		server.Do(http.MethodDelete, "files/cold-deleted", nil)
-		const customer = encryptionHeader + "-Customer-"
-		key, sum := content[:32], md5.Sum(content[:32])
-		server.Do(http.MethodPut, "files/customer", content, customer+"Algorithm", "AES256",
-			customer+"Key", base64.StdEncoding.EncodeToString(key), customer+"Key-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+		server.Do(http.MethodPut, "files/customer", content, miniotest.CustomerKeyHeaders(content[:32])...)
 		server.Do(http.MethodPut, "files/copied.txt", content)
 		server.Do(http.MethodPut, "files/copied.txt", nil, "X-Amz-Copy-Source", "files/copied.txt", "X-Amz-Metadata-Directive", "REPLACE")
 		server.Stop()

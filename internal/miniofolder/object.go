@@ -106,12 +106,13 @@ func (s *Store) Object(ctx context.Context, bucket, name string) (Object, error)
 	if err := ctx.Err(); err != nil {
 		return Object{}, err
 	}
-	if !isBucketName(bucket) || !isPlainPath(bucket+"/"+strings.TrimSuffix(name, "/")) {
+	isOfMarker := !s.layout.FS && strings.HasSuffix(name, folderSuffix)
+	if !isBucketName(bucket) || !isPlainPath(bucket+"/"+strings.TrimSuffix(name, "/")) || isOfMarker {
 		return Object{}, ErrNotFound
 	}
 	o := s.lookUp(bucket, name, s.sets)
 	if !o.Exists() {
-		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), ErrNotFound)
+		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), s.checkEnoughDrives(), ErrNotFound)
 	}
 	return o, nil
 }

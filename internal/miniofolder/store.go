@@ -39,6 +39,9 @@ type Store struct {
 	sets   []set
 	key    staticKey
 	opened activity
+	steps  stepCache
+	// rangeBytes is maxRangeBytes, except in tests.
+	rangeBytes int
 }
 
 // Open finds the drives of a store. If MinIO was active a moment ago, it waits up to 20 seconds for another sign of it.
@@ -48,7 +51,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{config: c, key: key}
+	s := &Store{config: c, key: key, steps: stepCache{reading: map[string]chan struct{}{}}, rangeBytes: maxRangeBytes}
 	if err := s.findDrives(); err != nil {
 		return nil, err
 	}

@@ -1,24 +1,18 @@
 package miniofolder
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// A step of a walk is a string that sorts in the order of S3's listings: a name, one of these actions, and four bytes for
-// the set that has it. The object "a" and the folder "a/" are separate steps, because "a-b" lies between them.
-const (
-	visitObject = "\x00a"
-	enterFolder = "\x00b"
-	setBytes    = 4
-)
+// afterAll sorts after every character. A prefix with it sorts after all names with that prefix.
+const afterAll = "\xff"
 
 var errStopped = errors.New("the caller has ended the walk")
 
@@ -32,10 +26,9 @@ func (s *Store) Objects(ctx context.Context, bucket, prefix string) iter.Seq2[Ob
 // ObjectsAfter is Objects for the names that sort after a given one. It reads no metadata of the others.
 func (s *Store) ObjectsAfter(ctx context.Context, bucket, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		w := walk{store: s, ctx: ctx, bucket: bucket, prefix: prefix, after: after, yield: yield}
 		err := s.checkBucket(bucket)
 		if err == nil {
-			err = w.enter("", s.sets)
+			err = s.walk(ctx, &Listing{Bucket: bucket, Prefix: prefix, After: after}, yield)
 		}
 		if err == nil {
 			err = s.CheckStopped()
@@ -46,66 +39,194 @@ func (s *Store) ObjectsAfter(ctx context.Context, bucket, prefix, after string) 
 	}
 }
 
+// Listing selects the objects of List.
+type Listing struct {
+	Bucket, Prefix, After string
+	// Delimiter says that the caller needs only one name of each common prefix. The names of such a prefix may then come in any
+	// order, and more than once.
+	Delimiter string
+	// Omits may be nil. It is asked before the metadata of a name is read.
+	Omits func(name string) bool
+}
+
+// CommonPrefix returns the common prefix that stands for a name in S3's listing, or "".
+func (l *Listing) CommonPrefix(name string) string {
+	rest, isBelow := strings.CutPrefix(name, l.Prefix)
+	stem, _, found := strings.Cut(rest, l.Delimiter)
+	if !isBelow || !found || l.Delimiter == "" {
+		return ""
+	}
+	return name[:len(l.Prefix)+len(stem)+len(l.Delimiter)]
+}
+
+// SkipPrefix moves After past the names with a prefix. It may be called during the iteration.
+func (l *Listing) SkipPrefix(prefix string) { l.After = max(l.After, prefix+afterAll) }
+
+// List is ObjectsAfter for serving clients. It goes on without a drive that has disappeared, while the others suffice.
+func (s *Store) List(ctx context.Context, l *Listing) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		err := s.checkEnoughDrives()
+		if err == nil {
+			err = s.walk(ctx, l, yield)
+		}
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(Object{}, err)
+		}
+	}
+}
+
 type walk struct {
-	store          *Store
-	ctx            context.Context
-	bucket, prefix string
-	after          string
-	yield          func(Object, error) bool
+	*Listing
+	store *Store
+	ctx   context.Context
+	yield func(Object, error) bool
 	// dataFolders has the folders with the parts of the last object. Not entering them saves seeks.
 	dataFolders map[string]bool
 }
 
+// walk begins in the folder of the prefix, since the folders above it may be large.
+func (s *Store) walk(ctx context.Context, l *Listing, yield func(Object, error) bool) error {
+	w := walk{Listing: l, store: s, ctx: ctx, yield: yield}
+	folder := l.Prefix[:strings.LastIndex(l.Prefix, "/")+1]
+	if !isBucketName(l.Bucket) || !isPlainPath(strings.TrimSuffix(l.Bucket+"/"+folder, "/")) {
+		return nil
+	}
+	if folder == "" {
+		return w.enter("", allSets)
+	}
+	if err := s.checkParents(l.Bucket + "/" + folder); err != nil {
+		return w.yieldUnlisted(folder, err)
+	}
+	if err := w.visit(folder, allSets); err != nil {
+		return err
+	}
+	return w.enter(folder, allSets)
+}
+
+// findStart returns the least step of a folder that is still wanted. isAhead is false if the walk has passed the folder.
+func (w *walk) findStart(folder string) (from string, isAhead bool) {
+	start := max(w.Prefix, w.After)
+	rest, isInside := strings.CutPrefix(start, folder)
+	if !isInside {
+		return "", start < folder
+	}
+	if slash := strings.Index(rest, "/"); slash >= 0 {
+		return rest[:slash+1], true
+	}
+	return rest, rest != afterAll
+}
+
 // enter walks a folder, whose name is empty or ends in a slash.
-func (w *walk) enter(folder string, sets []set) error {
+func (w *walk) enter(folder string, sets setMask) error {
 	if len(folder) > maxName {
 		return w.yieldUnlisted(folder, tooLarge("its name", maxName, "bytes"))
 	}
-	steps := sorter{batchSize: maxBatch}
-	defer steps.close()
-	var listErr error
-	for i, drives := range sets {
-		suffix := string(binary.BigEndian.AppendUint32(nil, uint32(i)))
-		err := drives.list(w.ctx, filepath.Join(w.bucket, folder), func(entry fs.DirEntry) {
-			w.plan(folder, entry, func(step string) { steps.add(step + suffix) })
-		})
-		listErr = cmp.Or(listErr, err)
+	var r *stepRange
+	for next := ""; ; {
+		from, isAhead := w.findStart(folder)
+		if !isAhead {
+			return nil
+		}
+		next = max(next, from)
+		if r == nil || !r.covers(next) {
+			var err error
+			r, err = w.store.findSteps(w.ctx, filepath.Join(w.Bucket, folder), sets, next)
+			if err != nil {
+				err = w.yieldUnlisted(folder, err)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		i := r.search(next)
+		switch {
+		case i == len(r.steps) && r.end != "":
+			next = r.end
+			continue
+		case i == len(r.steps) || !strings.HasPrefix(folder+r.steps[i].text, w.Prefix):
+			return nil
+		}
+		if err := w.take(folder, r.steps[i]); err != nil {
+			return err
+		}
+		next = r.steps[i].text + "\x00"
 	}
-	if listErr != nil {
-		if err := w.yieldUnlisted(folder, listErr); err != nil {
+}
+
+func (w *walk) take(folder string, s step) error {
+	if err := w.ctx.Err(); err != nil {
+		return err
+	}
+	inner, enters := strings.CutSuffix(folder+s.text, enterFolder)
+	switch {
+	case !enters:
+		return w.visit(strings.TrimSuffix(inner, visitObject), s.sets)
+	case w.dataFolders[strings.TrimSuffix(inner, "/")]:
+		return nil
+	case w.CommonPrefix(inner) != "" && w.CommonPrefix(folder) == "":
+		left := maxSampled
+		if err := w.sample(inner, s.sets, &left); err != nil {
 			return err
 		}
 	}
-	var pending string
-	var holders []set
-	for text := range steps.sorted() {
-		step, index := text[:len(text)-setBytes], text[len(text)-setBytes:]
-		if step != pending && holders != nil {
-			if err := w.take(folder+pending, holders); err != nil {
-				return err
-			}
-			holders = nil
-		}
-		pending = step
-		holders = append(holders, sets[binary.BigEndian.Uint32([]byte(index))])
-	}
-	if steps.err != nil {
-		return fmt.Errorf("sorting the large folder %q needs a temporary file: %w; make space there, or set TMPDIR", w.bucket+"/"+folder, steps.err)
-	}
-	if holders == nil {
+	return w.enter(inner, s.sets)
+}
+
+// sample visits the first entries of a folder on one drive. Usually the caller then skips the folder, which is never sorted.
+func (w *walk) sample(folder string, sets setMask, left *int) error {
+	drives := w.store.selectSets(sets)[0]
+	i := slices.IndexFunc(drives, drive.isComplete)
+	if _, isAhead := w.findStart(folder); !isAhead || i < 0 {
 		return nil
 	}
-	return w.take(folder+pending, holders)
+	for entry, err := range readFolder(filepath.Join(drives[i].folder, w.Bucket, folder)) {
+		if err != nil {
+			return nil // enter reports it, unless other drives suffice.
+		}
+		var texts []string
+		w.store.planSteps(entry, func(text string) { texts = append(texts, folder+text) })
+		for _, text := range texts {
+			*left--
+			if inner, enters := strings.CutSuffix(text, enterFolder); enters {
+				err = w.sample(inner, sets, left)
+			} else {
+				err = w.visit(strings.TrimSuffix(text, visitObject), sets)
+			}
+			if _, isAhead := w.findStart(folder); err != nil || !isAhead || *left <= 0 {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (w *walk) visit(name string, sets setMask) error {
+	isWanted := name > w.After && strings.HasPrefix(name, w.Prefix) && (w.Omits == nil || !w.Omits(name))
+	if !isWanted || w.dataFolders[name] {
+		return nil
+	}
+	o := w.store.lookUp(w.Bucket, name, w.store.selectSets(sets))
+	if !o.Exists() && !o.Outvoted {
+		return nil
+	}
+	w.dataFolders = map[string]bool{}
+	for _, v := range o.Versions {
+		w.dataFolders[o.Name+"/"+v.stored.dataFolder] = v.stored.dataFolder != nullID
+	}
+	if !w.yield(o, nil) {
+		return errStopped
+	}
+	return nil
 }
 
 func (w *walk) yieldUnlisted(folder string, cause error) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
-	if len(folder) < len(w.prefix) {
-		folder = w.prefix
+	if len(folder) < len(w.Prefix) {
+		folder = w.Prefix
 	}
-	if !w.yield(Object{Name: folder, Err: fmt.Errorf("the folder cannot be listed, so objects in it may be missing: %w", cause)}, nil) {
+	if !w.yield(Object{Name: folder, Err: fmt.Errorf("%w: %w", ErrUnlisted, cause)}, nil) {
 		return errStopped
 	}
 	return nil
@@ -136,52 +257,6 @@ drives:
 	}
 	if !s.isEnough(complete) {
 		return asFailure(lastErr)
-	}
-	return nil
-}
-
-func (w *walk) plan(folder string, entry fs.DirEntry, add func(step string)) {
-	name := entry.Name()
-	if w.dataFolders[folder+name] || !w.store.layout.FS && entry.Type().IsRegular() {
-		return
-	}
-	if entry.IsDir() && w.mayHaveNames(folder+name+"/") {
-		add(name + "/" + enterFolder)
-	}
-	switch stem, isMarker := strings.CutSuffix(name, folderSuffix); {
-	case w.store.layout.FS && entry.IsDir():
-		name += "/"
-	case !w.store.layout.FS && isMarker:
-		name = stem + "/"
-	}
-	if strings.HasPrefix(folder+name, w.prefix) && folder+name > w.after {
-		add(name + visitObject)
-	}
-}
-
-func (w *walk) mayHaveNames(folder string) bool {
-	fitsPrefix := strings.HasPrefix(folder, w.prefix) || strings.HasPrefix(w.prefix, folder)
-	isAhead := folder > w.after || strings.HasPrefix(w.after, folder)
-	return fitsPrefix && isAhead
-}
-
-func (w *walk) take(step string, sets []set) error {
-	if err := w.ctx.Err(); err != nil {
-		return err
-	}
-	if folder, enters := strings.CutSuffix(step, enterFolder); enters {
-		return w.enter(folder, sets)
-	}
-	o := w.store.lookUp(w.bucket, strings.TrimSuffix(step, visitObject), sets)
-	if !o.Exists() && !o.Outvoted {
-		return nil
-	}
-	w.dataFolders = map[string]bool{}
-	for _, v := range o.Versions {
-		w.dataFolders[o.Name+"/"+v.stored.dataFolder] = v.stored.dataFolder != nullID
-	}
-	if !w.yield(o, nil) {
-		return errStopped
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func TestWalkGoesOnAfterAnUnreadableFolder(t *testing.T) {
 		}
 	}
 	same(t, want, got)
-	same(t, []string{"outer/x/"}, names(t, s, "plain", "outer/x/"))
+	same(t, []string{"outer/x"}, names(t, s, "plain", "outer/x"))
+	same(t, []string{"outer/x/y"}, names(t, s, "plain", "outer/x/"))
 	must(s.Fingerprint(t.Context()))
 
 	// A missing group may have had a Deny.

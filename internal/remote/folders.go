@@ -80,13 +80,15 @@ func ListVersions(o miniofolder.Object, l Listing) []Version {
 func versionsOf(o miniofolder.Object) []Version {
 	versions := make([]Version, len(o.Versions))
 	for i := range o.Versions {
-		v := &o.Versions[i]
-		versions[i] = Version{
-			Bucket: v.Bucket, Name: v.Name, ID: v.ID, ETag: v.ETag, Size: v.Size, Modified: v.Modified,
-			Marker: v.Marker, Latest: i == len(versions)-1, stored: v,
-		}
+		versions[i] = VersionOf(&o.Versions[i])
+		versions[i].Latest = i == len(versions)-1
 	}
 	return versions
+}
+
+// VersionOf returns v as Folders lists it, without Latest. Its Document and Parts read no files, so they need no Store.
+func VersionOf(v *miniofolder.Version) Version {
+	return Version{Bucket: v.Bucket, Name: v.Name, ID: v.ID, ETag: v.ETag, Size: v.Size, Modified: v.Modified, Marker: v.Marker, stored: v}
 }
 
 // Document implements Source. A version must be from Names or Current.

@@ -44,6 +44,8 @@ type decider struct {
 	changesExportSnapshot bool
 	// holdsForRead is set if the request protects the blocks of a read from garbage collection.
 	holdsForRead bool
+	// unmoved stands for the stored object, if it is set (authz_unmoved.go).
+	unmoved *miniopolicy.Unmoved
 	// encryption holds the encryption condition values for the puts that are being authorized (authz_encryption.go).
 	encryption access.Facts
 	// check is attached to the request's Raft command, so that the state machine can verify that the authorization
@@ -198,7 +200,7 @@ func (d *decider) decide(q access.Request, rules *access.Bucket) (decision acces
 	var object *access.Object
 	if access.NeedsObject(&d.caller.Principal, q, rules) {
 		checked := &record.CheckedObject{Bucket: q.Bucket, Name: q.Name, VersionId: q.VersionID}
-		if object, err = state.ObjectAccess(d.view, checked); err != nil {
+		if object, err = d.findObjectAccess(checked); err != nil {
 			return decision, err
 		}
 		if checked.Missing = object == nil; d.check != nil {

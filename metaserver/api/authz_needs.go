@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ashlar/ashlar/internal/miniopolicy"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -70,6 +71,7 @@ func (d *decider) requestOfListing(action access.Action, q namesPrefix) access.R
 // needsOfLookup authorizes a lookup, with two additions to the action. A caller who may list a name learns that it is
 // missing, as in S3. A caller who may read the current object may name it by its version id, as mc does.
 func needsOfLookup(d *decider, action access.Action, q *pb.LookupRequest) error {
+	d.acceptUnmoved(requestOn(action, q))
 	if d.caller.isVisitor {
 		return d.requirePage(q)
 	}
@@ -124,12 +126,12 @@ func (d *decider) requireOrMissing(r access.Request) error {
 	if decision, err := d.decide(r, rules); err != nil || decision.Statement != nil || r.Action.Verbs()&access.Read == 0 {
 		return refusal
 	}
-	switch found, err := state.FindReadable(d.view, d.cluster, r.Bucket, r.Name, r.VersionID); {
+	switch found, err := d.findVersionState(r); {
 	case err != nil:
 		return err
-	case found == nil && d.mayLearnOfMissing(r, rules):
+	case found == miniopolicy.Missing && d.mayLearnOfMissing(r, rules):
 		return nil
-	case found != nil && found.Area == state.AreaCurrent && r.VersionID != "":
+	case found == miniopolicy.Current && r.VersionID != "":
 		r.VersionID = ""
 		return d.require(r)
 	}

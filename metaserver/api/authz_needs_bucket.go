@@ -82,6 +82,7 @@ func needsOfBucketGet(d *decider, action access.Action, q *pb.BucketGetRequest) 
 	case s.Action == access.CreateBucket && s.Bucket == q.GetBucket():
 		return d.requireIn(&access.Bucket{Owner: d.caller.Owner}, s)
 	case s.Action.IsOnObject() && s.Bucket == q.GetBucket():
+		d.acceptUnmoved(s)
 		return d.requireOrMissing(s)
 	case s.Action != 0 && s.Bucket == q.GetBucket():
 		return d.require(s)

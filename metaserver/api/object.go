@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 
-	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -50,7 +49,7 @@ func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer
 	if err := checkLookup(q); err != nil {
 		return nil, err
 	}
-	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.LookupObject)
+	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).lookUpObject)
 	if err != nil {
 		return nil, err
 	}

@@ -121,6 +121,10 @@ func (h history) upload(path, algorithm string, parts [][]byte, header ...string
 	check(h.t, xml.Unmarshal(text, &created))
 	target := escape(path) + "?uploadId=" + created.ID
 	list := []byte("<CompleteMultipartUpload>")
+	var customerKey []string
+	if slices.Contains(header, sse+"-Customer-Key") {
+		customerKey = header
+	}
 	for i, part := range parts {
 		var sum []string
 		list = append(list, "<Part>"...)
@@ -128,10 +132,10 @@ func (h history) upload(path, algorithm string, parts [][]byte, header ...string
 			sum = checksumHeader(algorithm, part)
 			list = fmt.Appendf(list, "<Checksum%s>%s</Checksum%[1]s>", algorithm, sum[1])
 		}
-		response, _ := h.Do(http.MethodPut, fmt.Sprint(target, "&partNumber=", 1+gap*i), part, sum...)
+		response, _ := h.Do(http.MethodPut, fmt.Sprint(target, "&partNumber=", 1+gap*i), part, slices.Concat(sum, customerKey)...)
 		list = fmt.Appendf(list, "<PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", 1+gap*i, response.Get("Etag"))
 	}
-	h.Do(http.MethodPost, target, append(list, "</CompleteMultipartUpload>"...))
+	h.Do(http.MethodPost, target, append(list, "</CompleteMultipartUpload>"...), customerKey...)
 }
 
 func (h history) copyOntoItself(path string, header ...string) {
