@@ -136,6 +136,7 @@ func TestMinIOImage(t *testing.T) {
 			"-v /srv/mount:/data -e MINIO_ROOT_USER=%s -e MINIO_ROOT_PASSWORD=%s -e MINIO_KMS_SECRET_KEY=%s",
 			miniotest.RootUser, miniotest.RootPassword, miniotest.KMSKey)}
 		m.start(s)
+		m.server.await("podman exec minio ashlar minio move | grep 'No move'")
 		m.server.expect("podman exec minio ashlar minio free /data --yes", "verified")
 		m.client.must(s.script("mc cat store/plain/text.txt >/dev/null; curl -f $url/plain/public/a"))
 	})

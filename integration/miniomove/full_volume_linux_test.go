@@ -138,6 +138,15 @@ func (w *world) findLeft(pattern string) []string {
 	return nil
 }
 
+// chooseFreeing ends a server that has offered to free on the way, and makes that choice for the next start.
+func (w fullWorld) chooseFreeing() progress {
+	w.t.Helper()
+	offer := w.startBlocked("not enough free space", "ENDS THE WAY BACK")
+	w.Stop()
+	w.choose("free", w.Log())
+	return offer
+}
+
 func (w fullWorld) expectAllFreed() {
 	w.t.Helper()
 	w.expectEqual(w.observe(w.endpoint), w.shown)
@@ -153,11 +162,9 @@ func TestFreeOnTheWayThroughCrashes(t *testing.T) {
 				tier.Need(t, tier.Release)
 			}
 			w := newFullWorld(t, fullVolume(drives))
-			refusal := w.refused("not enough free space", "ENDS THE WAY BACK")
-			if strings.Contains(refusal, "metadata survives fewer") != (drives > 1) {
-				t.Error("the refusal must say whether the metadata survives fewer failed drives")
+			if offer := w.chooseFreeing(); strings.Contains(offer.text, "metadata survives fewer") != (drives > 1) {
+				t.Error("the offer must say whether the metadata survives fewer failed drives")
 			}
-			w.choose("free", refusal)
 			first, last := w.minio.Folders[0], w.minio.Folders[drives-1]
 			lastOf := func(paths []string) string { return paths[len(paths)-1] }
 			for _, step := range []func(){
@@ -206,17 +213,22 @@ func TestFreeOnTheWayCodesSmallObjects(t *testing.T) {
 	v := fullVolume(8)
 	v.least, v.most = 400<<10, 500<<10
 	w := newFullWorld(t, v)
-	w.choose("free", w.refused("not enough free space"))
-	w.startOnVolume()
+	w.order("free", w.startBlocked("not enough free space"))
+	w.awaitState(ended)
 	w.expectAllFreed()
 	w.expect(0, `"code_after_ms": 86400000`, "gc", "status", "-o", "json")
 }
 
 func TestFreeOnTheWayAfterTheDiskHasFilled(t *testing.T) {
 	w := newFullWorld(t, volume{drives: 1, least: 1 << 20, most: 6 << 20, driveSize: 12 << 30, free: 1000 << 20, bulk: 200 << 20})
-	w.choose("anyway", w.refused("not enough free space"))
-	w.choose("free", w.refused("has stopped", "Its files are unchanged"))
-	w.startOnVolume()
+	w.order("anyway", w.startBlocked("not enough free space"))
+	p := w.awaitBlocked("free-")
+	if len(w.find("_ashlar/blocks/data/*/*/*")) == 0 {
+		t.Error("the move has not tried to copy")
+	}
+	w.expectStatus(http.StatusOK, "GET /store/0000", "GET /versioned/a")
+	w.order("free", p)
+	w.awaitState(ended)
 	w.expectAllFreed()
 }
 
@@ -225,7 +237,7 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w.flipBits(func(path string) bool {
 		return strings.Contains(path, "/store/0001/") && strings.HasSuffix(path, "part.1")
 	})
-	w.choose("free", w.refused("not enough free space"))
+	w.chooseFreeing()
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
 
 	// MinIO replaces an object that the committed plan names.
@@ -233,9 +245,8 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w.minio.Do(http.MethodPut, "store/0000", []byte("newer"))
 	w.minio.Stop()
 	w.choose("keep", w.refused("MinIO may have run", "Do not start MinIO"))
-	refusal := w.refused("store/0001", "Do not start MinIO")
-	w.choose("skip", refusal)
-	w.startOnVolume()
+	w.order("skip", w.startBlocked("store/0001"))
+	w.awaitState(ended)
 	if got := w.send(w.endpoint, rootKey, "GET /store/0000"); string(got.Body) != "newer" {
 		t.Errorf("the object that MinIO has replaced has %d bytes", len(got.Body))
 	}
@@ -246,15 +257,13 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 
 func TestFreeOnTheWayChecksCopiesAgainAfterAKill(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
-	w.choose("free", w.refused("not enough free space"))
+	w.chooseFreeing()
 	originals := w.findLeft("*/part.1")
 	w.killServerAt("unlinkat", originals...)
 	w.damageLargeBlocks()
-	w.launch(w.minio.Folders...)
-	wait.Until(t, "the move finds a bad copy", func() bool { return strings.Contains(w.Log(), "not moved in from MinIO") || !w.IsRunning() })
-	left := w.findLeft("*/part.1")
-	if !slices.Equal(left, originals) || w.Output() != "" {
-		t.Errorf("%s must stay, and nothing be served", originals)
+	w.startBlocked("store/0000", "fails the verification")
+	if left := w.findLeft("*/part.1"); !slices.Equal(left, originals) {
+		t.Errorf("%s must stay", originals)
 	}
 }
 
@@ -271,29 +280,21 @@ func (w *world) damageLargeBlocks() {
 
 func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
-	w.choose("free", w.refused("not enough free space"))
+	w.chooseFreeing()
 	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
 	w.damageLargeBlocks()
 	originals := w.findLeft("*/part.1")
-	w.launch(w.minio.Folders...)
-	wait.Until(t, "the move names the loss, and offers to go on without freeing", func() bool {
-		return strings.Contains(w.Log(), "its original is damaged too") && strings.Contains(w.Log(), "ASHLAR_MINIO_MOVE=keep-")
-	})
-	if !slices.Equal(w.findLeft("*/part.1"), originals) || w.Output() != "" {
-		t.Errorf("beside a lost block, %s must stay, and nothing be served", originals)
+	w.startBlocked("its original is damaged too", "keep-")
+	if !slices.Equal(w.findLeft("*/part.1"), originals) {
+		t.Errorf("beside a lost block, %s must stay", originals)
 	}
-	w.Kill()
-	w.choose("keep", strings.ReplaceAll(w.Log(), `"`, " "))
-	w.refused("Do not start MinIO")
-	if !strings.Contains(w.Log(), "its original is damaged too") {
-		t.Error("without freeing, the move takes the bad copy for a good one")
-	}
+	w.expectStatus(http.StatusOK, "GET /versioned/a")
 }
 
 func TestFreeOnTheWayOnTwoDrives(t *testing.T) {
 	w := newFullWorld(t, fullVolume(2))
-	w.choose("free", w.refused("not enough free space"))
-	w.startOnVolume()
+	w.order("free", w.startBlocked("not enough free space"))
+	w.awaitState(ended)
 	w.expectAllFreed()
 }
 

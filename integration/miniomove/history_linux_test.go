@@ -61,16 +61,21 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 			h.here.Endpoint = h.endpoint
 			h.expectEqual(h.observeSettings(h.here.Endpoint), h.observeSettings(h.there.Endpoint))
 			h.compareAll()
+			h.takeSteps(steps)
+			h.order("free-", h.awaitBlocked("not enough free space"))
 			for i, limit := range h.drawLimits(holds) {
 				h.takeSteps(steps)
-				h.interruptChanges(pick(h, h.Kill, h.killAndCutPower))
+				if i%2 == 0 {
+					h.interruptChanges(pick(h, h.Kill, h.killAndCutPower))
+				}
 				h.resumeUntil(limit)
 				h.takeSteps(steps / 5)
 				h.interruptChanges([]func(){h.Kill, h.killAndCutPower}[i%2])
+				h.resumeUntil(limit) // A restart pauses at once.
 				h.awaitLimit()
-				if drives > 1 && i == holds-2 {
-					h.loseDrive()
-				}
+			}
+			if drives > 1 {
+				h.loseDrive(steps)
 			}
 			h.finish(steps)
 			h.compareAll()
@@ -170,17 +175,10 @@ func (h *history) resumeUntil(limit string) {
 	h.Run("minio", "move", "resume", "--until", limit)
 }
 
-// awaitLimit accepts that a move which has lost a drive frees no originals, and so may lack space.
 func (h *history) awaitLimit() {
-	var p progress
-	if h.lost < 0 {
-		p = h.awaitPause()
-	} else {
-		p = h.awaitState(paused, blocked)
-	}
-	h.t.Log(p.text)
-	if p.State == ended || p.Last > h.limit || p.Versions >= p.TotalVersions {
-		h.t.Fatalf("the move was not held at %s", h.limit)
+	p := h.awaitState(paused)
+	if p.Last != h.limit || p.Versions >= p.TotalVersions || !p.Freeing {
+		h.t.Fatalf("the move was not held at %s: %s", h.limit, p.text)
 	}
 }
 
@@ -198,12 +196,26 @@ func (h *history) killAndCutPower() {
 	survivors.cutPower()
 }
 
-// loseDrive lets a drive die under the running server. It never comes back.
-func (h *history) loseDrive() {
+// loseDrive lets a drive die for good under the running server. Without it, nothing more is freed, so the operator adds space.
+func (h *history) loseDrive(steps int) {
+	if len(h.find("locked/*/xl.meta")) > 0 {
+		h.t.Error("the first originals are not freed")
+	}
 	h.awaitRedundancy()
 	h.lost = h.random.IntN(len(h.drives))
 	h.t.Logf("%s dies", h.drives[h.lost].Dir)
 	must(h.t, h.drives[h.lost].Die())
+	h.takeSteps(steps)
+	h.interruptChanges(h.killAndCutPower)
+	h.resumeUntil(h.originals[len(h.originals)-1])
+	h.takeSteps(steps / 2)
+	p := h.awaitBlocked("keep-")
+	for i, d := range h.drives {
+		if i != h.lost {
+			must(h.t, d.Free())
+		}
+	}
+	h.order("keep-", p)
 }
 
 // finish lets the move end, while requests go on.
@@ -212,9 +224,7 @@ func (h *history) finish(steps int) {
 	h.limit = h.originals[len(h.originals)-1]
 	h.Run("minio", "move", "resume")
 	h.takeSteps(steps / 2)
-	if p := h.awaitPause(); p.State != ended {
-		h.t.Fatalf("the move has paused by itself: %s", p.text)
-	}
+	h.awaitState(ended)
 	h.takeSteps(steps / 5)
 	h.killAndCutPower()
 	h.restart()

@@ -5,9 +5,7 @@ package miniomove
 import (
 	"crypto/rand"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
@@ -42,8 +41,6 @@ func noise(size int) []byte {
 	return content
 }
 
-func (w *world) startOnVolume() { w.start(w.minio.Folders...) }
-
 // refused returns the error of a start that must fail with all these parts.
 func (w *world) refused(parts ...string) string {
 	w.t.Helper()
@@ -60,7 +57,7 @@ func (w *world) refused(parts ...string) string {
 // choose pastes a choice from a refusal into the environment, where it stays.
 func (w *world) choose(verb, refusal string) {
 	w.t.Helper()
-	choice := regexp.MustCompile(`ASHLAR_MINIO_MOVE=` + verb + `\S*`).FindString(refusal)
+	choice := regexp.MustCompile(`ASHLAR_MINIO_MOVE=` + verb + `[-0-9a-f]*`).FindString(refusal)
 	if choice == "" {
 		w.t.Fatalf("%s is not offered", verb)
 	}
@@ -86,7 +83,8 @@ func (w *world) find(pattern string) (paths []string) {
 	return paths
 }
 
-// killMoveAt starts a move, holds it with file leases when it opens the content of an object, and kills it there.
+// killMoveAt starts a move, holds it with file leases when it opens the content of an object, and kills it there. Clients are
+// served meanwhile.
 func (w *world) killMoveAt(object string, meanwhile func()) {
 	var leases []*os.File
 	for _, path := range w.find(object + "/*/part.1") {
@@ -97,11 +95,7 @@ func (w *world) killMoveAt(object string, meanwhile func()) {
 		must(w.t, err)
 		leases = append(leases, f)
 	}
-	addresses, err := cluster.FreeAddresses(2)
-	must(w.t, err)
-	w.endpoint = "http://" + addresses[0]
-	w.console = "http://" + addresses[1]
-	w.launch(append([]string{"--address", addresses[0], "--console-address", addresses[1]}, w.minio.Folders...)...)
+	w.start(w.minio.Folders...)
 	wait.Until(w.t, "the move reaches "+object, func() bool {
 		if !w.IsRunning() {
 			w.t.Fatal("the server has ended")
@@ -115,33 +109,11 @@ func (w *world) killMoveAt(object string, meanwhile func()) {
 	w.Kill()
 }
 
-func (w *world) expectLiveButNotReady() {
-	for check, want := range map[string]int{"live": http.StatusOK, "ready": http.StatusServiceUnavailable, "cluster": http.StatusServiceUnavailable} {
-		got, err := http.Get(w.endpoint + "/minio/health/" + check)
-		must(w.t, err)
-		body, _ := io.ReadAll(got.Body)
-		must(w.t, got.Body.Close())
-		if got.StatusCode != want {
-			w.t.Errorf("%s: got %s %s, want %d", check, got.Status, body, want)
+func (w *world) expectReady() {
+	for _, check := range []string{"live", "ready", "cluster"} {
+		if got := w.send(w.endpoint, s3.OneKey{}, "GET /minio/health/"+check); got.Status != http.StatusOK {
+			w.t.Errorf("%s: got %d", check, got.Status)
 		}
-	}
-	if strings.Contains(w.Log(), "/minio/health/") {
-		w.t.Error("failed probes are logged")
-	}
-}
-
-func (w *world) expectNoSignIn() {
-	form := url.Values{"id": {rootKey.ID}, "secret": {rootKey.Secret}}
-	r, err := http.NewRequest(http.MethodPost, w.console+"/signin", strings.NewReader(form.Encode()))
-	must(w.t, err)
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.Header.Set("Origin", w.console)
-	got, err := http.DefaultClient.Do(r)
-	must(w.t, err)
-	body, _ := io.ReadAll(got.Body)
-	must(w.t, got.Body.Close())
-	if !strings.Contains(string(body), "nobody can sign in yet") {
-		w.t.Errorf("a sign-in during the move: %s %s", got.Status, body)
 	}
 }
 
@@ -156,20 +128,12 @@ func TestMoveInThroughKills(t *testing.T) {
 					w.expectKeyNeeded()
 				}
 				w.killMoveAt("plain/large", func() {
-					w.expectLiveButNotReady()
-					w.expectNoSignIn()
-					if i+j > 0 { // A request waits for half a minute.
-						return
-					}
-					got := w.send(w.endpoint, rootKey, "GET /versioned/a")
-					if got.Status != http.StatusServiceUnavailable || !strings.Contains(string(got.Body), "% done, about") {
-						t.Errorf("an object that has not arrived: %d %s", got.Status, got.Body)
-					}
+					w.expectReady()
+					w.expectStatus(http.StatusOK, "GET /locked/held", "HEAD /plain/large", "GET /plain/text.txt", "GET /versioned/a")
+					w.expectStatus(http.StatusNotFound, "GET /versioned/deleted")
+					w.expect(exitPrecondition, "MinIO", "ls", "versioned")
 				})
 				w.killMoveAt("versioned/a", func() {
-					if out, _ := w.Try("lifecycle", "show", "plain"); strings.Contains(out, "scratch") {
-						t.Error("a lifecycle rule runs during the move")
-					}
 					w.expect(exitPrecondition, "has not finished", w.freeLine("--yes")...)
 				})
 				w.startOnVolume()
@@ -281,8 +245,10 @@ func TestMoveInWithoutDamagedObjects(t *testing.T) {
 	})
 	must(t, os.Truncate(w.find("files/bad-metadata/xl.meta")[0], 20))
 	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=skip-00000000")
-	w.choose("skip", w.refused("files/bad-content", "files/bad-metadata"))
-	w.startOnVolume()
+	p := w.startBlocked("files/bad-content", "files/bad-metadata")
+	w.expectStatus(http.StatusOK, "GET /files/sound", "PUT /files/new")
+	w.order("skip", p)
+	w.awaitState(ended)
 	w.expect(exitPartial, "stays: files/bad-content", w.freeLine("--yes")...)
 	if left := w.find("files/*/*/part.1"); len(left) != 2 || len(w.find("files/bad-*/xl.meta")) != 2 || len(w.find("files/sound")) > 0 {
 		t.Errorf("exactly the damaged objects must stay, not %s", left)
@@ -318,17 +284,18 @@ func TestMoveInOnAFullDisk(t *testing.T) {
 	w.stopMinIO()
 
 	resize("340m") // The metaserver's reserve counts too.
-	w.refused("not enough free space")
-	resize("230m")
-	w.choose("anyway", w.refused("not enough free space", "ashlar import http://"))
-	if len(w.find("_ashlar")) > 0 {
-		t.Error("a refused start has created a store")
-	}
-	if strings.Contains(w.refused("has stopped", "resumes"), "=skip") {
+	w.startBlocked("not enough free space")
+	w.expectStatus(http.StatusOK, "GET /plain/0", "GET /plain/9")
+	w.Kill()
+	resize("260m")
+	w.order("anyway", w.startBlocked("not enough free space"))
+	p := w.awaitBlocked()
+	if p.findChoice("skip") != "" {
 		t.Error("a full disk must not be a reason to skip objects")
 	}
+	w.expectStatus(http.StatusOK, "GET /plain/0", "GET /plain/9")
 	resize("1g")
-	w.startOnVolume()
+	w.awaitState(ended)
 	w.expectMoved()
 	if out, _ := w.Try("doctor"); strings.Contains(out, "left something out") || strings.Contains(out, "not finished") {
 		t.Errorf("a finding outlasts the move:\n%s", out)
@@ -338,7 +305,9 @@ func TestMoveInOnAFullDisk(t *testing.T) {
 	w.inMinIO("PUT /plain/of-minio")
 	w.choose("again", w.refused("MinIO has changed"))
 	resize("500m")
-	w.refused("not enough free space", "rename it to _ashlar")
+	w.startBlocked("not enough free space", "rename it to _ashlar")
+	w.Kill()
+	must(t, os.RemoveAll(filepath.Join(drive, "_ashlar")))
 	must(t, os.Rename(w.find("_ashlar-old-*")[0], filepath.Join(drive, "_ashlar")))
 	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=")
 	w.choose("keep", w.refused("MinIO has changed"))

@@ -19,12 +19,11 @@ const (
 
 // progress is what `ashlar minio move` prints.
 type progress struct {
-	State, Last, Why string
-	Versions         int
-	TotalVersions    int `json:"total_versions"`
-	Freeing          bool
-	Evidence         []string
-	Steps            []struct{ Text, Choice string }
+	State, Last   string
+	Versions      int
+	TotalVersions int `json:"total_versions"`
+	Freeing       bool
+	Steps         []struct{ Choice string }
 
 	text string
 }
@@ -64,26 +63,51 @@ func (w *world) awaitState(states ...string) (p progress) {
 	return p
 }
 
-// awaitPause waits until the move has paused or ended. It chooses to free originals if space is short.
-func (w *world) awaitPause() (p progress) {
+// startOnVolume starts the server on MinIO's drives, and waits for the end of the move.
+func (w *world) startOnVolume() {
 	w.t.Helper()
-	isReached := wait.For(func() bool {
+	w.start(w.minio.Folders...)
+	w.awaitState(ended)
+}
+
+// startBlocked starts a server that serves, and whose move is blocked.
+func (w *world) startBlocked(parts ...string) progress {
+	w.t.Helper()
+	w.start(w.minio.Folders...)
+	return w.awaitBlocked(parts...)
+}
+
+// awaitBlocked waits until the move is blocked, and says all these parts.
+func (w *world) awaitBlocked(parts ...string) (p progress) {
+	w.t.Helper()
+	saysAll := func() bool {
+		return p.State == blocked && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(p.text, part) })
+	}
+	wait.For(func() bool {
 		p = w.readProgress()
-		if free := p.findChoice("free-"); p.State == blocked && free != "" {
-			w.Run("minio", "move", free)
-		}
-		return p.State == paused || p.State == ended
+		return saysAll() || p.State == ended
 	})
-	if !isReached {
-		w.t.Fatalf("the move has neither paused nor ended: %s", p.text)
+	w.t.Log(p.text)
+	if !saysAll() {
+		w.t.Fatalf("the move is not blocked with %q", parts)
 	}
 	return p
 }
 
-// startPaused begins a move that copies nothing until it is resumed.
+// order makes a choice that a blocked move offers.
+func (w *world) order(verb string, p progress) {
+	w.t.Helper()
+	choice := p.findChoice(verb)
+	if choice == "" {
+		w.t.Fatalf("%s is not offered: %s", verb, p.text)
+	}
+	w.Run("minio", "move", choice)
+}
+
+// startPaused begins a move that copies nothing until it is resumed. A lack of space blocks it first.
 func (w *world) startPaused() {
 	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=pause")
 	w.start(w.minio.Folders...)
 	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=")
-	w.awaitState(paused)
+	w.awaitState(paused, blocked)
 }

@@ -89,8 +89,7 @@ func TestSpeedAndMemory(t *testing.T) {
 	w.Stop()
 	must(t, os.RemoveAll(filepath.Join(w.Dir, "home")))
 	began := time.Now()
-	w.launch(w.minio.Folders...)
-	wait.Within(t, t.Context(), "the move ends", func() bool { return w.Output() != "" || !w.IsRunning() })
-	w.Await()
+	w.start(w.minio.Folders...)
+	wait.Within(t, t.Context(), "the move ends", func() bool { return w.readProgress().State == ended })
 	t.Logf("the first start: all buckets: %.1f s, at most %d MiB", time.Since(began).Seconds(), cluster.PeakMiB(w.PID()))
 }

@@ -84,15 +84,18 @@ func TestWebhooksGetEventsFromTheFirstUpload(t *testing.T) {
 				t.Error("a stored webhook needs no variable")
 			}
 			w.Env = append(w.Env, variables...)
-			// The second pass copies an object into a bucket that the first one has finished.
+			// The move copies this object after a client's upload has sent events.
 			part := w.find("files/damaged/*/part.1")[0]
 			must(t, os.Rename(part, part+".away"))
-			w.refused("files/damaged")
-			must(t, os.Rename(part+".away", part))
-			w.startOnVolume()
+			w.startBlocked("files/damaged")
 			w.expectStatus(http.StatusOK, "PUT /files/first")
 			expectEvents("files/first")
-			if events := r.list(); len(events) != 6 {
+			must(t, os.Rename(part+".away", part))
+			w.Run("minio", "move", "resume")
+			w.awaitState(ended)
+			w.expectStatus(http.StatusOK, "PUT /files/second")
+			expectEvents("files/second")
+			if events := r.list(); len(events) != 9 {
 				t.Errorf("the move has sent events of its own: %q", events)
 			}
 

@@ -57,7 +57,6 @@ type world struct {
 	random   *rand.Rand
 	minio    *miniotest.Server
 	endpoint string
-	console  string
 	// shown is what MinIO has shown last, and files what its drives must have.
 	shown, files map[string]string
 }

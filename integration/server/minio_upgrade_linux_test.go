@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -28,16 +29,21 @@ func TestFreeingOnTheWayEndsTheRollback(t *testing.T) {
 	var space unix.Statfs_t
 	must(t, unix.Statfs(m.Dir, &space))
 	free := int64(space.Bavail) * int64(space.Bsize)
-	if free > 400<<30 {
-		t.Skip("a move that does not fit here is refused for its duration")
-	}
 	line := []string{"server", "data", "--address", "127.0.0.1:0"}
 	refusedBy := func(binary string) string {
 		m.SetBinary(binary)
 		return m.RefusedRole("minio", line...)
 	}
-	choose := func(verb, refusal string) {
-		m.Env = append(m.Env, regexp.MustCompile(`ASHLAR_MINIO_MOVE=`+verb+`\S*`).FindString(refusal))
+	// awaitMove returns the state of the move, once it has this text.
+	awaitMove := func(text string) (state string) {
+		wait.Until(t, "the move says "+text, func() bool {
+			state, _ = m.Try("minio", "move", "-o", "json")
+			return strings.Contains(state, text)
+		})
+		return state
+	}
+	choose := func(verb, state string) {
+		m.Run("minio", "move", regexp.MustCompile(verb+`-[0-9a-f]{8}`).FindString(state))
 	}
 	write := func(name, content string) string {
 		path := filepath.Join(m.Dir, "data", name)
@@ -49,35 +55,48 @@ func TestFreeingOnTheWayEndsTheRollback(t *testing.T) {
 	m.Await()
 	m.Stop()
 
-	// Sparse files bring the offer, and a broken link keeps the move unfinished.
+	// Sparse files bring the offer, and a broken link blocks the move before its end.
 	write(".minio.sys/format.json", `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
 	original := write("files/a", "content")
 	must(t, os.Symlink("missing", filepath.Join(m.Dir, "data", "files", "z")))
 	for i := range 100 {
 		must(t, os.Truncate(write(fmt.Sprint("sparse/", i), ""), free/50))
 	}
-	offer := refusedBy(ashlar)
-	expect(t, offer, "FINALIZES THE UPGRADE")
-	must(t, os.RemoveAll(filepath.Join(m.Dir, "data", "sparse")))
-	expect(t, refusedBy(released), "files/z", "Its files are unchanged")
+	start := func() *s3test.Client {
+		m.SetBinary(ashlar)
+		m.LaunchRole("minio", append(line, "-o", "json")...)
+		return m.S3(m.Await(), s3.OneKey{ID: "minioadmin", Secret: "minioadmin"})
+	}
+	expectRefusalOfRelease := func() {
+		m.Stop()
+		said := refusedBy(released)
+		t.Log(said)
+		if !strings.Contains(said, "release") || strings.Contains(said, "To go back") {
+			t.Error("release 0.6 must refuse the store")
+		}
+	}
+	start()
+	awaitMove("FINALIZES THE UPGRADE")
+	expectRefusalOfRelease() // Clients may have changed what it would import again.
 
+	start()
+	offer := awaitMove("FINALIZES THE UPGRADE")
+	sparse, err := filepath.Glob(filepath.Join(m.Dir, "data", "sparse", "*"))
+	must(t, err)
+	for _, path := range sparse {
+		must(t, os.Truncate(path, 0))
+	}
 	choose("free", offer)
-	loss := refusedBy(ashlar)
-	expect(t, loss, "files/z", "Do not start MinIO")
+	loss := awaitMove("skip-")
+	expect(t, loss, "files/z")
 	if _, err := os.Stat(original); !os.IsNotExist(err) {
 		t.Fatalf("the original is not freed: %v", err)
 	}
 	choose("skip", loss)
-	said := refusedBy(released)
-	t.Log(said)
-	if !strings.Contains(said, "release") || strings.Contains(said, "To go back") {
-		t.Error("release 0.6 must refuse the store")
-	}
+	awaitMove(`"ended"`)
+	expectRefusalOfRelease()
 
-	m.SetBinary(ashlar)
-	m.LaunchRole("minio", append(line, "-o", "json")...)
-	root := s3.OneKey{ID: "minioadmin", Secret: "minioadmin"}
-	got, err := m.S3(m.Await(), root).Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/files/a"})
+	got, err := start().Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/files/a"})
 	must(t, err)
 	expect(t, string(got.Body), "content")
 }

@@ -1,0 +1,52 @@
+//go:build scenarios
+
+package miniomove
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/cluster"
+)
+
+// seventhRelease, 0.7, serves no client until the move has ended.
+const seventhRelease = "e68c39f1"
+
+func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
+	w := newSmallWorld(t, 1, "a", "b", "c", "d")
+	released := cluster.BuildReleased(t, t.Context(), seventhRelease)
+	w.SetBinary(released)
+	w.killServerAt("openat", w.find("files/d/*/part.1")...)
+
+	w.SetBinary(ashlar)
+	w.startPaused()
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+	w.expectStatus(http.StatusNoContent, "DELETE /files/a", "DELETE /files/d")
+	changed := w.observe(w.endpoint)
+	w.Stop()
+	w.SetBinary(released)
+	w.refused("newer release") // It would bring the deleted objects back.
+
+	w.SetBinary(ashlar)
+	w.start(w.minio.Folders...)
+	w.Run("minio", "move", "resume")
+	w.awaitState(ended)
+	w.expectStatus(http.StatusNotFound, "GET /files/a", "GET /files/d")
+	w.Stop()
+	w.SetBinary(released)
+	w.start(w.minio.Folders...)
+	w.expectEqual(w.observe(w.endpoint), changed)
+}
+
+func TestFreeingThatAnEarlierReleaseBegan(t *testing.T) {
+	w := newFullWorld(t, fullVolume(2))
+	w.SetBinary(cluster.BuildReleased(t, t.Context(), seventhRelease))
+	w.choose("free", w.refused("not enough free space"))
+	w.killServerAt("unlinkat", w.findLeft("xl.meta")...)
+	w.SetBinary(ashlar)
+	w.startPaused()
+	w.expectEqual(w.observe(w.endpoint), w.shown)
+	w.Run("minio", "move", "resume")
+	w.awaitState(ended)
+	w.expectAllFreed()
+}
