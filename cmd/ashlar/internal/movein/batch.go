@@ -118,7 +118,7 @@ func (b *batcher) begin(ctx context.Context) error {
 }
 
 func (r *run) measureFree() int64 {
-	return r.measureVolume(0).findLeastFree(ampleSpace) * int64(r.drives())
+	return r.measureVolume(0).findRoom(r.redundancy.width())
 }
 
 // admit adds a name to the batch, or to the next one if it is full. A name that seems too large is admitted too: it may

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
@@ -157,12 +158,24 @@ func (v volume) sumUsed() (used int64) {
 	return used
 }
 
-// findLeastFree returns the free space for each folder of the fullest file system, or otherwise if that is less.
-func (v volume) findLeastFree(otherwise int64) int64 {
+// findRoom returns how many bytes fit if each block is spread over width drives. Full drives do not matter while enough
+// others have space.
+func (v volume) findRoom(width int) int64 {
+	var free []int64
+	var rest int64
 	for _, s := range v {
-		otherwise = min(otherwise, max(s.free, 0)/s.folders)
+		free = append(free, slices.Repeat([]int64{max(s.free, 0) / s.folders}, int(s.folders))...)
+		rest += max(s.free, 0)
 	}
-	return otherwise
+	slices.Sort(free)
+	width = min(width, len(free))
+	room := int64(ampleSpace)
+	for emptiest := range width {
+		// Each of the emptiest drives takes one piece of a block, and the rest must take the other pieces.
+		room = min(room, rest/int64(width-emptiest)*int64(width))
+		rest -= free[len(free)-1-emptiest]
+	}
+	return room
 }
 
 // refuseSpace offers free, the choice to free on the way, if the move can then succeed.
