@@ -73,10 +73,10 @@ func TestFreeingIsOfferedOnlyIfItCanSucceed(t *testing.T) {
 		v := volume{0: {folders: 4, free: 4*spacePerDrive + free(d)}}
 		return strings.Join(m.refuseSpace(size{}, d, v, "free-00000000").(*Refusal).Choices, "\n")
 	}
-	if got := offersWith(2, func(d demand) int64 { return d.peak }); !strings.Contains(got, "=free-") || !strings.Contains(got, "metadata survives fewer") {
+	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() }); !strings.Contains(got, "=free-") || !strings.Contains(got, "metadata survives fewer") {
 		t.Errorf("with enough space for the peak:\n%s", got)
 	}
-	if got := offersWith(2, func(d demand) int64 { return d.peak - 4096 }); strings.Contains(got, "=free-") {
+	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() - 4096 }); strings.Contains(got, "=free-") {
 		t.Errorf("with less:\n%s", got)
 	}
 	if got := offersWith(1, func(d demand) int64 { return d.whole / 2 }); strings.Contains(got, "=free-") || !strings.Contains(got, "more parity") {

@@ -18,6 +18,9 @@ import (
 const (
 	// Each drive needs this much beyond the content, for metadata, partly filled pages and the Raft log.
 	spacePerVersion, spacePerDrive = 4 << 10, 64 << 20
+	// The metadata's logs and unmerged tables grow with what is written, until they take about twice spacePerDrive.
+	// logShare is the ratio of the content to that growth.
+	logShare = 32
 	// minShard is the smallest block into which the SDK splits the end of an object to fill a stripe.
 	minShard = 128 << 10
 	// indexShare is the ratio of a block to its index.
@@ -59,6 +62,11 @@ type demand struct {
 
 func (d *demand) describeLink() string {
 	return text.SafeName(d.link) + " leads through a symbolic link to other files of MinIO, which may be deleted before it is copied"
+}
+
+// peakWithLogs is the space that freeing on the way needs. The logs grow with all that is written, also if its originals go.
+func (d *demand) peakWithLogs() int64 {
+	return d.peak + min(d.whole/logShare, int64(d.width())*spacePerDrive)
 }
 
 // add must get the objects in the order of the move.
@@ -180,7 +188,7 @@ func (v volume) findRoom(width int) int64 {
 
 // refuseSpace offers free, the choice to free on the way, if the move can then succeed.
 func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
-	missing, missingWhenFreed := v.findShortfall(d.whole, d.width()), v.findShortfall(d.peak, d.width())
+	missing, missingWhenFreed := v.findShortfall(d.whole, d.width()), v.findShortfall(d.peakWithLogs(), d.width())
 	cause := fmt.Sprintf("not enough free space to move in: with %s, MinIO's %s can take %s more in %s, beyond the reserve that stays free",
 		d.Redundancy, all, text.Size(uint64(d.whole)+uint64(d.width())*spacePerDrive), m.where())
 	choices := []string{fmt.Sprintf("Add at least %s of free space, and start again.", text.Size(uint64(missing)))}

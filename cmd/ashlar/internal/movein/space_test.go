@@ -21,3 +21,14 @@ func TestFullDrivesLeaveTheRoomOfTheOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestFreeingNeedsSpaceForTheGrowthOfTheMetadata(t *testing.T) {
+	const free = 100 << 20
+	v := volume{0: {folders: 4, free: 4 * free}}
+	for perDrive, fits := range map[int64]bool{80 << 20: true, 3400 << 20: false} {
+		d := demand{Redundancy: likeMinIO(4, 4, 2), whole: 4 * perDrive, peak: 4 * (10 << 20)}
+		if got := v.findShortfall(d.peakWithLogs(), d.width()) == 0; got != fits {
+			t.Errorf("with %d bytes on each drive, fits is %t", perDrive, got)
+		}
+	}
+}

@@ -114,7 +114,7 @@ func (s survey) run(ctx context.Context) (all size, err error) {
 	}
 	needed := d.whole
 	if frees {
-		needed = d.peak
+		needed = d.peakWithLogs()
 	}
 	switch {
 	case ctx.Err() != nil:
