@@ -37,6 +37,8 @@ type batcher struct {
 	// Only the goroutine that lists the names uses these. cost estimates the bytes of one copy of the batch.
 	names       []objectName
 	cost, limit int64
+	// planned is the size of the files in the batch's plan.
+	planned int64
 	// counted is what had arrived when the batch began.
 	counted size
 	// hasStalled means that waiting for the background coding was in vain.
@@ -108,6 +110,10 @@ func (b *batcher) begin(ctx context.Context) error {
 	if b.record.FreesOnTheWay {
 		b.limit = min(b.limit, maxFreedBytes)
 	}
+	if b.record.FreesOnTheWay && !b.gain.isProven {
+		b.limit = min(b.limit, trialBytes)
+	}
+	b.planned = 0
 	b.names = nil
 	b.cost = 0
 	b.counted = b.progress.countArrived()
@@ -167,5 +173,8 @@ func (b *batcher) end(ctx context.Context) error {
 	if err := b.record.save(ctx, b.client); err != nil { // This is the commit point of the deletion.
 		return err
 	}
-	return b.deleteBatch(ctx)
+	if b.record.Batch == "" {
+		return nil
+	}
+	return b.deleteAndMeasure(ctx, b.planned)
 }

@@ -130,6 +130,9 @@ func (b *batcher) planDeletion(ctx context.Context) (freed size, err error) {
 				return nil
 			}
 			freed = freed.plus(sizeOf(o))
+			for _, e := range files {
+				b.planned += e.Size
+			}
 			return plan.addObject(name, files)
 		})
 	}

@@ -185,6 +185,7 @@ type run struct {
 	credit     int64
 	// verifier is nil unless originals are freed on the way.
 	verifier *verifier
+	gain     gain
 }
 
 func hasBuckets(ctx context.Context, c *client.Client) (bool, error) {
