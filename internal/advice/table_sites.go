@@ -52,6 +52,16 @@ var (
 		cause:  "An import or the move from MinIO runs, or was interrupted.",
 		remedy: "The same command resumes it.",
 	})
+	MoveRunning = define(Kind{
+		code: "move-running", severity: note, topic: topicSites, page: "start/from-minio.md#while-the-objects-move",
+		cause:  "The move from MinIO runs or is paused. Clients are served.",
+		remedy: "Nothing. `ashlar minio move resume` ends a pause.",
+	})
+	MoveBlocked = define(Kind{
+		code: "move-blocked", severity: warning, topic: topicSites, page: "start/from-minio.md#if-the-move-is-blocked", losesData: true,
+		cause:  "The move from MinIO lacks space, a drive or a key, or cannot read some objects. Clients are served.",
+		remedy: "Mend the cause, or make one of the offered choices with `ashlar minio move`.",
+	})
 	ImportClosed = define(Kind{
 		code: "import-closed", severity: note, topic: topicSites, page: "recover/export.md",
 		cause:  "The import of an export has not finished a bucket, which only operators can use until then.",

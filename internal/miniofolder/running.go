@@ -70,6 +70,17 @@ func (s *Store) LastStart() (string, error) {
 	return fmt.Sprintf("%016x", a.sum), err
 }
 
+// LastStartOfDrives is LastStart for each drive that can be read. The loss of a drive does not change the other texts.
+func (s *Store) LastStartOfDrives() (starts []string) {
+	for _, folder := range s.layout.Folders {
+		var a activity
+		if a.addFolder(filepath.Join(folder, systemFolder, "tmp")) == nil {
+			starts = append(starts, fmt.Sprintf("%08x", uint32(a.sum)))
+		}
+	}
+	return starts
+}
+
 // CheckStopped returns ErrRunning if MinIO has been active since Open, and ErrDrives if a drive has disappeared. What was
 // read is complete only if this passes afterwards.
 func (s *Store) CheckStopped() error {

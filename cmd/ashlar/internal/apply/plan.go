@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -70,8 +71,8 @@ type Result struct {
 type Plan struct {
 	Warnings []string
 	steps    []step
-	// skipsOverQuota makes Run warn of a bucket that its owner's quota refuses, and skip its remaining steps.
-	skipsOverQuota bool
+	// skipsRefused makes Run warn of a bucket that its owner's quota or a move from MinIO refuses, and skip its remaining steps.
+	skipsRefused bool
 }
 
 // step is one action of a plan, with the changes that the action makes.
@@ -151,7 +152,7 @@ func (p *Plan) Run(ctx context.Context, r *Result) error {
 			continue
 		}
 		switch err := s.run(ctx, r); {
-		case p.skipsOverQuota && protocol.KindOf(err) == protocol.QuotaExceeded:
+		case p.skipsRefused && (protocol.KindOf(err) == protocol.QuotaExceeded || movemark.IsRefusal(err)):
 			p.refuse(func(c Change) bool { return c.Kind == s.changes[0].Kind && c.Name == s.changes[0].Name }, protocol.AsError(err).Detail)
 			r.Warnings = append(r.Warnings, s.changes[0].String())
 		case err != nil:
@@ -173,7 +174,7 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 // changed a setting, or a tenant has filled its quota, so a refused change is only a warning.
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
 	return s.converge(ctx, c, func(p *Plan) error {
-		p.skipsOverQuota = true
+		p.skipsRefused = true
 		for _, change := range p.Changes() {
 			if isRefused(change) {
 				p.Warnings = append(p.Warnings, change.String())

@@ -44,7 +44,8 @@ func (m Move) Run(ctx context.Context) (out Outcome, err error) {
 	if err != nil {
 		return out, err
 	}
-	if !m.OnlySettings {
+	// Beside clients, another import of the identities would bring back those that were deleted.
+	if m.Import.Move == nil || m.OnlySettings {
 		if err := m.bringIdentities(ctx, store, &out); err != nil {
 			return out, err
 		}

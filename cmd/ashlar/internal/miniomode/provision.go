@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -55,8 +56,8 @@ func (s *Start) readDefaultBuckets(_ CommandLine, v *variables) error {
 	return nil
 }
 
-// Provision chooses a new store's erasure code, creates the root user and the webhooks, moves in MinIO's data, and creates
-// the buckets. It is idempotent. c needs the role admin.
+// Provision chooses a new store's erasure code, creates the root user and the webhooks, takes over MinIO's users and
+// settings, and creates the buckets. It is idempotent. c needs the role admin.
 func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logger) error {
 	if err := s.SetRedundancy(ctx, c, log); err != nil {
 		return err
@@ -82,8 +83,11 @@ func (s *Start) Provision(ctx context.Context, c *client.Client, log *slog.Logge
 	return s.createFolderBuckets(ctx, c, log)
 }
 
-// Watch creates buckets for the folders that appear shortly after Provision.
+// Watch copies MinIO's objects, and creates buckets for the folders that appear shortly after Provision.
 func (s *Start) Watch(ctx context.Context, c *client.Client, log *slog.Logger) {
+	var copying sync.WaitGroup
+	defer copying.Wait()
+	copying.Go(func() { s.Copy(ctx) })
 	var err error
 	for end := time.Now().Add(watchFor); time.Now().Before(end) && sleep.For(ctx, watchEvery); {
 		err = s.createFolderBuckets(ctx, c, log)

@@ -1,13 +1,18 @@
 package movein
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"strings"
 	"sync"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/moving"
 )
 
 const (
@@ -17,6 +22,8 @@ const (
 	maxFreedBytes = 2 << 30
 	// ampleSpace stands for the free space of a drive that reports none.
 	ampleSpace = 1 << 50
+	// afterAllBuckets sorts after every valid bucket name.
+	afterAllBuckets = "~"
 )
 
 // objectName is a name in MinIO's folders. Name need not be valid UTF-8.
@@ -27,38 +34,20 @@ type objectName struct {
 
 func (n objectName) String() string { return nameItem(n.Bucket, string(n.Name), "") }
 
-// batcher divides one pass over MinIO's objects into batches. After each, it records how far the move is, and frees the
-// originals if that was chosen.
-type batcher struct {
-	*run
-	out      *outcome
-	progress *progress
-
-	// Only the goroutine that lists the names uses these. cost estimates the bytes of one copy of the batch.
-	names       []objectName
-	cost, limit int64
-	// planned is the size of the files in the batch's plan.
-	planned int64
-	// counted is what had arrived when the batch began.
-	counted size
-	// hasStalled means that waiting for the background coding was in vain.
-	hasStalled bool
-
-	mu sync.Mutex
-	// troubled has the names of the batch with a problem.
-	troubled map[string]bool
+// follows reports whether the move reaches n after other.
+func (n objectName) follows(other objectName) bool {
+	return cmp.Or(strings.Compare(n.Bucket, other.Bucket), bytes.Compare(n.Name, other.Name)) > 0
 }
 
-// listRemaining returns the places after the recorded one, or nil for all.
-func (r *run) listRemaining(ctx context.Context, store *miniofolder.Store) (places []s3.ImportPlace, err error) {
-	last := r.record.Passed.Last
-	if last.Bucket == "" {
-		return nil, nil
-	}
-	buckets, err := store.Buckets(ctx)
-	if err != nil {
-		return nil, r.refuseUnreadable(ctx, err)
-	}
+func (n objectName) position() moving.Position {
+	return moving.Position{Bucket: n.Bucket, Name: string(n.Name)}
+}
+
+// mayBeFolder is true for the names under which a listing reports a folder that it cannot read.
+func mayBeFolder(name string) bool { return name == "" || strings.HasSuffix(name, "/") }
+
+// listPlaces returns what follows a name in these sorted buckets.
+func listPlaces(buckets []string, last objectName) (places []s3.ImportPlace) {
 	for _, bucket := range buckets {
 		if bucket == last.Bucket {
 			places = append(places, s3.ImportPlace{Bucket: bucket, After: string(last.Name)})
@@ -66,19 +55,48 @@ func (r *run) listRemaining(ctx context.Context, store *miniofolder.Store) (plac
 			places = append(places, s3.ImportPlace{Bucket: bucket})
 		}
 	}
-	return places, nil
+	return places
 }
 
-// importAll runs m in batches.
-func (b *batcher) importAll(ctx context.Context, m minioimport.Move) error {
-	if err := b.restoreCodeDelay(ctx); err != nil {
-		return err
+// batcher divides one pass over MinIO's objects into batches. After each, it moves the cursor, and frees the originals if that
+// was chosen.
+type batcher struct {
+	*run
+	progress *progress
+
+	// Only the goroutine that lists the names uses these. cost estimates the bytes of one copy of the batch.
+	names       []objectName
+	cost, limit int64
+	// counted is what had arrived when the batch began.
+	counted size
+	// hasStalled means that waiting for the background coding was in vain.
+	hasStalled  bool
+	neverYields bool
+
+	mu sync.Mutex
+	// troubled has the names of the batch with a problem, and failed those among them that lack a version.
+	troubled, failed map[string]bool
+	// unlisted has the folders and buckets of the batch whose names are unknown.
+	unlisted losses
+	// planned is the size of the files in the batch's plan.
+	planned int64
+}
+
+// importAll copies the names that the cursor has not passed.
+func (b *batcher) importAll(ctx context.Context) error {
+	places := listPlaces(b.move.Buckets(), b.record.Passed.Last)
+	if len(places) == 0 {
+		return nil
 	}
+	b.progress = &progress{present: b.record.Passed.Size}
+	b.shown.follow(b.progress)
+	defer b.shown.follow(nil)
 	if err := b.begin(ctx); err != nil {
 		return err
 	}
 	importing, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	m := minioimport.Move{Places: places}
 	m.Progress = b.progress.add
 	m.Problem = b.noteProblem
 	m.BeforeName = func(bucket, name string, bytes int64, await func() bool) {
@@ -86,19 +104,30 @@ func (b *batcher) importAll(ctx context.Context, m minioimport.Move) error {
 			stop(err)
 		}
 	}
-	if err := b.runImport(importing, m, b.out); err != nil {
+	if err := b.runImport(importing, m, &outcome{}); err != nil {
 		return cmp.Or(context.Cause(importing), err)
 	}
-	return b.end(ctx)
+	if err := b.end(ctx); err != nil || b.unlisted.count == 0 {
+		return err
+	}
+	b.record.Passed.Last = objectName{Bucket: afterAllBuckets} // The accepted folder may be the rest of the last bucket.
+	return b.commit(ctx)
 }
 
 func (b *batcher) noteProblem(p s3.ImportProblem) {
-	if p.Warning || p.Name == "" {
-		return
-	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.troubled[nameItem(p.Bucket, p.Name, "")] = true
+	switch item := nameItem(p.Bucket, p.Name, ""); {
+	case p.Warning:
+	case p.LacksData && p.VersionID == "" && mayBeFolder(p.Name):
+		b.troubled[item] = true
+		b.unlisted.add(item, p.What)
+	case p.LacksData:
+		b.troubled[item] = true
+		b.failed[item] = true
+	case p.Name != "":
+		b.troubled[item] = true
+	}
 }
 
 // begin sizes a batch so that it takes at most half of the free space, even if none of its blocks is coded.
@@ -106,38 +135,71 @@ func (b *batcher) begin(ctx context.Context) error {
 	if err := b.codeWaitingBlocks(ctx); err != nil {
 		return err
 	}
-	b.limit = b.measureFree() / int64(2*b.redundancy.Copies)
+	if b.isShortOfSpace() {
+		return errShortOfSpace
+	}
+	settings, err := admin.New(b.client).WorkSettings(ctx)
+	if err != nil {
+		return err
+	}
+	b.neverYields = settings.GetNeverYields()
+	limit := b.measureFree() / int64(2*b.redundancy.Copies)
 	if b.record.FreesOnTheWay {
-		b.limit = min(b.limit, maxFreedBytes)
+		limit = min(limit, b.limitFreeing())
 	}
-	if b.record.FreesOnTheWay && !b.gain.isProven {
-		b.limit = min(b.limit, trialBytes)
-	}
-	b.planned = 0
-	b.names = nil
-	b.cost = 0
+	b.reset(limit)
 	b.counted = b.progress.countArrived()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.troubled = map[string]bool{}
 	return nil
 }
 
-func (r *run) measureFree() int64 {
-	return r.measureVolume(0).findRoom(r.redundancy.width())
+func (b *batcher) reset(limit int64) {
+	b.names = nil
+	b.cost = 0
+	b.limit = limit
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.troubled = map[string]bool{}
+	b.failed = map[string]bool{}
+	b.unlisted = losses{}
+	b.planned = 0
 }
 
-// admit adds a name to the batch, or to the next one if it is full. A name that seems too large is admitted too: it may
-// be copied already, and only the cluster knows whether it fits.
+func (r *run) measureFree() int64 {
+	return r.measureVolume(noCredit).findRoom(r.redundancy.width())
+}
+
+func (b *batcher) mustYield() bool { return !b.neverYields && b.load.isHigh() }
+
+// isFull is false for the first name, even if that seems too large: it may be copied already, and only the cluster knows
+// whether it fits.
+func (b *batcher) isFull(cost int64) bool {
+	return len(b.names) >= maxBatchNames || len(b.names) > 0 && b.cost+cost > b.limit
+}
+
+// admit adds a name to the batch, or to the next one. While clients keep the gateway busy, one name is copied at a time.
 func (b *batcher) admit(ctx context.Context, name objectName, bytes int64, await func() bool) error {
+	if b.shown.hasMinIORun.Load() {
+		return miniofolder.ErrRunning
+	}
 	cost := bytes + spacePerVersion
-	isFull := len(b.names) >= maxBatchNames || b.cost+cost > b.limit
-	if isFull && len(b.names) > 0 {
-		if !await() {
-			return nil // The import reports why.
-		}
+	pauses := b.until != nil && name.follows(*b.until)
+	isLast := pauses || b.isFull(cost)
+	followsFolder := len(b.names) > 0 && mayBeFolder(string(b.names[len(b.names)-1].Name))
+	if (isLast || followsFolder || b.mustYield()) && !await() {
+		return nil // The import reports why.
+	}
+	b.mu.Lock()
+	hasUnlisted := b.unlisted.count > 0
+	b.mu.Unlock()
+	if hasUnlisted && !await() {
+		return nil
+	}
+	if isLast || hasUnlisted {
 		if err := b.end(ctx); err != nil {
 			return err
+		}
+		if pauses {
+			return errPaused
 		}
 		if err := b.begin(ctx); err != nil {
 			return err
@@ -149,30 +211,78 @@ func (b *batcher) admit(ctx context.Context, name objectName, bytes int64, await
 }
 
 // end must be called when no name is being imported.
-func (b *batcher) end(ctx context.Context) error {
-	if len(b.names) == 0 {
-		return nil
+func (b *batcher) end(ctx context.Context) (err error) {
+	if err := b.checkUnlisted(); err != nil {
+		return err
 	}
-	var freed size
-	var err error
-	if b.record.FreesOnTheWay {
-		freed, err = b.planDeletion(ctx)
-	} else if b.record.DoubtsCopies {
+	rec := b.record
+	rec.HasGaps = rec.HasGaps || len(b.troubled) > 0
+	if len(b.names) == 0 {
+		return b.commit(ctx)
+	}
+	last := b.names[len(b.names)-1]
+	if rec.FreesOnTheWay {
+		err = b.planDeletion(ctx, last)
+	} else if rec.DoubtsCopies {
 		err = b.checkCopies(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	// A restart must find the same losses and left-out attributes, so it begins before the first one.
-	if passed := &b.record.Passed; b.out.hasLosses() || b.out.lacksObjects {
-		passed.Size = passed.Size.plus(freed)
-	} else {
-		passed.Size = passed.Size.plus(b.progress.countArrived().minus(b.counted))
-		passed.Last = b.names[len(b.names)-1]
-	}
-	if err := b.record.save(ctx, b.client); err != nil { // This is the commit point of the deletion.
+	if err := b.keepFailed(ctx); err != nil {
 		return err
 	}
+	if err := b.store.CheckStopped(); err != nil { // The listing may have missed names.
+		return err
+	}
+	rec.Passed = passed{last, rec.Passed.Size.plus(b.progress.countArrived().minus(b.counted))}
+	b.census = nil
+	if err := b.commit(ctx); err != nil {
+		return err
+	}
+	return b.finishBuckets(ctx, func(bucket string) bool { return bucket < last.Bucket })
+}
+
+// keepFailed leaves the failed names with MinIO, so that the cursor can go on.
+func (b *batcher) keepFailed(ctx context.Context) error {
+	for _, name := range b.names {
+		switch item := name.String(); {
+		case b.failed[item]:
+			b.record.HasGaps = true
+			if err := b.move.Keep(ctx, name.Bucket, string(name.Name)); err != nil {
+				return err
+			}
+		case b.troubled[item]:
+			b.record.Problems++
+		}
+	}
+	return nil
+}
+
+// checkUnlisted keeps the cursor before a folder that cannot be listed. Its objects would otherwise count as deleted.
+func (b *batcher) checkUnlisted() error {
+	skip := choiceFor("skip", b.client.Cluster(), "unlisted", b.unlisted.sum)
+	if b.unlisted.count == 0 || b.choice == skip {
+		return nil
+	}
+	return &blockage{needsOperator: true, Trouble: movestatus.Trouble{
+		Why: "a part of MinIO's files cannot be listed", Evidence: b.unlisted.examples,
+		Steps: []movestatus.Step{
+			{Text: "make it readable for the server's user, and try again", Choice: movestatus.Resume},
+			{Text: "go on without its objects, which stay in MinIO's files and are never served", Choice: skip, LosesData: true},
+		},
+	}}
+}
+
+// commit is the commit point of the cursor, and of the deletion.
+func (b *batcher) commit(ctx context.Context) error {
+	if err := b.record.save(ctx, b.client); err != nil {
+		return err
+	}
+	if err := b.move.Pass(ctx, b.record.Passed.Last.position()); err != nil {
+		return err
+	}
+	b.show(movestatus.Copying)
 	if b.record.Batch == "" {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package movein
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,24 +20,47 @@ func (r *run) newCopyChecker() *verifier {
 // checkCopies verifies a batch of which no original is freed.
 func (b *batcher) checkCopies(ctx context.Context) error {
 	for _, name := range b.names {
-		o, err := b.store.Object(ctx, name.Bucket, string(name.Name))
-		if err == nil {
-			err = b.checkCopy(ctx, o)
+		if b.failed[name.String()] {
+			continue
 		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if errors.Is(err, errBadCopy) { // The import reports an unreadable original.
+		if err := b.checkCopy(ctx, name); errors.Is(err, errBadCopy) {
 			b.addBadCopy(name, err)
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkCopy returns nil or errBadCopy.
-func (r *run) checkCopy(ctx context.Context, o miniofolder.Object) error {
-	if _, err := r.newCopyChecker().countWithoutCopy(ctx, o); err != nil {
-		return r.dropBadCopy(ctx, o, err)
+// checkCopy returns errBadCopy if the name is still MinIO's, and Ashlar lacks a good copy of one of its versions.
+func (r *run) checkCopy(ctx context.Context, name objectName) error {
+	isAshlars, unlock, err := r.move.Lock(ctx, name.Bucket, string(name.Name))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if isAshlars {
+		return nil
+	}
+	o, err := r.store.Object(ctx, name.Bucket, string(name.Name))
+	if errors.Is(err, miniofolder.ErrNotFound) {
+		return nil
+	}
+	if err = cmp.Or(err, o.Err); err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: %v", errBadCopy, err))
+	}
+	missing, bad := r.newCopyChecker().countWithoutCopy(ctx, o)
+	// A client's upload can replace the copy without the lock.
+	isAshlars, err = r.move.IsAshlars(ctx, name.Bucket, string(name.Name))
+	switch {
+	case err != nil, ctx.Err() != nil:
+		return cmp.Or(context.Cause(ctx), err)
+	case isAshlars:
+		return nil
+	case bad != nil:
+		return r.dropBadCopy(ctx, o, bad)
+	case missing > 0:
+		return fmt.Errorf("%w: %v", errBadCopy, errNoCopy)
 	}
 	return nil
 }
@@ -55,11 +79,13 @@ func (r *run) dropBadCopy(ctx context.Context, o miniofolder.Object, cause error
 			return fmt.Errorf("%w; its original is intact, but the copy cannot be deleted, and stays even if it is skipped: %v", cause, err)
 		}
 	}
-	return fmt.Errorf("%w; the copy is deleted, and the next start copies the original again", cause)
+	return fmt.Errorf("%w; the copy is deleted, and clients get the original until it is copied again", cause)
 }
 
 func (b *batcher) addBadCopy(name objectName, err error) {
 	b.log.Error("not moved in from MinIO", "item", name.String(), "why", err)
-	b.out.addOwnLoss(name.String(), err.Error())
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failed[name.String()] = true
 	b.record.DoubtsCopies = true
 }

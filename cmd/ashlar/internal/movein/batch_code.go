@@ -18,6 +18,8 @@ const (
 	// codingTimeout is how long the move waits for background coding that makes no progress.
 	codingTimeout = 5 * time.Minute
 	codingPause   = 200 * time.Millisecond
+	// The move waits for all but one in codingRest bytes, because clients keep adding blocks.
+	codingRest = 16
 )
 
 // codeWaitingBlocks has the cluster code the blocks that filled no stripe during their upload, once their copies take half
@@ -31,7 +33,8 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 		return err
 	}
 	waiting := status.GetCounters().GetWaitingStoredBytes()
-	if int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree()/2 {
+	canCode := countWorking(status) >= b.redundancy.Code.Pieces()
+	if !canCode || int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree()/2 {
 		return nil
 	}
 	b.log.Info("erasure coding replicated blocks, to make space for the move", "size", text.Size(waiting))
@@ -41,7 +44,7 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 	if _, err := admin.New(b.client).SetWork(ctx, &pb.WorkSetRequest{CodeAfterMs: new(uint64(codeAtOnceMs))}); err != nil {
 		return err
 	}
-	if err := b.awaitCoding(ctx); errors.Is(err, errCodingStalled) {
+	if err := b.awaitCoding(ctx, waiting/codingRest); errors.Is(err, errCodingStalled) {
 		b.log.Warn("the move goes on without that space", "why", err)
 		b.hasStalled = true
 	} else if err != nil {
@@ -52,7 +55,8 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 
 var errCodingStalled = errors.New("erasure coding makes no progress; `ashlar resync list` says why")
 
-func (r *run) awaitCoding(ctx context.Context) error {
+// awaitCoding returns when at most rest bytes wait for a stripe, or for the deletion of their copies.
+func (r *run) awaitCoding(ctx context.Context, rest uint64) error {
 	var last [3]uint64
 	changed, backup := time.Now(), &pb.WorkBackupRequest{}
 	for sleep.For(ctx, codingPause) {
@@ -61,10 +65,12 @@ func (r *run) awaitCoding(ctx context.Context) error {
 			return err
 		}
 		n := status.GetCounters()
-		hasSurplus := n.GetStripedCopiesBytes() > n.GetCodedStoredBytes()+n.GetSpentStoredBytes()+n.GetParityStoredBytes()
+		hasSurplus := n.GetStripedCopiesBytes() > n.GetCodedStoredBytes()+n.GetSpentStoredBytes()+n.GetParityStoredBytes()+rest
 		switch now := [...]uint64{n.GetWaitingBlocks(), n.GetFormingStripes(), n.GetStripedCopiesBytes()}; {
-		case n.GetWaitingBlocks() == 0 && !hasSurplus:
+		case n.GetWaitingStoredBytes() <= rest && !hasSurplus:
 			return nil
+		case countWorking(status) < r.redundancy.Code.Pieces():
+			return errCodingStalled
 		case now != last:
 			last = now
 			changed = time.Now()
@@ -103,7 +109,7 @@ func (r *run) rememberCodeDelay(ctx context.Context) error {
 	return r.record.save(ctx, r.client)
 }
 
-// restoreCodeDelay also runs before each pass, because a start may have been killed while it waited.
+// restoreCodeDelay also runs before each attempt, because the last one may have ended while it waited.
 func (r *run) restoreCodeDelay(ctx context.Context) error {
 	if r.record.CodeAfterMs == nil {
 		return nil

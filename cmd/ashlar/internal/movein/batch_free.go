@@ -6,19 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/internal/miniofolder"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/syncfs"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Freeing on the way takes these steps for each batch. A crash after one of them leads to the same result:
@@ -26,23 +21,21 @@ import (
 //  1. Import. A restart imports what is missing.
 //  2. Compare each version with its copy, write the plan, and wait for full redundancy. A plan that the record does not
 //     name is never executed.
-//  3. Commit the plan in the record. A restart checks the copies again, and goes on with the next step.
-//  4. Write the marker, and delete the files. Both can be repeated.
+//  3. Commit the plan and the cursor in the record. A restart checks the copies again, and goes on with the next step.
+//  4. Wait for the clients that still read the files, write the marker, and delete the files. That can be repeated.
 //  5. Sync the drives, and remove the plan. A restart that finds no plan has nothing to delete.
 
-const (
-	// redundancyTimeout is how long a batch waits for its last copies. Then the server logs why, and tries again.
-	redundancyTimeout = time.Minute
-	statusPause       = 50 * time.Millisecond
-)
-
-var errDriveFailed = errors.New("originals are freed only while every drive works")
+// maxComparedName bounds the name in record.Compared. A shorter one only makes a restart compare some originals again.
+const maxComparedName = 100
 
 // prepareFreeing opens MinIO's folders by their real paths, because a plan follows no link.
 func (r *run) prepareFreeing(ctx context.Context) (err error) {
+	if !r.record.FreesOnTheWay {
+		return nil
+	}
 	f := Free{Client: r.client, Source: r.cfg.Source}
 	if f.Source.Folders, err = f.resolveFolders(); err != nil {
-		return fmt.Errorf("%w: %s", errDriveFailed, strings.TrimPrefix(protocol.AsError(err).Detail, nothingDeleted))
+		return fmt.Errorf("%w: %s", errUnsafeToFree, strings.TrimPrefix(protocol.AsError(err).Detail, nothingDeleted))
 	}
 	store, _, err := open(ctx, f.Source)
 	if err != nil {
@@ -55,125 +48,181 @@ func (r *run) prepareFreeing(ctx context.Context) (err error) {
 	return r.awaitRedundancy(ctx)
 }
 
-// awaitRedundancy returns when every block has all its copies or verified parity, every metaserver follows, and the cluster
-// has freeingLevel.
-func (r *run) awaitRedundancy(ctx context.Context) error {
-	for begun := time.Now(); ; {
-		status, err := r.client.Status(ctx)
-		if err != nil {
-			return err
-		}
-		lack := r.describeLack(status)
-		switch {
-		case lack == "":
-			r.verifier.copies = int(status.GetRedundancy())
-			return nil
-		case time.Since(begun) > redundancyTimeout:
-			return protocol.Errorf(protocol.Unavailable, "the move from MinIO frees no original while %s; see `ashlar doctor`. %s",
-				lack, r.offerToKeepOriginals())
-		case !sleep.For(ctx, statusPause):
-			return context.Cause(ctx)
-		}
+func (b *batcher) resumeFreeing(ctx context.Context) error {
+	if !b.record.FreesOnTheWay {
+		return nil
 	}
+	b.log.Warn("MinIO's files are freed on the way, as was chosen; do not start MinIO on these folders again")
+	if err := b.resumeBatch(ctx); err != nil {
+		return err
+	}
+	return b.freePassed(ctx)
 }
 
-func (r *run) describeLack(status *pb.ClusterStatus) string {
-	working := 0
-	for _, n := range status.GetNodes() {
-		if n.GetState() == pb.NodeState_NODE_STATE_UP && n.GetReachable() && n.GetBadDisks() == 0 && !n.GetSuspect() {
-			working++
+// freePassed frees the originals that were copied before freeing was chosen.
+func (b *batcher) freePassed(ctx context.Context) error {
+	from, last := b.record.Compared, b.record.Passed.Last
+	if !last.follows(from) {
+		return nil
+	}
+	buckets, err := b.store.Buckets(ctx)
+	if err != nil {
+		return err
+	}
+	b.beginFreeing()
+	for _, place := range listPlaces(buckets, from) {
+		for o, err := range b.store.ObjectsAfter(ctx, place.Bucket, "", place.After) {
+			if err != nil {
+				return err
+			}
+			name := objectName{place.Bucket, []byte(o.Name)}
+			if name.follows(last) {
+				return b.endFreeing(ctx, last)
+			}
+			cost := sizeOf(o).Bytes + spacePerVersion
+			if b.isFull(cost) {
+				if err := b.endFreeing(ctx, b.names[len(b.names)-1]); err != nil {
+					return err
+				}
+				b.beginFreeing()
+			}
+			b.names = append(b.names, name)
+			b.cost += cost
 		}
 	}
-	members := status.GetMembers()
-	switch lacking := countLacking(status); {
-	case working < r.drives():
-		return fmt.Sprintf("only %d of %d drives work", working, r.drives())
-	case len(members) < r.metaservers() || slices.ContainsFunc(members, (*pb.MetaMember).GetSilent):
-		return "the metadata is not on " + text.Count(r.metaservers(), "working drive")
-	case status.GetFeatureLevel() < freeingLevel:
-		return "the upgrade is not finalized"
-	case int(status.GetRedundancy()) < r.verifier.copies:
-		return fmt.Sprintf("the replication factor is below %d", r.verifier.copies)
-	case lacking > 0:
-		return "copies or parity are missing for " + text.Count(lacking, "block")
-	case !status.GetAtRiskIsListed():
-		return "the cluster is checking its copies"
-	case status.GetCounters().GetBornStripes() > 0:
-		return "new parity is not verified"
-	}
-	return ""
+	return b.endFreeing(ctx, last)
 }
 
-// planDeletion sets record.Batch, unless all originals of the batch stay.
-func (b *batcher) planDeletion(ctx context.Context) (freed size, err error) {
+func (b *batcher) beginFreeing() { b.reset(b.limitFreeing()) }
+
+func (b *batcher) limitFreeing() int64 {
+	if b.gain.isProven {
+		return maxFreedBytes
+	}
+	return trialBytes
+}
+
+func (b *batcher) endFreeing(ctx context.Context, last objectName) error {
+	if err := b.planDeletion(ctx, last); err != nil {
+		return err
+	}
+	return b.commit(ctx)
+}
+
+// planDeletion deals with the names up to last. It sets record.Batch, unless all originals of the batch stay.
+func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	plan, err := createPlan(b.verifier.Source.Folders, false)
 	if err != nil {
-		return freed, err
+		return err
 	}
 	defer plan.discard()
-	var mu sync.Mutex
+	// Programs other than MinIO can add files in FS mode, so there a name without a copy may never have had one.
+	b.verifier.wasAllCopied = !b.record.HasGaps && !b.store.Layout().FS
+	isEmpty := true
 	group, working := errgroup.WithContext(ctx)
 	group.SetLimit(parallelVerifications)
+	if b.mustYield() {
+		group.SetLimit(1)
+	}
 	for _, name := range b.names {
 		group.Go(func() error {
-			o, files, err := b.verifyName(working, name)
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case working.Err() != nil:
-				return context.Cause(working)
-			case errors.Is(err, errBadCopy):
-				b.addBadCopy(name, err)
-				return nil
-			case err != nil:
-				b.log.Warn("an original stays in MinIO's files", "item", name.String(), "why", err)
+			files, stays, err := b.verifyName(working, name)
+			if err != nil || working.Err() != nil {
+				return cmp.Or(context.Cause(working), err)
+			}
+			if stays != nil {
+				b.log.Warn("an original stays in MinIO's files", "item", name.String(), "why", stays)
 				return nil
 			}
-			freed = freed.plus(sizeOf(o))
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			isEmpty = false
 			for _, e := range files {
 				b.planned += e.Size
 			}
 			return plan.addObject(name, files)
 		})
 	}
-	if err := group.Wait(); err != nil || freed.Versions == 0 {
-		return size{}, err
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	b.record.Compared = objectName{last.Bucket, last.Name[:min(len(last.Name), maxComparedName)]}
+	if isEmpty {
+		return nil
 	}
 	if err := plan.finish(); err != nil {
-		return freed, err
+		return err
 	}
 	if err := b.awaitRedundancy(ctx); err != nil {
-		return freed, err
+		return err
 	}
 	b.record.Batch = plan.id
 	b.record.IsFreed = true
 	b.record.Deletions++
-	return freed, b.verifier.store.CheckStopped()
+	return b.verifier.store.CheckStopped()
 }
 
 // verifyName returns the files that may be deleted, or why they stay.
-func (b *batcher) verifyName(ctx context.Context, name objectName) (o miniofolder.Object, files []planEntry, err error) {
-	if b.troubled[name.String()] {
-		return o, nil, errors.New("it was not copied completely")
+func (b *batcher) verifyName(ctx context.Context, name objectName) (files []planEntry, stays, err error) {
+	b.mu.Lock()
+	isTroubled := b.troubled[name.String()]
+	b.mu.Unlock()
+	if isTroubled {
+		return nil, errors.New("it was not copied completely"), nil
 	}
-	if o, err = b.verifier.store.Object(ctx, name.Bucket, string(name.Name)); err != nil {
-		return o, nil, err
+	o, err := b.verifier.store.Object(ctx, name.Bucket, string(name.Name))
+	if err != nil {
+		return nil, err, nil
 	}
-	files, _, err = b.verifier.verifyObject(ctx, o)
-	switch {
+	isAshlars, err := b.move.IsAshlars(ctx, name.Bucket, o.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if isAshlars {
+		return b.verifyTaken(ctx, name, o)
+	}
+	if !name.follows(b.record.Passed.Last) {
+		return nil, errors.New("it has failed to move"), nil
+	}
+	exact := &verifier{Free: b.verifier.Free, store: b.verifier.store, copies: b.verifier.copies, keepsStronger: true}
+	files, _, stays = exact.verifyObject(ctx, o)
+	if stays == nil || errors.Is(stays, errStronger) {
+		return files, stays, nil
+	}
+	switch err := b.checkCopy(ctx, name); {
 	case errors.Is(err, errBadCopy):
-		err = b.dropBadCopy(ctx, o, err)
-	case err != nil && !errors.Is(err, errStronger): // A dropped plan may have deleted a part of the original.
-		err = cmp.Or(b.checkCopy(ctx, o), err)
+		b.addBadCopy(name, err)
+		return nil, err, nil
+	case err != nil:
+		return nil, nil, err
 	}
-	return o, files, err
+	return b.verifyAgainIfTaken(ctx, name, o, stays)
 }
 
-// deleteBatch executes the committed plan, if there is one.
-func (r *run) deleteBatch(ctx context.Context) error {
-	if r.record.Batch == "" {
-		return nil
+// verifyAgainIfTaken is for a difference that a client may have made during the comparison.
+func (b *batcher) verifyAgainIfTaken(ctx context.Context, name objectName, o miniofolder.Object, difference error) (files []planEntry, stays, err error) {
+	if isAshlars, err := b.move.IsAshlars(ctx, name.Bucket, o.Name); err != nil || !isAshlars {
+		return nil, difference, err
 	}
+	return b.verifyTaken(ctx, name, o)
+}
+
+// verifyTaken is verifyName for a name that clients may have changed. Its copy cannot be made again, so a bad one stops the freeing.
+func (b *batcher) verifyTaken(ctx context.Context, name objectName, o miniofolder.Object) (files []planEntry, stays, err error) {
+	files, _, stays = b.verifier.verifyObject(ctx, o)
+	if stays != nil && !errors.Is(stays, errBadCopy) { // An interrupted deletion may have left only a part of the original.
+		if _, bad := b.newCopyChecker().countWithoutCopy(ctx, o); bad != nil {
+			stays = fmt.Errorf("%w; its original is damaged too: %v", bad, stays)
+		}
+	}
+	if errors.Is(stays, errBadCopy) {
+		return nil, nil, fmt.Errorf("%w: %s: %v", errUnsafeToFree, text.SafeName(name.String()), stays)
+	}
+	return files, stays, nil
+}
+
+// deleteBatch executes the committed plan, whose files no client may be reading.
+func (r *run) deleteBatch(ctx context.Context) error {
 	drives := r.verifier.Source.Folders
 	if err := markFreed(drives, r.record.Deletions); err != nil {
 		return err
@@ -226,10 +275,7 @@ func (r *run) resumeBatch(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		missing, err := resumed.countWithoutCopy(ctx, o)
-		if err == nil && missing > 0 {
-			err = errNoCopy
-		}
+		_, err = resumed.countWithoutCopy(ctx, o) // Clients may have deleted a copy since.
 		return err
 	})
 	if ctx.Err() != nil {
@@ -238,10 +284,13 @@ func (r *run) resumeBatch(ctx context.Context) error {
 	if err != nil {
 		r.log.Warn("an interrupted deletion is not resumed; the remaining originals are compared again", "why", err)
 		r.record.DoubtsCopies = true
-		r.record.restart()
-		return r.enter(ctx, copying)
+		r.record.dropPlan()
+		return r.record.save(ctx, r.client)
 	}
 	if err := r.awaitRedundancy(ctx); err != nil { // A read may have found a bad copy.
+		return err
+	}
+	if err := r.move.AwaitReaders(ctx); err != nil {
 		return err
 	}
 	return r.deleteBatch(ctx)

@@ -33,6 +33,9 @@ type gain struct {
 
 // deleteAndMeasure executes the committed plan, whose files have so many bytes.
 func (r *run) deleteAndMeasure(ctx context.Context, bytes int64) error {
+	if err := r.move.AwaitReaders(ctx); err != nil {
+		return err
+	}
 	before, err := r.measureForeignUse(ctx)
 	if err != nil {
 		return err
@@ -77,7 +80,7 @@ func (g *gain) noteVainDeletion(gained int64) error {
 // that is unknown.
 func (r *run) measureForeignUse(ctx context.Context) (int64, error) {
 	status, err := r.client.Status(ctx)
-	used := r.measureVolume(0).sumUsed()
+	used := r.measureVolume(noCredit).sumUsed()
 	if err != nil || used == 0 {
 		return 0, err
 	}

@@ -1,71 +1,149 @@
 package movein
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// begin brings the record up to date with MinIO's folders. It lists them only for what the record lacks, or if they may
-// have changed.
-func (r *run) begin(ctx context.Context, now sourceState) error {
-	rec := r.record
-	if err := r.checkDeletions(ctx, now); err != nil {
-		return err
+// begin prepares a new or an unfinished move for clients. It lists MinIO's objects only if MinIO may have run since the last start.
+func (r *run) begin(ctx context.Context) error {
+	store, now, err := open(ctx, r.cfg.Source)
+	if err != nil {
+		return r.refuseUnreadable(ctx, err)
 	}
-	hasRun := rec.Phase != "" && now.LastStart != rec.Seen.LastStart
-	switch {
-	case !hasRun:
-	case rec.IsFreed:
-		if err := r.acceptRunOnRemainder(now); err != nil {
-			return err
-		}
-	case rec.Seen.Fingerprint == "": // Nothing was copied.
-		*rec = record{Format: recordFormat, Accepted: rec.Accepted, version: rec.version}
-	default:
-		if err := r.noteChanges(ctx, true); err != nil {
-			return err
-		}
-		// An operator who has gone back to MinIO must choose again.
-		rec.stopFreeing()
-	}
-	isOfEarlierRelease := rec.Total == nil && rec.Seen.Fingerprint != ""
-	if mayDiffer := rec.MayBeRepaired || isOfEarlierRelease; mayDiffer && !rec.IsFreed && !hasRun {
-		if err := r.noteChanges(ctx, false); err != nil {
-			return err
-		}
-	}
-	if rec.MayBeRepaired && rec.IsFreed && (r.cfg.Choice == "" || r.cfg.Choice != rec.Offered) {
-		rec.Phase = copying // No fingerprint shows a repair, so the pass is repeated from its first loss.
-	}
-	if r.cfg.Choice == r.keepOriginalsChoice() {
-		rec.stopFreeing()
-	}
-	rec.MayBeRepaired = false
-	rec.Seen.LastStart = now.LastStart
-	rec.Seen.Missing = now.Missing
+	r.store = store
 	if now.Missing > 0 {
 		r.log.Warn("some of MinIO's drives are missing; their data is rebuilt from parity", "missing", now.Missing)
 	}
-	if err := r.checkSize(ctx); err != nil {
+	rec := r.record
+	hasRun := rec.Phase != "" && now.showsRunSince(rec.Seen)
+	plan := rec.Batch
+	if hasRun && now.Missing <= rec.Seen.Missing {
+		plan = "" // MinIO may have replaced its objects.
+	}
+	if err := r.checkDeletions(ctx, now); err != nil {
 		return err
 	}
-	if rec.Phase != "" { // The next step may need the variable for a choice of its own.
-		if err := r.enter(ctx, rec.Phase); err != nil {
+	if hasRun && rec.Phase == servingBoth {
+		if err := r.checkNewSafeguards(ctx, store); err != nil {
 			return err
 		}
 	}
+	if hasRun {
+		if err := r.acceptRun(ctx, now); err != nil {
+			return err
+		}
+	}
+	if rec.Phase == servingBoth {
+		r.move, err = moving.Open(ctx, moving.Config{Client: r.client, Store: store, Passed: rec.Passed.Last.position()})
+		return err
+	}
+	if mayDiffer := rec.MayBeRepaired || rec.Total == nil; mayDiffer && !rec.IsFreed && !hasRun {
+		rec.Seen.Fingerprint = ""
+		rec.Total = nil
+	}
+	rec.MayBeRepaired = false
+	rec.noteStart(now)
+	return r.takeOver(ctx, plan)
+}
+
+func (r *record) noteStart(now sourceState) {
+	r.Seen.LastStart = now.LastStart
+	r.Seen.Missing = now.Missing
+	r.Seen.Drives = now.Drives
+}
+
+// takeOver imports the users and the settings. It is not repeated once clients were served, who may have deleted some. plan is
+// the interrupted deletion of release 0.7, or "".
+func (r *run) takeOver(ctx context.Context, plan string) (err error) {
+	rec := r.record
 	if err := r.takeOverSettings(ctx, r.store); err != nil {
 		return err
 	}
-	if err := r.enter(ctx, cmp.Or(rec.Phase, copying)); err != nil || rec.Seen.Fingerprint != "" {
+	rec.Format = movingFormat
+	if err := r.enter(ctx, copying); err != nil {
 		return err
 	}
-	return r.noteChanges(ctx, false)
+	if r.move, err = moving.Open(ctx, moving.Config{Client: r.client, Store: r.store, Passed: rec.Passed.Last.position()}); err != nil {
+		return err
+	}
+	var out outcome
+	if err := r.runImport(ctx, minioimport.Move{Import: s3.Import{OnlySettings: true}}, &out); err != nil {
+		return r.explainFailedStart(ctx, err)
+	}
+	if err := r.checkStoredRules(ctx); err != nil { // It comes first, because only its choice is recorded.
+		return err
+	}
+	if skip := r.skipChoice(out.lost); out.lost.count > 0 && r.choice != skip {
+		return r.refuseLostSettings(out.lost, skip)
+	}
+	if err := r.adoptPlanned(ctx, plan); err != nil {
+		return r.explainFailedStart(ctx, err)
+	}
+	rec.Problems = out.Lost + out.LeftOut
+	rec.HasGaps = out.lacksObjects
+	rec.IsPaused = r.choice == movestatus.Pause
+	if err := r.enter(ctx, servingBoth); err != nil {
+		return err
+	}
+	r.log.Info("MinIO's users and settings have moved in; its objects are served at once, and are copied meanwhile", "folders", r.where())
+	return nil
+}
+
+func (r *run) enter(ctx context.Context, next phase) error {
+	r.record.Phase = next
+	return r.explainFailedStart(ctx, r.record.save(ctx, r.client))
+}
+
+func (r *run) refuseLostSettings(lost losses, skip string) error {
+	choices := []string{
+		"If you can fix the cause, start again.",
+		offer("serve without these items, which stay in MinIO's files", skip),
+		r.describeWayBack(),
+	}
+	if !HasFreed(r.disks()) {
+		choices = append(choices, "If only MinIO can read them, or a bucket needs another name, "+OnlineImport+".")
+	}
+	return refuse(fmt.Sprintf("the move from MinIO cannot begin, because %s cannot be copied; the log has the full list:\n  %s",
+		text.Count(lost.count, "item"), strings.Join(lost.examples, "\n  ")), choices...)
+}
+
+// explainFailedStart passes on the errors after which the server tries again by itself.
+func (r *run) explainFailedStart(ctx context.Context, err error) error {
+	if kind := protocol.KindOf(err); err == nil || ctx.Err() != nil || kind == protocol.Unavailable || kind == protocol.NotLeader || kind == protocol.Busy {
+		return err
+	}
+	return refuse("MinIO's users and settings cannot be stored: "+err.Error(), "Fix the cause, for example by adding free space, and start again.", r.describeWayBack())
+}
+
+// adoptPlanned gives Ashlar the names whose originals release 0.7 may have half deleted. Its cursor stayed before the first loss.
+func (r *run) adoptPlanned(ctx context.Context, plan string) error {
+	for _, folder := range r.cfg.Source.Folders {
+		drives := slices.Repeat([]string{folder}, r.drives()) // Only the names are read.
+		if plan == "" || isGone(planPath(drives, plan)) {
+			continue
+		}
+		err := readPlan(ctx, drives, plan, func(e planEntry) error {
+			if e.Object.Bucket == "" {
+				return nil
+			}
+			return r.move.Adopt(ctx, e.Object.Bucket, string(e.Object.Name))
+		})
+		if !errors.Is(err, errPlanOutdated) {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkDeletions refuses metadata that is older than the last deletion of originals, because neither store may have those
@@ -78,7 +156,7 @@ func (r *run) checkDeletions(ctx context.Context, now sourceState) error {
 	}
 	unknown := text.Count(marked-rec.Deletions, "deletion")
 	skip := choiceFor("skip", r.client.Cluster(), "deletions", marked, rec.Deletions)
-	if r.cfg.Choice != skip {
+	if r.choice != skip {
 		return refuse("Ashlar's metadata is older than the last "+unknown+" of MinIO's files in "+r.where()+", so it may lack objects whose originals are gone",
 			"Restore the newest backup of the metadata, or bring back the drives that had it, and start again.",
 			offer("go on, and LOSE those objects for good", skip), r.describeWayBack())
@@ -90,30 +168,66 @@ func (r *run) checkDeletions(ctx context.Context, now sourceState) error {
 	rec.IsFreed = true
 	rec.Deletions = marked
 	rec.restart()
-	return r.enter(ctx, copying)
+	return r.enter(ctx, rec.Phase)
 }
 
-// acceptRunOnRemainder needs a choice, because a shrinking source has no fingerprint that would show what MinIO has done.
-func (r *run) acceptRunOnRemainder(now sourceState) error {
-	keep := choiceFor("keep", r.client.Cluster(), now.LastStart)
-	hasLostDrive := now.Missing > r.record.Seen.Missing
+// acceptRun records that MinIO may have run during the move. That needs a choice, unless the fingerprint shows no change. A source
+// that is being freed has no such fingerprint.
+func (r *run) acceptRun(ctx context.Context, now sourceState) error {
+	rec := r.record
+	isUnchanged := false
 	switch {
-	case r.cfg.Choice == keep:
-	case hasLostDrive:
+	case rec.IsFreed:
+	case rec.Seen.Fingerprint == "" && rec.Format == recordFormat: // Nothing was imported.
+		*rec = record{Format: recordFormat, Accepted: rec.Accepted, version: rec.version}
+		return nil
+	case rec.Seen.Fingerprint != "":
+		read := rec.Seen
+		if err := r.fingerprint(ctx, r.store, &read); err != nil {
+			return r.refuseUnreadable(ctx, err)
+		}
+		isUnchanged = read.Fingerprint == rec.Seen.Fingerprint
+	}
+	if !isUnchanged {
+		if err := r.checkChoiceAboutRun(now); err != nil {
+			return err
+		}
+		rec.restart()
+	}
+	if !isUnchanged && !rec.IsFreed {
+		rec.Seen.Fingerprint = ""
+	}
+	// An operator who has gone back to MinIO must choose again.
+	if !rec.IsFreed || now.Missing > rec.Seen.Missing {
+		rec.stopFreeing()
+	}
+	rec.noteStart(now)
+	return r.enter(ctx, rec.Phase) // The next step may need the variable for a choice of its own.
+}
+
+func (r *run) checkChoiceAboutRun(now sourceState) error {
+	rec := r.record
+	keep := choiceFor("keep", r.client.Cluster(), now.LastStart)
+	switch {
+	case !rec.IsFreed && rec.Phase != servingBoth: // Resuming would keep the objects, buckets and users that MinIO has deleted.
+		return refuse("MinIO's data in "+r.where()+" may have changed since an unfinished move began; Ashlar has served none of its partial copy",
+			offerAgain(r.client.Cluster()), r.describeWayBack())
+	case r.choice == keep:
+		return nil
+	case !rec.IsFreed:
+		return refuse("MinIO has run on "+r.where()+" during an unfinished move, and may have changed objects, settings or users; both stores are intact",
+			offer(goOnAfterRun, keep), offerAgain(r.client.Cluster()),
+			"To stay with MinIO, start it again. It lacks what clients have written to Ashlar.")
+	case now.Missing > rec.Seen.Missing:
 		return refuse(r.describeMissing(now)+", and the move has freed some of MinIO's files",
 			"Mount what is missing, and start again.",
 			offer("go on with the other drives, and free no more originals", keep), r.describeWayBack())
-	default:
-		return refuse("MinIO may have run on "+r.where()+", or the folders were copied, after the move had freed some of MinIO's files",
-			offer("go on, and also copy what MinIO has stored since; objects, users and keys that were deleted there stay in Ashlar", keep),
-			r.describeWayBack())
 	}
-	if hasLostDrive {
-		r.record.stopFreeing()
-	}
-	r.record.restart()
-	return nil
+	return refuse("MinIO may have run on "+r.where()+", or the folders were copied, after the move had freed some of MinIO's files",
+		offer(goOnAfterRun, keep), r.describeWayBack())
 }
+
+const goOnAfterRun = "go on, with MinIO's changes only to the names that have not moved yet, and leave its other changes in its files"
 
 func (r *run) describeMissing(now sourceState) string {
 	cause := "MinIO's data lacks " + text.Count(now.Missing, "drive")
@@ -124,72 +238,4 @@ func (r *run) describeMissing(now sourceState) string {
 		return cause
 	}
 	return cause + " (" + strings.Join(folders, " ") + ")"
-}
-
-// keepOriginalsChoice is the choice to go on without freeing.
-func (r *run) keepOriginalsChoice() string { return choiceFor("keep", r.client.Cluster(), "originals") }
-
-func (r *run) offerToKeepOriginals() string {
-	return offer("go on without freeing, if the rest fits", r.keepOriginalsChoice())
-}
-
-// noteChanges records the fingerprint of MinIO's folders, and restarts the move if it had another one.
-func (r *run) noteChanges(ctx context.Context, hasRun bool) error {
-	now, err := r.readSource(ctx)
-	switch seen := r.record.Seen.Fingerprint; {
-	case err != nil:
-		return err
-	case seen == "" || seen == now.Fingerprint:
-	case hasRun: // Resuming would keep the objects, buckets and users that MinIO has deleted.
-		return refuse("MinIO's data in "+r.where()+" has changed since an unfinished move began; Ashlar has served none of its partial copy",
-			offerAgain(r.client.Cluster()), r.describeWayBack())
-	default: // Files were only repaired.
-		r.record.restart()
-	}
-	r.record.Seen = now
-	return nil
-}
-
-// readSource returns record.Seen with a new fingerprint.
-func (r *run) readSource(ctx context.Context) (now sourceState, err error) {
-	now = r.record.Seen
-	if err := r.fingerprint(ctx, r.store, &now); err != nil {
-		return now, r.refuseUnreadable(ctx, err)
-	}
-	return now, nil
-}
-
-// checkSize counts MinIO's objects unless that is done, and records the choices that let a large move begin.
-func (r *run) checkSize(ctx context.Context) error {
-	rec := r.record
-	isNew := rec.Phase == ""
-	free := r.freeChoice(r.store, rec.Seen)
-	beginsFreeing := r.cfg.Choice == free && !rec.FreesOnTheWay
-	if beginsFreeing && !isNew {
-		rec.restart() // The originals that are copied already are freed first.
-	}
-	if isNew { // MinIO may have run since an earlier count.
-		rec.Total = r.checked
-	}
-	if rec.Total == nil {
-		mayRefuse := isNew && r.cfg.Choice != anyway
-		total, err := survey{
-			Mover: r.Mover, store: r.store, log: r.log, redundancy: r.redundancy, free: free,
-			checksSpace: mayRefuse || beginsFreeing, checksKey: mayRefuse, credit: r.credit,
-		}.run(ctx)
-		if err != nil {
-			return err
-		}
-		rec.Total = &total
-	}
-	rec.FreesOnTheWay = rec.FreesOnTheWay || beginsFreeing
-	if beginsFreeing || isNew && r.cfg.Choice == anyway { // With a record, the next start can have another choice.
-		return r.enter(ctx, copying)
-	}
-	return nil
-}
-
-// freeChoice is the choice to free on the way. It ends when MinIO runs again.
-func (m *Mover) freeChoice(store *miniofolder.Store, now sourceState) string {
-	return choiceFor("free", store.Layout().ID, now.LastStart, m.drives())
 }

@@ -4,14 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/internal/hung"
 	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/moving"
 )
 
 // openTimeout bounds the wait for MinIO's drives, of which one may hang, once the store can serve without them. It
@@ -26,15 +25,25 @@ func HasMoved(ctx context.Context, c *client.Client) (bool, error) {
 
 // checkFinished refuses to serve a partial copy whose source is gone.
 func (r *run) checkFinished(ctx context.Context) error {
-	if r.record.Phase == "" || r.record.Phase == serving {
+	if !r.record.isUnfinished() {
 		return nil
 	}
 	keep := choiceFor("keep", r.client.Cluster(), r.record.Phase)
 	if r.cfg.Choice != keep {
 		return refuse("the move from MinIO is not finished, and MinIO's data is no longer in "+r.where(),
-			"Put it back, and start again. The move resumes.", offer("serve the partial copy, without lifecycle rules", keep))
+			"Put it back, and start again. The move resumes.", offer("serve the partial copy as if it were whole", keep))
 	}
-	return r.enter(ctx, serving)
+	move, err := moving.Open(ctx, moving.Config{Client: r.client})
+	if err != nil {
+		return err
+	}
+	for _, bucket := range move.Buckets() {
+		if err := move.Finish(ctx, bucket); err != nil {
+			return err
+		}
+	}
+	r.record.end()
+	return r.record.save(ctx, r.client)
 }
 
 // checkUnchanged refuses to serve a used store if MinIO has a history of its own. If that is unknown, it only warns: a
@@ -43,9 +52,7 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	store, now, err := r.openIfStarted(ctx)
 	hasChanged := false
 	if store != nil {
-		found := minioimport.FindSafeguards(ctx, store, r.cfg.Variables)
-		found.List = slices.DeleteFunc(found.List, func(s minioimport.Safeguard) bool { return s.Setting == minioimport.UnknownSettings })
-		if err := r.checkSafeguards(ctx, found); err != nil {
+		if err := r.checkNewSafeguards(ctx, store); err != nil {
 			return err
 		}
 		now, hasChanged, err = r.findChanges(ctx, store, now)
@@ -67,8 +74,8 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	default:
 		return r.refuseChanged(keep)
 	}
-	r.record.Phase = serving
 	r.record.Seen = now
+	r.record.end()
 	if err := r.record.save(ctx, r.client); err != nil { // A store that cannot write must still serve.
 		r.log.Warn("the next start will read MinIO's folders again", "error", err)
 	}

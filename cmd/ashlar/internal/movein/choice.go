@@ -35,7 +35,7 @@ const (
 	importWarning = "Without --dry-run, it would bring back the objects, buckets and users that clients have deleted"
 )
 
-var choicePattern = regexp.MustCompile(`^(|anyway|(accept|skip|keep|again|free)-[0-9a-f]{8})$`)
+var choicePattern = regexp.MustCompile(`^(|anyway|pause|(accept|skip|keep|again|free)-[0-9a-f]{8})$`)
 
 // choiceFor returns the value that chooses verb in the situation that facts describe.
 func choiceFor(verb string, facts ...any) string {
@@ -55,7 +55,7 @@ func (m *Mover) describeWayBack() string {
 	if HasFreed(m.disks()) {
 		return "Do not start MinIO, and keep " + strings.Join(m.disks(), " ") + ": some originals are freed, so that has their only copies."
 	}
-	return "To go back, start MinIO again. Its files are unchanged."
+	return "To go back, start MinIO again. Its files are unchanged, and lack what clients have changed in Ashlar."
 }
 
 // Refusal is the error of a start that needs a decision.

@@ -107,7 +107,7 @@ func (f Free) Run(ctx context.Context) (out Freed, err error) {
 	store, now, err := open(ctx, f.Source)
 	switch begun := rec.Freeing; {
 	case rec.Phase != serving:
-		return out, refuseFree("this store has not finished a move from MinIO; the server's log says why")
+		return out, refuseFree("this store has not finished a move from MinIO; `ashlar minio move` shows how far it is, and offers freeing if the copy does not fit")
 	case errors.Is(err, miniofolder.ErrRunning):
 		return out, err
 	case begun == nil && rec.IsFreed && errors.Is(err, miniofolder.ErrNoStore):
@@ -188,13 +188,16 @@ func (f Free) checkRedundancy(ctx context.Context) error {
 
 // countLacking returns a lower bound for the blocks that lack a copy, or whose stripe lacks a shard.
 func countLacking(status *pb.ClusterStatus) uint64 {
-	var stripes uint64
+	return max(countLackingStripes(status), status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+}
+
+func countLackingStripes(status *pb.ClusterStatus) (stripes uint64) {
 	for lack, count := range status.GetCounters().GetStripesByLack() {
 		if lack > 0 {
 			stripes += count
 		}
 	}
-	return max(stripes, status.GetAtRiskBlocks(), status.GetUnreadableBlocks(), status.GetCounters().GetUnderReplicatedBlocks())
+	return stripes
 }
 
 // plan verifies all objects, and sets rec.Freeing.

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/miniofolder"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -28,27 +29,32 @@ type Config struct {
 	Variables map[string]string
 	// Parity is the value of ParityVariable.
 	Parity string
-	// Choice is empty, or a value that a Refusal has offered.
+	// Choice is empty, movestatus.Pause, or a value that a Refusal or a blocked move has offered.
 	Choice string
 	// Place completes the commands that are printed.
 	Place advice.Place
 }
 
-// Mover does what a start must do about MinIO's data. Only Obstacle may be called concurrently.
+// Mover does what a server must do about MinIO's data. Check, Run and Copy are called in this order. Obstacle, Status, Obey,
+// NoteRequest and NeedsAllSpace may be called at any time.
 type Mover struct {
 	cfg    Config
 	server Server
-	// checked is what Check has counted, or nil.
-	checked *size
-	// needsFinalization means that Run has found the cluster below freeingLevel.
-	needsFinalization bool
-	obstacle          atomic.Pointer[protocol.Obstacle]
+	// unfinished is nil unless Run has left objects for Copy. It is set before isStarted.
+	unfinished *run
+	isStarted  atomic.Bool
+
+	orders chan order
+	// stopped is closed when Copy has returned.
+	stopped chan struct{}
+	shown   display
+	load    clientLoad
 }
 
 // New touches no folder.
 func New(cfg Config) (*Mover, error) {
 	if !choicePattern.MatchString(cfg.Choice) {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "%s (--move) must be a value that a refused start has printed, not %s; start without it to see the choices",
+		return nil, protocol.Errorf(protocol.InvalidArgument, "%s (--move) must be pause, or a value that a refused start or a blocked move has printed, not %s; start without it to see the choices",
 			ChoiceVariable, protocol.Quote(cfg.Choice))
 	}
 	cfg.Source.Folders = slices.Clone(cfg.Source.Folders)
@@ -59,16 +65,23 @@ func New(cfg Config) (*Mover, error) {
 		}
 		cfg.Source.Folders[i] = path
 	}
-	m := &Mover{cfg: cfg}
-	m.holdClients("the server is starting, and waits for the cluster")
-	return m, nil
+	return &Mover{cfg: cfg, orders: make(chan order), stopped: make(chan struct{})}, nil
 }
 
 // Obstacle says why clients must wait. It is nil once Run has succeeded.
-func (m *Mover) Obstacle() *protocol.Obstacle { return m.obstacle.Load() }
+func (m *Mover) Obstacle() *protocol.Obstacle {
+	if m.isStarted.Load() {
+		return nil
+	}
+	return &protocol.Obstacle{Why: "the server is starting", Next: "wait; the server's log shows what for"}
+}
 
-func (m *Mover) holdClients(why string) {
-	m.obstacle.Store(&protocol.Obstacle{Why: why, Next: "wait; the server's log shows the progress"})
+// Move returns who owns which name, or nil if no object is left to move. Run must have succeeded.
+func (m *Mover) Move() *moving.Move {
+	if m.unfinished == nil {
+		return nil
+	}
+	return m.unfinished.move
 }
 
 func (m *Mover) disks() (disks []string) {
@@ -92,7 +105,7 @@ func open(ctx context.Context, source s3.MinIOFolders) (*miniofolder.Store, sour
 		return nil, sourceState{}, err
 	}
 	start, err := store.LastStart()
-	return store, sourceState{LastStart: start, Missing: store.Layout().Missing}, err
+	return store, sourceState{LastStart: start, Missing: store.Layout().Missing, Drives: store.LastStartOfDrives()}, err
 }
 
 func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
@@ -112,77 +125,86 @@ func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
 // NeedsCheck reports whether this start would create a store beside MinIO's data.
 func (m *Mover) NeedsCheck() bool { return m.cfg.HasMinIOData && !disks.HasAnyStore(m.disks()) }
 
-// Check refuses a move that cannot succeed, or would take too long. It changes nothing.
-func (m *Mover) Check(ctx context.Context, log *slog.Logger) error {
-	m.holdClients(reading)
-	store, now, err := open(ctx, m.cfg.Source)
+// Check refuses a move that cannot begin. It changes nothing, and reads only a sample of the objects.
+func (m *Mover) Check(ctx context.Context, _ *slog.Logger) error {
+	store, _, err := open(ctx, m.cfg.Source)
 	if err != nil {
 		return m.refuseUnreadable(ctx, err)
 	}
-	mayRefuse := m.cfg.Choice != anyway
-	total, err := survey{
-		Mover: m, store: store, log: log, redundancy: m.planRedundancy(ctx, store), free: m.freeChoice(store, now),
-		checksSpace: mayRefuse, checksKey: mayRefuse,
-	}.run(ctx)
-	if err == nil {
-		m.checked = &total
+	if m.cfg.Choice == anyway {
+		return nil
 	}
-	return err
+	return m.checkKey(ctx, store)
 }
 
-// Run returns nil when clients may be served. It can be repeated. c needs the role admin.
-func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) (err error) {
-	defer func() {
-		if err == nil {
-			m.obstacle.Store(nil)
-		}
-	}()
+// Run returns nil when clients may be served. It copies no object, and can be repeated. c needs the role admin.
+func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) error {
+	ctx = moving.Context(ctx)
 	rec, err := loadRecord(ctx, c)
 	if err != nil {
 		return err
 	}
-	r := &run{Mover: m, client: c, log: log, record: rec}
+	r := &run{Mover: m, client: c, log: log, record: rec, choice: m.cfg.Choice}
 	if m.cfg.HasMinIOData {
-		err = r.moveOrCompare(ctx)
+		err = r.beginOrCompare(ctx)
 	} else {
 		err = r.checkFinished(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return r.checkSafeguards(ctx, minioimport.FindDisabledRoot(m.cfg.Variables)) // The variable may be newer than MinIO's last start.
+	// The variable may be newer than MinIO's last start.
+	if err := r.checkSafeguards(ctx, minioimport.FindDisabledRoot(m.cfg.Variables)); err != nil {
+		return err
+	}
+	if rec.isUnfinished() {
+		m.unfinished = r
+		r.show(r.findState())
+	}
+	m.isStarted.Store(true)
+	return nil
 }
 
-func (r *run) moveOrCompare(ctx context.Context) (err error) {
-	r.holdClients(reading)
+func (r *run) beginOrCompare(ctx context.Context) (err error) {
 	isUsed := r.record.Phase == serving
 	if r.record.Phase == "" {
 		if isUsed, err = hasBuckets(ctx, r.client); err != nil {
 			return err
 		}
 	}
-	if isUsed {
-		err = r.checkUnchanged(ctx)
-	} else {
-		err = r.move(ctx)
+	if !isUsed {
+		return r.begin(ctx)
 	}
-	if err == nil {
-		r.remind()
+	if err := r.checkUnchanged(ctx); err != nil {
+		return err
 	}
-	return err
+	r.remind()
+	return nil
 }
 
-// run is one call of Mover.Run.
+// run is one call of Mover.Run, and the copy that follows it. One goroutine at a time uses it.
 type run struct {
 	*Mover
 	client *client.Client
 	log    *slog.Logger
 	record *record
+	// choice is the operator's latest, from the environment or from an order.
+	choice string
 
-	// The rest is set during a move. credit is as in survey.
+	// The rest is set during a move.
+	move       *moving.Move
 	store      *miniofolder.Store
 	redundancy Redundancy
-	credit     int64
+	// needsFinalization means that the cluster is below freeingLevel.
+	needsFinalization bool
+	// census is nil unless MinIO's objects were counted since the cursor last moved.
+	census *census
+	// hasFilled means that the copy has stopped for lack of space, so the rest must be counted again.
+	hasFilled bool
+	// until is the name after which the move pauses, or nil.
+	until *objectName
+	// logged is the trouble that the log has last named.
+	logged string
 	// verifier is nil unless originals are freed on the way.
 	verifier *verifier
 	gain     gain

@@ -23,7 +23,7 @@ var targetARN = regexp.MustCompile(`<Queue>\s*arn:minio:sqs:[^:<]*:([^:<]*):(\w+
 func (r *run) takeOverSettings(ctx context.Context, store *miniofolder.Store) error {
 	obstacles, err := r.registerWebhooks(ctx, store)
 	if err != nil {
-		return r.explainUnfinished(ctx, err)
+		return r.explainFailedStart(ctx, err)
 	}
 	buckets, err := store.Buckets(ctx)
 	if err != nil {
@@ -59,7 +59,7 @@ func (r *run) checkStoredRules(ctx context.Context) error {
 		if isAbsent(err) {
 			continue
 		} else if err != nil {
-			return r.explainUnfinished(ctx, err)
+			return r.explainFailedStart(ctx, err)
 		}
 		for _, arn := range targets {
 			name, kind := arn[1], arn[2]

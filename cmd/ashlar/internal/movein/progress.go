@@ -2,19 +2,19 @@ package movein
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/sleep"
-	"github.com/ashlar/ashlar/internal/text"
 )
 
 const (
 	reportEvery = 5 * time.Second
-
-	reading = "the server is reading MinIO's folders"
+	// maxSamples makes the time left follow the speed of about the last five minutes.
+	maxSamples = 150
+	// maxSecondsLeft is a year.
+	maxSecondsLeft = 365 * 24 * 3600
 )
 
 // repeat calls report at intervals, until stop has returned.
@@ -34,13 +34,18 @@ func repeat(report func()) (stop func()) {
 
 // progress adds up the buckets of one import.
 type progress struct {
-	total size
-
 	mu sync.Mutex
 	// last is the latest report on the current bucket.
 	last s3.ImportProgress
 	// present was copied by an earlier start, so it does not count for the speed.
 	present, copied size
+	samples         []sample
+}
+
+// sample is what had been copied at some time.
+type sample struct {
+	at     time.Time
+	copied size
 }
 
 func (p *progress) add(now s3.ImportProgress) {
@@ -62,18 +67,23 @@ func (p *progress) countArrived() size {
 	return p.present.plus(p.copied)
 }
 
-// describe returns a summary that any client may see, and what has arrived.
-func (p *progress) describe(elapsed time.Duration) (summary string, done size) {
+func (p *progress) sample(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	done = size{min(p.present.Versions+p.copied.Versions, p.total.Versions), min(p.present.Bytes+p.copied.Bytes, p.total.Bytes)}
-	percent, left := 0, p.total.seconds()-done.seconds()
-	if done.seconds() > 0 {
-		percent = int(done.seconds() / p.total.seconds() * 100)
+	p.samples = append(p.samples[max(len(p.samples)+1-maxSamples, 0):], sample{now, p.copied})
+}
+
+// estimateSeconds returns how long the rest takes, or 0 if the samples show no speed.
+func (p *progress) estimateSeconds(rest size) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.samples) == 0 {
+		return 0
 	}
-	if p.copied.seconds() > 0 {
-		left *= elapsed.Seconds() / p.copied.seconds()
+	first, last := p.samples[0], p.samples[len(p.samples)-1]
+	done := last.copied.minus(first.copied).effort()
+	if done <= 0 {
+		return 0
 	}
-	const year = 365 * 24 * 3600
-	return fmt.Sprintf("moving in from MinIO: %d%% done, about %s left", percent, text.Age(time.Duration(min(left+1, year))*time.Second)), done
+	return int64(min(rest.effort()/done*last.at.Sub(first.at).Seconds()+1, maxSecondsLeft))
 }

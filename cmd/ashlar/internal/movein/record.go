@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/importrecord"
@@ -14,18 +15,21 @@ import (
 
 const (
 	// recordName is an object in protocol.GatewayBucket. It is stored inline, so reading it needs no blockserver.
-	recordName   = importrecord.MoveObject
-	recordFormat = 1
+	recordName = importrecord.MoveObject
+	// An unfinished move has movingFormat, which release 0.7 refuses. That release would copy again what clients have deleted.
+	recordFormat, movingFormat = 1, 2
+	maxRecordSize              = 64 << 10
 )
 
 // phase is empty if the store has no record.
 type phase string
 
 const (
+	// copying means that no client has been served. Release 0.7 copied the objects then, and called its last step "copied".
 	copying phase = "copying"
-	// copied means that only the lifecycle rules are missing.
-	copied  phase = "copied"
-	serving phase = "serving"
+	// servingBoth means that clients are served from both stores. From then on, the cursor never goes back.
+	servingBoth phase = "serving-both"
+	serving     phase = "serving"
 )
 
 type record struct {
@@ -35,16 +39,25 @@ type record struct {
 	Seen sourceState `json:"seen"`
 	// Complete is the fingerprint of which every version was copied, with all its attributes. It is empty if there is none.
 	Complete string `json:"complete,omitempty"`
-	// Total is what MinIO had when the move began, or when it was last restarted. It is nil until that is counted.
+	// Total is what MinIO had when the move began, or when it was last restarted. It is nil until that is counted, and fits.
 	Total  *size  `json:"total,omitempty"`
 	Passed passed `json:"passed,omitzero"`
-	// MayBeRepaired means that the move has stopped at damaged files, which the operator may have replaced since.
+	// Expansion is the space that the copies take for each byte of size.weight.
+	Expansion float64 `json:"expansion,omitempty"`
+	// HasGaps means that the copy may lack something. A version without a copy was then not necessarily deleted by a client.
+	HasGaps bool `json:"gaps,omitempty"`
+	// MayBeRepaired means that release 0.7 has stopped at damaged files, which the operator may have replaced since.
 	MayBeRepaired bool `json:"may_be_repaired,omitempty"`
-	// FreesOnTheWay is the operator's choice. Batch commits the plan for the originals of the last batch.
-	FreesOnTheWay bool   `json:"frees_on_the_way,omitempty"`
-	Batch         string `json:"batch,omitempty"`
+	// IsPaused, IgnoresSpace and FreesOnTheWay are the operator's choices.
+	IsPaused      bool `json:"paused,omitempty"`
+	IgnoresSpace  bool `json:"ignores_space,omitempty"`
+	FreesOnTheWay bool `json:"frees_on_the_way,omitempty"`
+	// FreeingStops counts how often freeing was stopped. It changes the codes of the choices, which may still be in the environment.
+	FreeingStops int `json:"freeing_stops,omitempty"`
+	// Batch commits the plan for the originals of the last batch. Freeing has dealt with all names up to Compared.
+	Batch    string     `json:"batch,omitempty"`
+	Compared objectName `json:"compared,omitzero"`
 	// Offered is the choice that accepts the losses of the last pass with SkipFailed. Other passes do not find them all.
-	// In the phase copied, after files were freed, it accepts the losses of the settings.
 	Offered string `json:"offered,omitempty"`
 	// Accepted names the settings of MinIO's server whose loss the operator has accepted.
 	Accepted []string `json:"accepted,omitempty"`
@@ -63,34 +76,55 @@ type record struct {
 	version client.Version
 }
 
-// passed is the part of record.Total that the next pass does not list.
+// passed is the move's cursor, with the part of record.Total that lies behind it.
 type passed struct {
-	// All names up to Last are copied, with all their attributes.
+	// All names up to Last are Ashlar's, except those that moving.Move keeps.
 	Last objectName `json:"last,omitzero"`
-	// Size also counts the freed originals after Last.
+	// Size also counts the originals after Last that release 0.7 has freed.
 	Size size `json:"size"`
 }
 
-// restart makes the move count and compare all that MinIO's folders have now.
+func (r *record) isUnfinished() bool { return r.Phase != "" && r.Phase != serving }
+
+// restart makes the move count and compare all that MinIO's folders have now. Once clients were served, it copies only what the
+// cursor has not passed.
 func (r *record) restart() {
-	r.Phase = copying
 	r.Complete = ""
 	r.Total = nil
+	r.dropPlan()
+	if r.Phase == servingBoth {
+		r.HasGaps = true
+		return
+	}
+	r.Phase = copying
 	r.Passed = passed{}
+}
+
+// dropPlan leaves an interrupted deletion unfinished, so that the remaining originals are compared again.
+func (r *record) dropPlan() {
 	r.Batch = ""
+	r.Compared = objectName{}
 }
 
 // stopFreeing leaves the rest of an interrupted deletion to `ashlar minio free`. Freeing may have stopped at a bad copy that
-// is not recorded, so the move goes on verifying copies, including those of that deletion.
+// is not recorded, so the move goes on verifying copies.
 func (r *record) stopFreeing() {
 	if !r.FreesOnTheWay {
 		return
 	}
 	r.FreesOnTheWay = false
+	r.FreeingStops++
 	r.DoubtsCopies = true
-	if r.Batch != "" {
-		r.restart()
-	}
+	r.dropPlan()
+}
+
+// end leaves a record that release 0.7 can read.
+func (r *record) end() {
+	r.Format = recordFormat
+	r.Phase = serving
+	r.Seen.Drives = nil
+	r.IsPaused = false
+	r.Compared = objectName{}
 }
 
 // sourceState has what miniofolder reports under these names.
@@ -100,6 +134,16 @@ type sourceState struct {
 	// Visible is the fingerprint of what clients can see. It is empty if that is unknown, as in a record of release 0.6.
 	Visible string `json:"visible,omitempty"`
 	Missing int    `json:"missing,omitempty"`
+	// Drives is LastStart for each drive. Only an unfinished move has it.
+	Drives []string `json:"drives,omitempty"`
+}
+
+// showsRunSince reports whether MinIO may have run. The loss of a drive changes LastStart too, but not the other drives.
+func (s sourceState) showsRunSince(before sourceState) bool {
+	if len(before.Drives) == 0 {
+		return s.LastStart != before.LastStart
+	}
+	return slices.ContainsFunc(s.Drives, func(drive string) bool { return !slices.Contains(before.Drives, drive) })
 }
 
 // freeing commits a plan, which is valid until MinIO starts again.
@@ -121,12 +165,12 @@ func loadRecord(ctx context.Context, c *client.Client) (*record, error) {
 		return nil, err
 	}
 	defer object.Close()
-	content, err := io.ReadAll(io.LimitReader(object, protocol.MaxInlineSize))
+	content, err := io.ReadAll(io.LimitReader(object, maxRecordSize))
 	if err != nil {
 		return nil, err
 	}
 	r := &record{version: object.Object().Version}
-	if json.Unmarshal(content, r) != nil || r.Format != recordFormat {
+	if json.Unmarshal(content, r) != nil || r.Format != recordFormat && r.Format != movingFormat {
 		return nil, protocol.Errorf(protocol.Unsupported, "a newer release has recorded the move from MinIO in %s/%s; use that release",
 			protocol.GatewayBucket, recordName)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
+	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
 )
 
@@ -30,7 +31,7 @@ func (r *run) checkSafeguards(ctx context.Context, found minioimport.Safeguards)
 	} else if settings != nil {
 		choices = append(choices, offer("serve without "+strings.Join(settings, ", "), accept))
 	}
-	if losses != nil && r.record.Phase == serving && slices.Contains(settings, minioimport.RootAccess) {
+	if losses != nil && r.record.Phase != "" && r.record.Phase != copying && slices.Contains(settings, minioimport.RootAccess) {
 		choices = append(choices, "Root's service accounts that have moved in stay active then; `ashlar key list` shows them, and `ashlar key set ID --inactive` stops one.")
 	}
 	if found.CORSOrigins != "" {
@@ -44,4 +45,11 @@ func (r *run) checkSafeguards(ctx context.Context, found minioimport.Safeguards)
 		choices = append(choices, r.describeWayBack())
 	}
 	return refuse("MinIO has settings that protect its data or report its changes, and that Ashlar does not take over:\n  "+strings.Join(losses, "\n  "), choices...)
+}
+
+// checkNewSafeguards is for a store that has served clients, when MinIO has run since. Unreadable settings do not stop it.
+func (r *run) checkNewSafeguards(ctx context.Context, store *miniofolder.Store) error {
+	found := minioimport.FindSafeguards(ctx, store, r.cfg.Variables)
+	found.List = slices.DeleteFunc(found.List, func(s minioimport.Safeguard) bool { return s.Setting == minioimport.UnknownSettings })
+	return r.checkSafeguards(ctx, found)
 }

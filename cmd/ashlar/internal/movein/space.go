@@ -1,14 +1,13 @@
 package movein
 
 import (
-	"fmt"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	blockstore "github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/internal/text"
@@ -72,17 +71,27 @@ func (d *demand) peakWithLogs() int64 {
 // add must get the objects in the order of the move.
 func (d *demand) add(o miniofolder.Object) {
 	var written, settled int64
-	parity, isReadable := 0, !o.Outvoted
 	for _, v := range o.Versions {
 		first, later := d.estimateSpace(v)
 		written += first
 		settled += later
-		parity = max(parity, v.Parity())
-		isReadable = isReadable && v.Err == nil
+	}
+	if d.whole == 0 { // The originals that have a copy are freed first.
+		d.peak = d.growth
 	}
 	d.whole += written
 	d.peak = max(d.peak, d.growth+written)
 	d.growth += settled
+	d.addCopied(o)
+}
+
+// addCopied adds an object whose copy takes its space already.
+func (d *demand) addCopied(o miniofolder.Object) {
+	parity, isReadable := 0, !o.Outvoted
+	for _, v := range o.Versions {
+		parity = max(parity, v.Parity())
+		isReadable = isReadable && v.Err == nil
+	}
 	switch {
 	case parity > d.tolerance():
 		d.stronger++
@@ -95,8 +104,7 @@ func (d *demand) add(o miniofolder.Object) {
 // fileSystem holds some of the data folders. free excludes the reserve, and is negative if that is in use.
 type fileSystem struct{ folders, used, free int64 }
 
-// volume has the file systems of the data folders. It is empty if one has failed or reports no size, which the server
-// explains.
+// volume has the file systems of the data folders that work. It is empty if one reports no size.
 type volume map[uint64]fileSystem
 
 // reserveOf returns the free space at which a blockserver or a metaserver (see package replica) refuses new objects.
@@ -106,26 +114,48 @@ func reserveOf(total uint64) uint64 {
 	return max(total/100*percent, min(total/metadataShare, mostForMetadata))
 }
 
-// measureVolume counts credit as free space for each folder.
-func (m *Mover) measureVolume(credit int64) volume {
+// measureVolume adds credit to the free space of each folder.
+func (m *Mover) measureVolume(credit func(disk string) int64) volume {
 	v := volume{}
-	for _, folder := range m.cfg.Source.Folders {
-		device, space, err := measure(folder)
-		if err != nil || space.Total == 0 {
+	for _, disk := range m.disks() {
+		device, space, err := measure(disk)
+		if err != nil { // The server reports a failed drive.
+			continue
+		}
+		if space.Total == 0 {
 			return nil
 		}
-		folders := v[device].folders + 1
-		free := int64(space.Free) - int64(reserveOf(space.Total)) + folders*credit
-		v[device] = fileSystem{folders, int64(space.Total - space.Free), free}
+		s, isKnown := v[device]
+		if !isKnown {
+			s = fileSystem{used: int64(space.Total - space.Free), free: int64(space.Free) - int64(reserveOf(space.Total))}
+		}
+		s.folders++
+		s.free += credit(disk)
+		v[device] = s
 	}
 	return v
 }
 
-// measure returns the file system that has folder, or would have it.
+func noCredit(string) int64 { return 0 }
+
+// measureOverhead returns how much of its allowance a disk takes already, for all but blocks.
+func measureOverhead(disk string) (bytes int64) {
+	blocks := filepath.Join(disk, disks.BlocksFolder, "data")
+	_ = filepath.WalkDir(disk, func(path string, e fs.DirEntry, err error) error { // What cannot be read counts as empty.
+		if path == blocks {
+			return fs.SkipDir
+		}
+		if err == nil {
+			if info, err := e.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		return nil
+	})
+	return min(bytes, spacePerDrive)
+}
+
 func measure(folder string) (device uint64, space durable.Space, err error) {
-	if _, err := os.Stat(folder); os.IsNotExist(err) && filepath.Dir(folder) != folder {
-		return measure(filepath.Dir(folder))
-	}
 	if device, err = mount.Device(folder); err != nil {
 		return 0, space, err
 	}
@@ -184,48 +214,4 @@ func (v volume) findRoom(width int) int64 {
 		rest -= free[len(free)-1-emptiest]
 	}
 	return room
-}
-
-// refuseSpace offers free, the choice to free on the way, if the move can then succeed.
-func (m *Mover) refuseSpace(all size, d demand, v volume, free string) error {
-	missing, missingWhenFreed := v.findShortfall(d.whole, d.width()), v.findShortfall(d.peakWithLogs(), d.width())
-	cause := fmt.Sprintf("not enough free space to move in: with %s, MinIO's %s can take %s more in %s, beyond the reserve that stays free",
-		d.Redundancy, all, text.Size(uint64(d.whole)+uint64(d.width())*spacePerDrive), m.where())
-	choices := []string{fmt.Sprintf("Add at least %s of free space, and start again.", text.Size(uint64(missing)))}
-	hasFreed := HasFreed(m.disks())
-	if !hasFreed {
-		cause += "; MinIO's files are unchanged"
-		choices = append(choices, "Or "+OnlineImport+".")
-	}
-	switch {
-	case d.link != "":
-		choices = append(choices, "Freeing MinIO's files on the way is not offered: "+d.describeLink()+".")
-	case missingWhenFreed == 0:
-		choices = append(choices, m.offerFree(d.parity, free))
-	case d.stronger > 0:
-		choices = append(choices, fmt.Sprintf("Freeing MinIO's files on the way is not offered: the files of %s would stay, because they have more parity than %s gives.",
-			text.Count(d.stronger, "object"), d.Redundancy))
-	case missingWhenFreed < missing:
-		choices = append(choices, fmt.Sprintf("Or add at least %s, and start again. You can then choose to free MinIO's files on the way.",
-			text.Size(uint64(missingWhenFreed))))
-	}
-	choices = append(choices, offer("try it, because your data compresses or deduplicates well", anyway))
-	if hasFreed {
-		choices = append(choices, m.describeWayBack())
-	} else if old := listWithPrefix(m.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 {
-		choices = append(choices, fmt.Sprintf("A store that was set aside is in %s, and only that has what clients wrote to Ashlar. "+
-			"To serve it again, rename it to %s in each data folder, and unset %s.", strings.Join(old, " or "), StoreFolder, ChoiceVariable))
-	}
-	if all.seconds() > maxDowntime.Seconds() {
-		cause += fmt.Sprintf("; clients would wait more than %s for the copy", text.Age(maxDowntime))
-	}
-	return refuse(cause, choices...)
-}
-
-func (m *Mover) offerFree(parity int, choice string) string {
-	facts := "Or free MinIO's files on the way: each original is deleted once its copy is verified. THAT ENDS THE WAY BACK to MinIO. "
-	if m.needsFinalization {
-		facts += "It also FINALIZES THE UPGRADE, even a held one, so this store cannot go back to an earlier release of Ashlar. "
-	}
-	return strings.TrimSpace(facts+m.describeWeakerMetadata(parity)) + " " + offer("choose that", choice)
 }

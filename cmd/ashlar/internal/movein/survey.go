@@ -1,26 +1,26 @@
 package movein
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
-	// These speeds estimate the downtime, until the move has measured its own.
+	// Only the ratio of these speeds matters. It weighs small objects against large ones.
 	bytesPerSecond, versionsPerSecond = 140e6, 500
-	// maxDowntime is the longest estimate with which a move begins by itself.
-	maxDowntime = 2 * time.Hour
+	// The search for encrypted objects reads so many names of each bucket, and of all.
+	sampledNamesOfBucket, sampledNames = 100, 2000
 )
 
 // size counts object versions, and the bytes of their content.
@@ -44,8 +44,11 @@ func sizeOf(o miniofolder.Object) (s size) {
 	return s
 }
 
-// seconds estimates how long copying takes.
-func (s size) seconds() float64 {
+// weight is proportional to the space that copies take.
+func (s size) weight() float64 { return float64(s.Bytes + s.Versions*spacePerVersion) }
+
+// effort is proportional to the time that copying takes.
+func (s size) effort() float64 {
 	return float64(s.Bytes)/bytesPerSecond + float64(s.Versions)/versionsPerSecond
 }
 
@@ -65,72 +68,60 @@ func listAll(ctx context.Context, store *miniofolder.Store, buckets []string) it
 	}
 }
 
-// survey counts MinIO's objects, and refuses a move that should not begin.
-type survey struct {
-	*Mover
-	store      *miniofolder.Store
-	log        *slog.Logger
-	redundancy Redundancy
-	// free is the choice to free on the way.
-	free string
-	// checksSpace and checksKey allow these refusals. The first includes that of a long wait.
-	checksSpace, checksKey bool
-	// credit is the space on each drive that an earlier start has taken for the copy.
-	credit int64
+// census describes what is left to move.
+type census struct {
+	// rest is what the cursor has not passed.
+	rest size
+	demand
+	// unreadable has what cannot be copied, as far as MinIO's metadata shows that.
+	unreadable losses
 }
 
-func (s survey) run(ctx context.Context) (all size, err error) {
-	s.log.Info("found MinIO's data; counting its objects", "folders", s.where())
-	var counted atomic.Int64
-	stop := repeat(func() { s.log.Info("counting MinIO's objects", "versions", counted.Load()) })
-	defer stop()
-	buckets, err := s.store.Buckets(ctx)
+func (r *run) count(ctx context.Context) (*census, error) {
+	r.show(movestatus.Counting)
+	buckets, err := r.store.Buckets(ctx)
 	if err != nil {
-		return all, s.refuseUnreadable(ctx, err)
+		return nil, err
 	}
-	if _, err := s.store.Identities(ctx); s.checksKey && errors.Is(err, miniofolder.ErrKey) {
-		return all, refuseKey(err)
-	}
-	d, v := demand{Redundancy: s.redundancy}, s.measureVolume(s.credit)
-	frees := s.cfg.Choice == s.free
-	isTooLong := func() bool { return s.checksSpace && !frees && all.seconds() > maxDowntime.Seconds() }
-	// On a full volume the count goes on, because accepting the wait would only lead to a full disk.
-	isRoomy := v.findShortfall(v.sumUsed(), d.width()) == 0
-	for o := range listAll(ctx, s.store, buckets) {
-		for _, version := range o.Versions {
-			if s.checksKey && errors.Is(version.Err, miniofolder.ErrKey) {
-				return all, refuseKey(version.Err)
+	c := &census{demand: demand{Redundancy: r.redundancy}}
+	for _, bucket := range buckets {
+		for o := range listAll(ctx, r.store, []string{bucket}) {
+			if (objectName{bucket, []byte(o.Name)}).follows(r.record.Passed.Last) {
+				c.rest = c.rest.plus(sizeOf(o))
+				c.add(o)
+			} else {
+				c.addCopied(o)
+			}
+			c.noteUnreadable(bucket, o)
+			if c.link == "" {
+				c.link = findInnerLink(r.cfg.Source.Folders, o)
 			}
 		}
-		all = all.plus(sizeOf(o))
-		counted.Store(all.Versions)
-		d.add(o)
-		if s.checksSpace && (frees || !isRoomy) && d.link == "" {
-			d.link = findInnerLink(s.cfg.Source.Folders, o)
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	r.log.Info("MinIO's objects are counted", "left_to_move", c.rest.String())
+	if c.unreadable.count > 0 {
+		r.log.Warn("some items cannot be copied, and stay in MinIO's files", "items", c.unreadable.count, "examples", strings.Join(c.unreadable.examples, "; "))
+	}
+	if c.stronger > 0 {
+		r.log.Warn("some objects have more parity in MinIO than their copies will have", "objects", c.stronger,
+			"copies_survive", text.Count(c.tolerance(), "failed drive"))
+	}
+	return c, nil
+}
+
+func (c *census) noteUnreadable(bucket string, o miniofolder.Object) {
+	if err := cmp.Or(o.Err, s3.CheckBucketName(bucket), protocol.CheckName(o.Name)); err != nil {
+		c.unreadable.add(nameItem(bucket, o.Name, ""), err.Error())
+		return
+	}
+	for _, v := range o.Versions {
+		if v.Err != nil {
+			c.unreadable.add(nameItem(bucket, o.Name, v.ID), v.Err.Error())
 		}
-		if isRoomy && isTooLong() {
-			return all, s.refuseWait(all)
-		}
 	}
-	needed := d.whole
-	if frees {
-		needed = d.peakWithLogs()
-	}
-	switch {
-	case ctx.Err() != nil:
-		return all, ctx.Err()
-	case frees && d.link != "":
-		return all, refuse("MinIO's files cannot be freed on the way: "+d.describeLink(),
-			"Replace the link with a copy of its target, or remove it, and start again.", "Or unset "+ChoiceVariable+" to see the other choices.")
-	case s.checksSpace && all.Versions > 0 && v.findShortfall(needed, d.width()) > 0:
-		return all, s.refuseSpace(all, d, v, s.free)
-	case isTooLong():
-		return all, s.refuseWait(all)
-	case d.stronger > 0:
-		s.log.Warn("some objects have more parity in MinIO than their copies will have", "objects", d.stronger,
-			"copies_survive", text.Count(d.tolerance(), "failed drive"))
-	}
-	return all, nil
 }
 
 // findInnerLink returns the first file of o if a symbolic link leads from there to another place on the drives.
@@ -160,17 +151,36 @@ func findInnerLink(drives []string, o miniofolder.Object) string {
 	return files[0]
 }
 
-func (m *Mover) refuseWait(all size) error {
-	return refuse(fmt.Sprintf("MinIO has at least %s in %s, so clients would wait more than %s for the copy; nothing was copied",
-		all, m.where(), text.Age(maxDowntime)),
-		"For a short downtime, "+OnlineImport+".", offer("accept the wait", anyway))
+// checkKey must come before the store is created, because the same key encrypts that.
+func (m *Mover) checkKey(ctx context.Context, store *miniofolder.Store) error {
+	buckets, err := store.Buckets(ctx)
+	if err != nil {
+		return m.refuseUnreadable(ctx, err)
+	}
+	if _, err := store.Identities(ctx); errors.Is(err, miniofolder.ErrKey) {
+		return refuseKey(err)
+	}
+	for _, bucket := range buckets[:min(len(buckets), sampledNames)] {
+		left := min(sampledNamesOfBucket, sampledNames/len(buckets))
+		for o := range listAll(ctx, store, []string{bucket}) {
+			for _, version := range o.Versions {
+				if errors.Is(version.Err, miniofolder.ErrKey) {
+					return refuseKey(version.Err)
+				}
+			}
+			left--
+			if left <= 0 {
+				break
+			}
+		}
+	}
+	return ctx.Err()
 }
 
-// refuseKey must come before the store is created, because the same key encrypts that.
 func refuseKey(err error) error {
 	return refuse("MinIO's data is encrypted, and nothing was copied: "+err.Error(),
 		"Start with the MINIO_KMS_SECRET_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD that MinIO had.",
-		offer("copy what can be read without them", anyway),
+		offer("serve and copy what can be read without them", anyway),
 		"A store that is created without the KMS key cannot take it later. If you find the key before you free MinIO's files, "+AddKeyLater+".")
 }
 

@@ -2,6 +2,7 @@ package movein
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -12,16 +13,14 @@ import (
 // MinIO's files for unchanged, and Ashlar's for a partial copy that may be deleted.
 const freeingLevel = 7
 
-// finalizeUpgrade begins the finalization; awaitRedundancy waits for its end. The operator cannot run the command for it,
-// because a refused start ends the server.
+// finalizeUpgrade begins the finalization, as the offer to free has said. awaitRedundancy waits for its end.
 func (r *run) finalizeUpgrade(ctx context.Context) error {
 	if !r.needsFinalization {
 		return nil
 	}
 	_, err := admin.New(r.client).SetRedundancy(ctx, &pb.ClusterSetRequest{Upgrade: pb.Upgrade_FINALIZING})
 	if protocol.KindOf(err) == protocol.PreconditionFailed { // A server may still be starting.
-		return protocol.Errorf(protocol.Unavailable, "the move from MinIO frees no original, because %s. %s",
-			protocol.AsError(err).Detail, r.offerToKeepOriginals())
+		return fmt.Errorf("%w: %s", errUnsafeToFree, protocol.AsError(err).Detail)
 	}
 	if err == nil {
 		r.log.Warn("finalizing the upgrade, so that originals can be freed; the store cannot go back to an earlier release")

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -57,6 +58,8 @@ type Status struct {
 	BackupStoredBytes uint64 `json:"backup_stored_bytes"`
 	// Exports has one entry for each target of `ashlar export`.
 	Exports []LastExport `json:"exports,omitempty"`
+	// MinIOMove is absent unless a server of this machine is moving in from MinIO.
+	MinIOMove *movestatus.Status `json:"minio_move,omitempty"`
 	// Scrub is the combined progress of the blockservers' checksum verification. It is absent if the leader does not
 	// know it.
 	Scrub *Scrub `json:"scrub,omitempty"`

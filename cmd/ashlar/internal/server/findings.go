@@ -27,6 +27,7 @@ func (s *runningServer) diagnose(ctx context.Context) (found []*pb.Finding, fact
 		facts.Machine = s.record.InspectStarting(ctx, &s.folders)
 	}
 	facts.Undelivered = s.cfg.Notifier.Failures()
+	facts.Move = s.describeMove()
 	return facts.ListFindings(found), facts
 }
 

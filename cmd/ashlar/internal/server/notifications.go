@@ -48,6 +48,7 @@ func (s *runningServer) handleCheckups() {
 	control.Handle(&s.control, monitor.PathFacts, func(ctx context.Context, probe bool) (diagnosis.Machine, error) {
 		facts := s.machine.Monitor().Facts(ctx, probe)
 		facts.Undelivered = s.cfg.Notifier.Failures()
+		facts.Move = s.describeMove()
 		return facts, nil
 	})
 	control.Handle(&s.control, notify.PathTest, func(ctx context.Context, _ struct{}) ([]notify.Result, error) {

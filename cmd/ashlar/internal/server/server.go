@@ -81,7 +81,8 @@ type Config struct {
 
 // Provisioner creates keys and buckets that a Setup cannot describe.
 type Provisioner interface {
-	// Check runs before any disk is written, if NeedsCheck is true. It may take long.
+	Mover
+	// Check runs before any disk is written, if NeedsCheck is true.
 	NeedsCheck() bool
 	Check(context.Context, *slog.Logger) error
 	// Obstacle says why clients must wait for Check or Provision, or is nil.
@@ -177,7 +178,9 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
-	s.cfg.Machine.HoldsClients = func() bool { return s.obstacle() != nil }
+	if p := s.cfg.Provisioner; p != nil {
+		s.cfg.Machine.HoldsClients = p.NeedsAllSpace
+	}
 	if err := s.openMachine(ctx, address); err != nil {
 		return err
 	}
@@ -200,6 +203,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	s.gateway.cfg.S3.CheckRedundancy, s.gateway.cfg.S3.CheckMaintenance = s.machine.CheckRedundancy, s.machine.CheckMaintenance
 	s.gateway.cfg.Obstacle = s.obstacle
 	s.gateway.cfg.StopPhase = s.readStopPhase
+	s.attachMover()
 	if err := s.openConsole(); err != nil {
 		return err
 	}

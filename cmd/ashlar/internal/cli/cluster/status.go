@@ -79,7 +79,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 			diagnosing, cancel := context.WithTimeout(ctx, 3*leaderWait)
 			addDiagnosis(diagnosing, a, &s, f.stale)
 			cancel()
-			if critical, warnings := report.CountWrong(s.Found); critical+warnings == 0 {
+			if critical, warnings := report.CountWrong(s.Found); critical+warnings == 0 && s.MinIOMove == nil {
 				foundNothing = time.Now()
 			}
 		}
@@ -125,6 +125,7 @@ func addDiagnosis(ctx context.Context, a *app.App, s *report.Status, stale bool)
 		d.Others = append(d.Others, advice.LeaderUnreachable.New("", what, advice.Show("look for the cause", "doctor")))
 	}
 	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
+	s.MinIOMove = d.Move
 }
 
 // leaderWait is how long status waits for a leader; an election takes less time. After
@@ -150,6 +151,7 @@ func printDiagnosedStatus(ctx context.Context, a *app.App) error {
 	r, d := diagnose(ctx, checkup{app: a}, report.ReadStatus)
 	s := r.Value
 	s.Found = report.FindingsOf(mergeFindings(a, d, s.Found))
+	s.MinIOMove = d.Move
 	failure := cmp.Or(r.Err, cmdutil.NoLeaderWithin(leaderWait))
 	lacksCause := len(d.Causes) == 0 || advice.LeaderUnreachable.Is(d.Causes[0])
 	switch {
@@ -202,6 +204,9 @@ func statusLine(s report.Status) string {
 	if len(s.Paused) > 0 {
 		line += "; paused: " + strings.Join(s.Paused, ", ")
 	}
+	if s.MinIOMove != nil {
+		line += "; move from MinIO: " + s.MinIOMove.Text()
+	}
 	for _, f := range s.Found {
 		if f.Wrong && f.Cause == "" {
 			line += "; WRONG: " + f.What
@@ -247,6 +252,9 @@ func printStatus(ctx context.Context, a *app.App, s report.Status, folders nodeF
 	}...)
 	for _, e := range s.Exports {
 		rows = append(rows, []string{"export", e.Text(time.Now())})
+	}
+	if m := s.MinIOMove; m != nil {
+		rows = append(rows, []string{"from MinIO", string(m.State) + ": " + m.Text()})
 	}
 	rows = append(rows, codingRows(s)...)
 	if s.Encryption != nil {

@@ -46,8 +46,8 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			"Its defaults are MinIO's, which are more open: plain HTTP on port 9000 of all addresses, public bucket\n" +
 			"policies, and CORS for all origins. MINIO_ROOT_USER and MINIO_ROOT_PASSWORD have all rights. Empty\n" +
 			"folders in DIR become buckets. Without arguments, it follows the variables of Bitnami's image.\n\n" +
-			"If DIR has MinIO's data, the first start copies it to DIR/_ashlar, and serves clients only after that.\n" +
-			"MinIO's files stay unchanged until `ashlar minio free` deletes them. If both do not fit, the start\n" +
+			"If DIR has MinIO's data, the server serves it at once, and copies it to DIR/_ashlar meanwhile. MinIO's\n" +
+			"files stay unchanged until `ashlar minio free` deletes them. If both do not fit, `ashlar minio move`\n" +
 			"offers to free them on the way. On three or more drives, a new store has MinIO's parity.\n\n" +
 			"ASHLAR_SERVER_* variables set the other flags of `ashlar server`.",
 		Example: "  ashlar minio server /data --console-address :9001",
@@ -89,9 +89,9 @@ func minioCommand(a *app.App, server *cobra.Command, f *serverFlags) *cobra.Comm
 			return f.run(server, a, f.minio.Disks)
 		},
 	}
-	cmd.AddCommand(minioFreeCommand(a))
+	cmd.AddCommand(minioMoveCommand(a), minioFreeCommand(a))
 	flags := cmd.Flags()
-	flags.StringVar(&line.Move, "move", "", "`choice` about MinIO's data in DIR, as a refused start has printed it")
+	flags.StringVar(&line.Move, "move", "", "`choice` about MinIO's data in DIR, as a refused start or a blocked move has printed it, or pause")
 	flags.StringVar(&line.Address, "address", "", "`address` for S3 clients (default: :9000)")
 	flags.StringVar(&line.ConsoleAddress, "console-address", "", "`address` of the console for browsers (default: on loopback)")
 	flags.StringVarP(&line.CertsDir, "certs-dir", "S", "", "`folder` with public.crt and private.key for HTTPS (default: ~/.minio/certs)")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -16,6 +17,8 @@ type Diagnosis struct {
 	Causes []*pb.Finding
 	// Others are findings of the machine that cause nothing.
 	Others []*pb.Finding
+	// Move is that of the machine.
+	Move *movestatus.Status
 	// Hosts are the names of the machine.
 	Hosts []string
 	// explained has the subjects of the cluster's findings that follow from the causes, each with the key of its cause.
@@ -35,7 +38,7 @@ type judge struct {
 
 // Diagnose returns the causes that the facts show. Their commands are not yet completed for a place.
 func Diagnose(f Facts) Diagnosis {
-	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, explained: map[string]string{}}, blamed: map[string]string{}}
+	j := &judge{Facts: f, Diagnosis: Diagnosis{Hosts: f.Place.Hosts, Move: f.Move, explained: map[string]string{}}, blamed: map[string]string{}}
 	if !f.isClient() || f.Status == nil {
 		j.judgeMachine()
 	}
@@ -147,6 +150,9 @@ func (d *Diagnosis) Add(other Diagnosis) {
 	maps.Copy(d.explained, other.explained)
 	d.Others, d.Hosts = append(d.Others, other.Others...), append(d.Hosts, other.Hosts...)
 	d.doubtsOutage = d.doubtsOutage || other.doubtsOutage
+	if other.Move != nil {
+		d.Move = other.Move
+	}
 	for _, f := range other.Causes {
 		if d.findByKey(advice.KeyOf(f)) == nil {
 			d.Causes = append(d.Causes, f)

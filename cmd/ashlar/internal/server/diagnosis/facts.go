@@ -24,6 +24,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/aside"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hung"
@@ -73,6 +74,8 @@ type Machine struct {
 	// Undelivered describes the receivers that have not got their last notification.
 	Undelivered []string
 	OtherStores []OtherStore
+	// Move is nil unless a move from MinIO is under way.
+	Move *movestatus.Status
 	// SetAside is known only after a probe of the disks.
 	SetAside []aside.Item
 

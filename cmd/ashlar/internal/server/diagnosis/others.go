@@ -7,11 +7,14 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// JudgeOthers returns the findings about OtherStores and Undelivered. They are not part of [Diagnose], because they
-// explain no symptom of the cluster.
+// JudgeOthers returns the findings about OtherStores, Move and Undelivered. They are not part of [Diagnose], because
+// they explain no symptom of the cluster.
 func (m Machine) JudgeOthers() (found []*pb.Finding) {
 	for _, store := range m.OtherStores {
 		found = append(found, store.Judge())
+	}
+	if m.Move != nil {
+		found = append(found, m.Move.Finding())
 	}
 	if len(m.Undelivered) == 0 {
 		return found

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
@@ -72,6 +73,8 @@ type Config struct {
 	Limits Limits
 	// Connect may wait for the cluster until its context is done. The client must stay open until Serve has returned.
 	Connect func(context.Context) (*client.Client, s3.Keys, error)
+	// Move may be nil. Otherwise it is called after Connect, and returns S3.Move.
+	Move func() *moving.Move
 	// Ready is called when requests are served, unless it is nil.
 	Ready func() error
 	// AllDisksHang, unless it is nil, fails the readiness checks while it returns true. They read only metadata, which
@@ -169,6 +172,9 @@ func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 		if stop, err = issued.keep(ctx, cfg.S3.Client); err == nil {
 			defer stop()
 		}
+	}
+	if err == nil && cfg.Move != nil {
+		cfg.S3.Move = cfg.Move()
 	}
 	if err == nil {
 		handler.gateway, err = s3.New(cfg.S3)

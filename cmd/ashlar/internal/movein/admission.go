@@ -1,0 +1,134 @@
+package movein
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/internal/text"
+)
+
+var errShortOfSpace = errors.New("the rest of the copy may not fit")
+
+// checkSpace lets the copy go on if the rest fits, or if the operator has chosen what to do about that. So the move does not take
+// the space that clients need.
+func (r *run) checkSpace(ctx context.Context) (err error) {
+	rec := r.record
+	wantsFree := strings.HasPrefix(r.choice, "free-") && !rec.FreesOnTheWay
+	if rec.Total != nil && !wantsFree && !r.hasFilled && !r.isShortOfSpace() {
+		return nil
+	}
+	if r.census == nil {
+		if r.census, err = r.count(ctx); err != nil {
+			return err
+		}
+	}
+	c, v := r.census, r.measureVolume(measureOverhead)
+	ignoresSpace := rec.IgnoresSpace && !r.hasFilled
+	switch {
+	case wantsFree && r.choice == r.freeChoice() && c.canFree(v):
+		rec.FreesOnTheWay = true
+	case rec.FreesOnTheWay, ignoresSpace, c.rest.Versions == 0, v.findShortfall(c.whole, c.width()) == 0:
+	default:
+		return r.blockForSpace(v)
+	}
+	rec.Total = new(rec.Passed.Size.plus(c.rest))
+	rec.Expansion = float64(c.whole) / max(c.rest.weight(), 1)
+	if err := rec.save(ctx, r.client); err != nil {
+		return err
+	}
+	r.hasFilled = false
+	if wantsFree {
+		r.choice = ""
+	}
+	return nil
+}
+
+func (d *demand) canFree(v volume) bool {
+	return d.link == "" && v.findShortfall(d.peakWithLogs(), d.width()) == 0
+}
+
+// isShortOfSpace reports whether clients have taken the space for the rest. It is more lenient than checkSpace, so that a close
+// call does not cause a count after each batch.
+func (r *run) isShortOfSpace() bool {
+	rec := r.record
+	if rec.FreesOnTheWay || rec.IgnoresSpace {
+		return false
+	}
+	rest := rec.Total.minus(rec.Passed.Size).weight() * rec.Expansion
+	v := r.measureVolume(func(string) int64 { return spacePerDrive + spacePerDrive/8 })
+	return rest > 0 && v.findShortfall(int64(rest), r.redundancy.width()) > 0
+}
+
+// mayBeFull reports whether a lack of space can explain that an attempt has failed.
+func (r *run) mayBeFull() bool {
+	rec := r.record
+	if rec.Total == nil || rec.FreesOnTheWay || r.redundancy.Copies == 0 {
+		return false
+	}
+	return r.measureFree() < rec.Total.minus(rec.Passed.Size).Bytes*int64(r.redundancy.Copies)
+}
+
+// freeChoice is the choice to free on the way. It ends when MinIO runs again, when freeing stops, and when other items cannot
+// be copied than the offer has named.
+func (r *run) freeChoice() string {
+	facts := []any{r.store.Layout().ID, r.record.Seen.LastStart, r.drives()}
+	if r.record.FreeingStops > 0 || r.census.unreadable.count > 0 {
+		facts = append(facts, r.record.FreeingStops, r.census.unreadable.sum)
+	}
+	return choiceFor("free", facts...)
+}
+
+// keepOriginalsChoice is the choice to go on without freeing.
+func (r *run) keepOriginalsChoice() string {
+	if r.record.FreeingStops > 0 {
+		return choiceFor("keep", r.client.Cluster(), "originals", r.record.FreeingStops)
+	}
+	return choiceFor("keep", r.client.Cluster(), "originals")
+}
+
+// blockForSpace offers to free on the way if the move can then succeed.
+func (r *run) blockForSpace(v volume) *blockage {
+	c := r.census
+	missing, missingWhenFreed := v.findShortfall(c.whole, c.width()), v.findShortfall(c.peakWithLogs(), c.width())
+	b := &blockage{}
+	b.Why = fmt.Sprintf("not enough free space: with %s, the copy of MinIO's %s can take %s more in %s, beyond the reserve that stays free",
+		c.Redundancy, c.rest, text.Size(uint64(c.whole)+uint64(c.width())*spacePerDrive), r.where())
+	if c.unreadable.count > 0 {
+		b.Evidence = append([]string{text.Count(c.unreadable.count, "item") + " cannot be copied, and only MinIO may be able to read them:"}, c.unreadable.examples...)
+	}
+	b.Steps = []movestatus.Step{{Text: "add at least " + text.Size(uint64(missing)) + " of free space; the move then goes on by itself"}}
+	switch {
+	case c.link != "":
+		b.Evidence = append(b.Evidence, "freeing MinIO's files on the way is not offered: "+c.describeLink())
+	case missingWhenFreed == 0:
+		b.Steps = append(b.Steps, r.offerFree())
+	case c.stronger > 0:
+		b.Evidence = append(b.Evidence, fmt.Sprintf("freeing MinIO's files on the way is not offered: the files of %s would stay, because they have more parity than %s gives",
+			text.Count(c.stronger, "object"), c.Redundancy))
+	case missingWhenFreed < missing:
+		b.Steps = append(b.Steps, movestatus.Step{Text: "add at least " + text.Size(uint64(missingWhenFreed)) + "; you can then choose to free MinIO's files on the way"})
+	}
+	b.Steps = append(b.Steps, movestatus.Step{Text: "try it, because your data compresses or deduplicates well; if the disks fill up, clients cannot write", Choice: anyway})
+	if weaker := r.describeWeakerMetadata(c.parity); weaker != "" && c.canFree(v) {
+		b.Evidence = append(b.Evidence, weaker)
+	}
+	if old := listWithPrefix(r.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 && !HasFreed(r.disks()) {
+		b.Evidence = append(b.Evidence, fmt.Sprintf("a store that was set aside takes space in %s, and only that has what clients wrote to it; "+
+			"to serve it again, stop the server, rename it to %s in each data folder, and unset %s", strings.Join(old, " and "), StoreFolder, ChoiceVariable))
+	}
+	return b
+}
+
+func (r *run) offerFree() movestatus.Step {
+	facts := "free MinIO's files on the way: each original is deleted once its copy is verified, and THAT ENDS THE WAY BACK to MinIO"
+	if r.census.unreadable.count > 0 {
+		facts += "; first save the items that cannot be copied"
+	}
+	if r.needsFinalization {
+		facts += "; it also FINALIZES THE UPGRADE, even a held one, so this store cannot go back to an earlier release of Ashlar"
+	}
+	return movestatus.Step{Text: facts, Choice: r.freeChoice()}
+}

@@ -1,0 +1,116 @@
+// Package movestatus describes a move from MinIO for `ashlar status`, `ashlar doctor`, the console and the log.
+//
+// The server that moves keeps the status in memory, and reports it through its control socket. So a move that lacks
+// space can say so, although nothing can be written.
+package movestatus
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Path is the route on the control socket. It takes an Order, and returns the Status.
+const Path = "/minio-move"
+
+// Pause and Resume are the choices that need no offer.
+const Pause, Resume = "pause", "resume"
+
+// Order is what the operator asks of a move. The zero value changes nothing.
+type Order struct {
+	Choice string
+	// Until is BUCKET/NAME or empty. With Resume, the move pauses again after that name.
+	Until string
+}
+
+// State says what a move does.
+type State string
+
+// These are the states. The operator pauses a move, and trouble blocks it.
+const (
+	Counting State = "counting"
+	Copying  State = "copying"
+	Paused   State = "paused"
+	Blocked  State = "blocked"
+	Ended    State = "ended"
+)
+
+// Status is what `ashlar minio move -o json` prints.
+type Status struct {
+	State State `json:"state"`
+	// Versions and Bytes have moved. The totals are 0 until MinIO's objects are counted.
+	Versions      int64 `json:"versions"`
+	Bytes         int64 `json:"bytes"`
+	TotalVersions int64 `json:"total_versions"`
+	TotalBytes    int64 `json:"total_bytes"`
+	// Percent weighs versions and bytes by the time that they take.
+	Percent int `json:"percent"`
+	// SecondsLeft follows the speed of the last minutes. It is absent until that is measured.
+	SecondsLeft int64 `json:"seconds_left,omitempty"`
+	// Last is the BUCKET/NAME up to which all is copied, except the Failed names, which stay in MinIO's files.
+	Last   string `json:"last,omitempty"`
+	Failed int    `json:"failed"`
+	// Freeing means that originals are deleted once they are copied.
+	Freeing bool `json:"freeing"`
+	Trouble
+}
+
+// Trouble is what blocks a move.
+type Trouble struct {
+	Why      string   `json:"why,omitempty"`
+	Evidence []string `json:"evidence,omitempty"`
+	// Steps are alternatives, the harmless one first.
+	Steps []Step `json:"steps,omitempty"`
+}
+
+// Step is something that the operator can do.
+type Step struct {
+	Text string `json:"text"`
+	// Choice is the argument of `ashlar minio move`, or empty.
+	Choice    string `json:"choice,omitempty"`
+	LosesData bool   `json:"loses_data,omitempty"`
+}
+
+// Text describes the progress in one line.
+func (s Status) Text() string {
+	if s.TotalVersions == 0 {
+		return "MinIO's objects are being counted"
+	}
+	line := fmt.Sprintf("%d%% done, %s of %s", s.Percent, text.Size(uint64(s.Bytes)), text.Size(uint64(s.TotalBytes)))
+	if s.SecondsLeft > 0 {
+		line += ", about " + text.Age(time.Duration(s.SecondsLeft)*time.Second) + " left"
+	}
+	if s.Failed > 0 {
+		line += "; " + text.Count(s.Failed, "object") + " could not be copied"
+	}
+	return line
+}
+
+// Finding returns the finding about a move that has not ended.
+func (s Status) Finding() *pb.Finding {
+	switch s.State {
+	case Blocked:
+		f := advice.MoveBlocked.New("", "the move from MinIO is blocked, and clients are served: "+s.Why, s.listSteps()...)
+		f.Evidence = s.Evidence
+		return f
+	case Paused:
+		return advice.MoveRunning.New("", "the move from MinIO is paused: "+s.Text(), advice.Run("go on with it", "minio", "move", Resume))
+	}
+	return advice.MoveRunning.New("", "the move from MinIO runs: "+s.Text(), advice.Wait("clients are served meanwhile"))
+}
+
+func (t Trouble) listSteps() (steps []advice.Step) {
+	for i, s := range t.Steps {
+		step := advice.Read(s.Text)
+		if s.Choice != "" {
+			step = advice.Run(s.Text, "minio", "move", s.Choice)
+		}
+		step.Otherwise = i > 0
+		step.LosesData = s.LosesData
+		steps = append(steps, step)
+	}
+	return steps
+}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/internal/moving"
+)
+
+// Mover is the part of a Provisioner that moves MinIO's objects in while clients are served.
+type Mover interface {
+	// Move tells the gateway which names are still in MinIO's files. After Provision, it is nil if there are none.
+	Move() *moving.Move
+	// Status is nil unless a move is under way.
+	Status() *movestatus.Status
+	Obey(context.Context, movestatus.Order) (movestatus.Status, error)
+	// NoteRequest lets the move yield to clients.
+	NoteRequest(s3.Served)
+	// NeedsAllSpace reports whether background work may take the space that it otherwise leaves for clients.
+	NeedsAllSpace() bool
+}
+
+// attachMover must be called when the gateway is open, and before it serves.
+func (s *runningServer) attachMover() {
+	p := s.cfg.Provisioner
+	if p == nil {
+		return
+	}
+	control.Handle(&s.control, movestatus.Path, p.Obey)
+	others := s.gateway.cfg.S3.Served
+	s.gateway.cfg.S3.Served = func(r s3.Served) {
+		others(r)
+		p.NoteRequest(r)
+	}
+	s.gateway.cfg.Move = p.Move
+}
+
+func (s *runningServer) describeMove() *movestatus.Status {
+	if s.cfg.Provisioner == nil {
+		return nil
+	}
+	return s.cfg.Provisioner.Status()
+}
