@@ -28,7 +28,7 @@ type losses struct {
 func (l *losses) add(item, what string) {
 	l.count++
 	if len(l.examples) < maxExamples {
-		l.examples = append(l.examples, text.SafeName(item)+": "+text.SafeName(what))
+		l.examples = append(l.examples, text.SafeName(item)+": "+text.SafeName(importrecord.RewordForMove(what)))
 	}
 	if !strings.HasPrefix(what, "the version waits for an older") { // A pass with SkipFailed copies it, or reports it again.
 		hash := sha256.Sum256([]byte(item))

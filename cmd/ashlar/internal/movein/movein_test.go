@@ -28,24 +28,20 @@ func write(t *testing.T, path, content string) string {
 	return path
 }
 
-func TestCheckLeadsToTheOnlineImport(t *testing.T) {
-	large := t.TempDir()
-	write(t, filepath.Join(large, ".minio.sys", "format.json"), `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
+func TestCheckRefusesOnlyWhatCannotBeServed(t *testing.T) {
+	large := newFSDrive(t)
 	must(t, os.Truncate(write(t, filepath.Join(large, "films", "sparse"), ""), 1<<40))
 	drives, _ := miniotest.Unpack(t, "four-drives")
-	check := func(folder, choice string) error {
-		m, err := New(Config{Source: s3.MinIOFolders{Folders: []string{folder}}, HasMinIOData: true, Choice: choice})
+	check := func(folder string) error {
+		m, err := New(Config{Source: s3.MinIOFolders{Folders: []string{folder}}, HasMinIOData: true})
 		must(t, err)
 		return m.Check(t.Context(), slog.New(slog.DiscardHandler))
 	}
-	for folder, cause := range map[string]string{large: "would wait more than", drives[0]: "drives"} {
-		err := check(folder, "")
-		refusal, ok := errors.AsType[*Refusal](err)
-		if !ok || !strings.Contains(err.Error(), cause) || !strings.Contains(strings.Join(refusal.Choices, " "), OnlineImport) {
-			t.Errorf("got %v, want a refusal with %q and the online import", err, cause)
-		}
+	must(t, check(large))
+	err := check(drives[0])
+	if refusal, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(strings.Join(refusal.Choices, " "), OnlineImport) {
+		t.Errorf("got %v, want a refusal with the online import", err)
 	}
-	must(t, check(large, anyway))
 	if _, err := New(Config{Choice: "skip"}); err == nil {
 		t.Error("a choice without its code is accepted")
 	}
@@ -101,24 +97,43 @@ func TestClientsWaitBeforeRun(t *testing.T) {
 
 func TestLossesAreIdentifiedByTheirItems(t *testing.T) {
 	sum := func(items ...string) uint64 {
-		var out outcome
+		var lost losses
 		for _, item := range items {
-			out.addLoss(item, "damaged")
+			lost.add(item, "damaged")
 		}
-		return out.lostSum
+		return lost.sum
 	}
 	if sum("a", "b") != sum("b", "a") || sum("a", "b") == sum("a", "c") {
 		t.Error("the sum must depend on the items, and not on their order")
 	}
 }
 
-func TestTimeLeftIgnoresAnEarlierStart(t *testing.T) {
-	p := &progress{total: size{100, 100e9}}
-	p.add(s3.ImportProgress{Bucket: "a", Present: 50, PresentBytes: 50e9})
-	p.add(s3.ImportProgress{Bucket: "b", Copied: 1, ReadBytes: 1e9})
-	p.add(s3.ImportProgress{Bucket: "b", Copied: 25, ReadBytes: 25.1e9})
-	if got, _ := p.describe(630 * time.Second); !strings.Contains(got, "75% done, about 10 minutes left") {
-		t.Error(got)
+func TestTimeLeftFollowsTheRecentSpeed(t *testing.T) {
+	p := &progress{}
+	p.add(s3.ImportProgress{Bucket: "earlier", Present: 50, PresentBytes: 50e9})
+	var now time.Time
+	var read int64
+	for _, bytesPerSecond := range []int64{100e6, 10e6} {
+		for range maxSamples {
+			now = now.Add(time.Second)
+			read += bytesPerSecond
+			p.add(s3.ImportProgress{Bucket: "current", ReadBytes: read})
+			p.sample(now)
+		}
+		if got, want := p.estimateSeconds(size{Bytes: 10e9}), 10e9/bytesPerSecond; got < want || got > want+1 {
+			t.Errorf("at %d bytes a second: got %d seconds, want %d", bytesPerSecond, got, want)
+		}
+	}
+}
+
+func TestMoveYieldsOnlyToBusyClients(t *testing.T) {
+	for took, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		m := &Mover{}
+		m.load.began = time.Now().Add(-time.Minute)
+		m.NoteRequest(s3.Served{Took: took})
+		if got := m.load.isHigh(); got != want {
+			t.Errorf("requests took %v of a minute: yields is %t", took, got)
+		}
 	}
 }
 
@@ -150,7 +165,6 @@ func TestNoRefusalLeadsBackToAFreedMinIO(t *testing.T) {
 	drive := t.TempDir()
 	m := &Mover{cfg: Config{Source: s3.MinIOFolders{Folders: []string{drive}}}}
 	must(t, os.Mkdir(filepath.Join(drive, StoreFolder), 0o700))
-	must(t, os.Mkdir(filepath.Join(drive, OldStorePrefix+"1"), 0o700))
 	expect := func(hasFreed bool, err error, advice ...string) {
 		said := err.Error() + strings.Join(err.(*Refusal).Choices, "\n")
 		for _, part := range advice {
@@ -160,8 +174,7 @@ func TestNoRefusalLeadsBackToAFreedMinIO(t *testing.T) {
 		}
 	}
 	for _, hasFreed := range []bool{false, true} {
-		full := m.refuseSpace(size{}, demand{Redundancy: replicate(1)}, volume{0: {folders: 1}}, "free-00000000")
-		expect(hasFreed, full, "unchanged", OnlineImport, "rename it")
+		expect(hasFreed, (&run{Mover: m}).refuseLostSettings(losses{}, "skip-00000000"), "unchanged", OnlineImport)
 		expect(hasFreed, m.refuseUnreadable(t.Context(), os.ErrPermission), "unchanged", OnlineImport)
 		must(t, markFreed([]string{drive}, 1))
 	}

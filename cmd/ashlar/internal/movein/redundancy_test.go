@@ -71,7 +71,8 @@ func TestFreeingIsOfferedOnlyIfItCanSucceed(t *testing.T) {
 			d.add(o)
 		}
 		v := volume{0: {folders: 4, free: 4*spacePerDrive + free(d)}}
-		return strings.Join(m.refuseSpace(size{}, d, v, "free-00000000").(*Refusal).Choices, "\n")
+		b := (&run{Mover: m, store: store, record: &record{}, census: &census{demand: d}}).blockForSpace(v)
+		return describeSteps(b.Steps) + strings.Join(b.Evidence, "\n")
 	}
 	if got := offersWith(2, func(d demand) int64 { return d.peakWithLogs() }); !strings.Contains(got, "=free-") || !strings.Contains(got, "metadata survives fewer") {
 		t.Errorf("with enough space for the peak:\n%s", got)
