@@ -191,7 +191,10 @@ func (q *request) decide() error {
 	if q.delegate == nil {
 		return nil
 	}
-	_, err := q.gateway.client.Bucket(q.ctx(), q.bucket)
+	ctx, err := q.describeChanged()
+	if err == nil {
+		_, err = q.gateway.client.Bucket(ctx, q.bucket)
+	}
 	return err
 }
 

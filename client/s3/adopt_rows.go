@@ -96,9 +96,11 @@ func (q *request) freshRow() error {
 // readRow fetches the bucket's metadata into q.row. The metaservers authorize the request in the same call, if its
 // policy condition values are already known.
 func (q *request) readRow() (err error) {
-	ctx := q.ctx()
+	var ctx context.Context
 	if q.operation.isDecidedLater {
-		ctx = asGateway(ctx)
+		ctx = asGateway(q.ctx())
+	} else if ctx, err = q.describeChanged(); err != nil {
+		return err
 	}
 	q.row, err = q.gateway.findBucket(ctx, q.bucket)
 	q.recalled = false

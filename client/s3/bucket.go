@@ -129,7 +129,7 @@ func (q *request) headBucket() error {
 
 func (q *request) deleteBucket() error {
 	if err := q.gateway.deleteBucket(q.ctx(), q.row); err != nil {
-		return err
+		return q.explainUndeleted(err)
 	}
 	q.response.WriteHeader(http.StatusNoContent)
 	return nil

@@ -55,6 +55,12 @@ func TestOthersWaitForTheMove(t *testing.T) {
 			t.Errorf("request %d during the move: %v", i, err)
 		}
 	}
+	b.must(409, "DELETE", "/suspended", "")
+	for _, name := range []string{"a", "deleted"} {
+		for _, id := range strings.Split(b.must(200, "GET", "/suspended?versions&prefix="+name, "").body, "<VersionId>")[1:] {
+			b.must(204, "DELETE", "/suspended/"+name+"?versionId="+between(">"+id, ">", "<"), "")
+		}
+	}
 	other := *b.world
 	other.server = b.serve(s3.Config{})
 	for _, got := range []reply{

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
@@ -25,45 +26,61 @@ func (q *request) takeName(ctx context.Context, bucket, name, id string) error {
 // copyAndTake is needed for Ashlar's names too: it waits for their imports, and makes their marks final.
 func (q *request) copyAndTake(ctx context.Context, bucket, name string) error {
 	move := q.gateway.cfg.Move
-	return explainTake(move.Take(ctx, bucket, name, nameCopier(move, bucket)))
+	return explainUnreadable(move.Take(ctx, bucket, name, nameCopier(move, bucket)))
 }
 
 // takeTarget is takeName for the object of the request.
 func (q *request) takeTarget() error { return q.takeName(q.ctx(), q.bucket, q.name, q.wantedID()) }
 
-// authorizeTake refuses a client who may not use a name that MinIO owns.
-func (q *request) authorizeTake(ctx context.Context, bucket, name, id string) (isMinIOs bool, err error) {
+// authorizeTake refuses a client who may not use a name that MinIO owns. found is nil if Ashlar owns it.
+func (q *request) authorizeTake(ctx context.Context, bucket, name, id string) (found *unmovedVersion, err error) {
 	original, err := q.gateway.cfg.Move.Find(ctx, bucket, name)
 	if original == nil {
-		return false, explainTake(err)
+		return nil, explainUnreadable(err)
 	}
 	defer original.Release()
-	if q.delegate == nil {
+	v := findUnmoved(ctx, bucket, original.Object, id)
+	v.err = nil // The request may not need the object, or has its own error for a missing one.
+	_, err = q.statUnmoved(ctx, v, id)
+	return &v, err
+}
+
+// describeChanged returns the context for a call that authorizes a change ahead of it. Until the name is taken, a policy
+// needs the tags that MinIO has.
+func (q *request) describeChanged() (context.Context, error) {
+	if q.delegate == nil || q.operation.effects.IsRead() {
+		return q.ctx(), nil
+	}
+	original, err := q.gateway.cfg.Move.Find(q.ctx(), q.bucket, q.name)
+	if original == nil {
+		return q.ctx(), explainUnreadable(err)
+	}
+	defer original.Release()
+	d, err := q.delegate.derive(findUnmoved(q.ctx(), q.bucket, original.Object, q.query.Get("versionId")).describeIn)
+	return forDelegate(q.ctx(), d), err
+}
+
+// maySkipCopy reports whether an unconditional request can replace or delete found without it being in Ashlar.
+func (q *request) maySkipCopy(ctx context.Context, found *unmovedVersion, deletes bool) (bool, error) {
+	row, err := q.row, error(nil)
+	if q.recalled {
+		row, err = q.gateway.findBucket(asGateway(ctx), q.bucket)
+	}
+	isKept := hasVersioning(row) || row.TrashKeep > 0
+	sendsEvent := deletes && row.FeedKeep > 0
+	if err != nil || isKept || sendsEvent {
+		return false, err
+	}
+	if len(found.Tags) == 0 {
 		return true, nil
 	}
-	return true, q.authorizeOriginal(ctx, bucket, original, id)
-}
-
-func (q *request) authorizeOriginal(ctx context.Context, bucket string, original *moving.Original, id string) error {
-	_, err := q.gateway.client.Stat(ctx, bucket, original.Name, client.WithVersionID(id))
-	if errors.Is(err, client.ErrNotFound) {
-		return nil
+	// The change itself is authorized again, and a policy may allow it only for an object with these tags.
+	_, err = q.statUnmoved(ctx, unmovedVersion{Object: client.Object{Bucket: q.bucket, Name: found.Name}, state: miniopolicy.Missing}, "")
+	if errors.Is(err, client.ErrUnauthorized) {
+		return false, nil
 	}
-	return err
+	return err == nil, err
 }
-
-func explainTake(err error) error { return err }
-
-// readMovingRow returns the bucket's present settings, on which it depends whether a change needs a copy.
-func (q *request) readMovingRow() (client.Bucket, error) {
-	if !q.recalled {
-		return q.row, nil
-	}
-	return q.gateway.findBucket(asGateway(q.ctx()), q.bucket)
-}
-
-// keepsReplaced reports whether an object outlives its replacement or deletion.
-func keepsReplaced(b client.Bucket) bool { return hasVersioning(b) || b.TrashKeep > 0 }
 
 // beginWrite prepares a request that stores an object, and returns its condition. endWrite must follow the commit.
 func (q *request) beginWrite() (writeCondition, error) {
@@ -74,19 +91,18 @@ func (q *request) beginWrite() (writeCondition, error) {
 }
 
 func (q *request) takeOverwritten() error {
-	move := q.gateway.cfg.Move
-	isMinIOs, err := q.authorizeTake(q.ctx(), q.bucket, q.name, "")
-	if err != nil || !isMinIOs {
+	found, err := q.authorizeTake(q.ctx(), q.bucket, q.name, "")
+	if found == nil || err != nil {
 		return err
 	}
-	row, err := q.readMovingRow()
-	if err != nil {
-		return err
+	if !hasAnyCondition(q.http.Header) {
+		if skips, err := q.maySkipCopy(q.ctx(), found, false); err != nil {
+			return err
+		} else if skips {
+			return explainUnreadable(q.gateway.cfg.Move.BeginOverwrite(q.ctx(), q.bucket, q.name))
+		}
 	}
-	if keepsReplaced(row) || hasWriteCondition(q.http.Header) {
-		return q.copyAndTake(q.ctx(), q.bucket, q.name)
-	}
-	return explainTake(move.BeginOverwrite(q.ctx(), q.bucket, q.name))
+	return q.copyAndTake(q.ctx(), q.bucket, q.name)
 }
 
 func (q *request) endWrite() { q.gateway.cfg.Move.EndOverwrite(q.bucket, q.name) }
@@ -94,17 +110,15 @@ func (q *request) endWrite() { q.gateway.cfg.Move.EndOverwrite(q.bucket, q.name)
 // takeDeleted takes a name that the request deletes. If nothing remains of the object, not even an event, the mark alone deletes
 // it. That needs no space, and works for an object that cannot be read.
 func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasCondition bool) error {
-	isMinIOs, err := q.authorizeTake(ctx, q.bucket, d.Name, d.VersionID)
+	found, err := q.authorizeTake(ctx, q.bucket, d.Name, d.VersionID)
 	if err != nil {
 		return err
 	}
-	if isMinIOs && !hasCondition {
-		row, err := q.readMovingRow()
-		if err != nil {
+	if found != nil && !hasCondition {
+		if skips, err := q.maySkipCopy(ctx, found, true); err != nil {
 			return err
-		}
-		if !keepsReplaced(row) && row.FeedKeep == 0 {
-			return explainTake(q.gateway.cfg.Move.Adopt(ctx, q.bucket, d.Name))
+		} else if skips {
+			return explainUnreadable(q.gateway.cfg.Move.Adopt(ctx, q.bucket, d.Name))
 		}
 	}
 	return q.copyAndTake(ctx, q.bucket, d.Name)
@@ -138,4 +152,18 @@ func (q *request) takeAllDeleted(objects []wantedObject, fail func(wantedObject,
 		}
 	}
 	return taken
+}
+
+// explainUndeleted responds as after the move if a moving bucket cannot be deleted anyway.
+func (q *request) explainUndeleted(err error) error {
+	view := q.gateway.cfg.Move.View(q.bucket)
+	defer view.Close()
+	if view == nil || !movemark.IsRefusal(err) {
+		return err
+	}
+	first := pageQuery{bucket: q.bucket, listQuery: listQuery{limit: 1}, withVersions: true}
+	if name, _ := q.gateway.findFirstMoving(asGateway(q.ctx()), view, first); name != "" {
+		return refuse("BucketNotEmpty", "the bucket still has objects; delete them first")
+	}
+	return err
 }

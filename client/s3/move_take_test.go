@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/miniofolder/miniotest"
 	"github.com/ashlar/ashlar/internal/moving"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -297,6 +298,7 @@ func (b *moveBed) tellStories() (states [][]string) {
 // TestChangesSurviveKillsDuringMove kills the server after each response of the cluster, in each story. Every prefix of the log
 // is also what a restore of older metadata can leave.
 func TestChangesSurviveKillsDuringMove(t *testing.T) {
+	tier.Need(t, tier.Full)
 	const mostResponses = 60
 	b := newMoveBed(t, duplicateStories(mostResponses))
 	type outcome struct {
