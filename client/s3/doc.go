@@ -66,5 +66,6 @@
 //	website    static websites
 //	programs   what particular S3 clients need
 //	import     the importer
+//	move       reads, listings and changes of names that a stopped MinIO still has (internal/moving)
 //	adopt      migration of buckets of feature level 2 into the log
 package s3
