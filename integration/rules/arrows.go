@@ -166,6 +166,8 @@ var rooms = []room{
 	{"internal/miniofolder/miniotest", []string{"integration/wait"}},
 	{"internal/miniofolder", nil},
 	{"internal/minioseal", nil},
+	{"internal/movemark", []string{"protocol", "protocol/pb"}},
+	{"internal/moving", []string{"client", "protocol"}},
 	{"internal/exportaccess", nil},
 	{"internal/exportrecord", []string{"protocol/pb"}},
 	{"internal/featurelevel", []string{"protocol"}},
