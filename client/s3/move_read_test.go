@@ -39,18 +39,13 @@ func newUnmoved(t *testing.T, fixture string) *unmoved {
 
 func serveUnmoved(t *testing.T, folders []string, seen []miniotest.Seen) *unmoved {
 	u := &unmoved{granted: newGranted(t), folders: folders, seen: seen}
-	settings := u.importer()
-	settings.OnlySettings = true
-	u.noError(settings.Run(t.Context()))
-	store, err := miniofolder.Open(t.Context(), miniofolder.Config(*settings.Source.MinIO))
+	store, err := miniofolder.Open(t.Context(), miniofolder.Config{Folders: folders, KMSKey: miniotest.KMSKey})
 	u.noError(err)
 	u.move, err = moving.Open(t.Context(), moving.Config{Client: u.c, Store: store})
 	u.noError(err)
-	buckets, err := store.Buckets(t.Context())
-	u.noError(err)
-	for _, bucket := range buckets {
-		u.noError(u.move.Begin(t.Context(), bucket, 0))
-	}
+	settings := u.importer()
+	settings.OnlySettings = true
+	u.noError(settings.Run(t.Context()))
 	u.server = u.listen(u.gateway(s3.Config{Client: u.c, AllowPublic: true, Move: u.move}))
 	u.site = site{u.world, "plain", u.serveWebsites(u.c, s3.Config{AllowPublic: true, Move: u.move})}
 	return u
@@ -61,6 +56,7 @@ func (u *unmoved) ctx() context.Context { return moving.Context(u.t.Context()) }
 func (u *unmoved) importer() s3.Import {
 	return s3.Import{
 		Client: u.c, Source: s3.ImportSource{MinIO: &s3.MinIOFolders{Folders: u.folders, KMSKey: miniotest.KMSKey}}, AllowUnencrypted: true,
+		Move: u.move,
 		Problem: func(p s3.ImportProblem) {
 			if p.LacksData {
 				u.t.Errorf("%+v", p)
@@ -71,9 +67,7 @@ func (u *unmoved) importer() s3.Import {
 
 func (u *unmoved) copy(bucket, prefix string) {
 	u.t.Helper()
-	copier := u.importer()
-	copier.Move = u.move
-	u.noError(copier.Run(u.ctx(), s3.ImportPlace{Bucket: bucket, Prefix: prefix}))
+	u.noError(u.importer().Run(u.ctx(), s3.ImportPlace{Bucket: bucket, Prefix: prefix}))
 }
 
 // pass advances the cursor, and frees the names that are Ashlar's then.
