@@ -21,7 +21,7 @@ func isBucketName(name string) bool { return name == systemFolder || bucketName.
 func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 	names := map[string]bool{}
 	for _, drives := range s.sets {
-		err := drives.list(ctx, "", func(entry fs.DirEntry) {
+		err := drives.list(ctx, "", false, func(entry fs.DirEntry) {
 			if !entry.Type().IsRegular() && bucketName.MatchString(entry.Name()) && len(names) <= maxBuckets {
 				names[entry.Name()] = true
 			}

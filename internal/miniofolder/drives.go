@@ -24,6 +24,8 @@ type drive struct {
 // isEnough reports whether so many drives include one of every write quorum, which is more than half of the set.
 func (s set) isEnough(drives int) bool { return 2*drives >= len(s) }
 
+func (s set) isMajority(drives int) bool { return 2*drives > len(s) }
+
 // outvotes reports whether something is a leftover of a failed write, or of a delete that some drives missed.
 func (s set) outvotes(have, lack int) bool { return lack > have && s.isEnough(lack) }
 

@@ -10,6 +10,9 @@ import (
 	"syscall"
 )
 
+// readFlags keeps a pipe from blocking. It also spares the system calls with which package os would set that mode and reset it.
+const readFlags = os.O_RDONLY | syscall.O_NONBLOCK
+
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG)
 }
@@ -19,17 +22,20 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// openFile treats all but regular files as absent: a folder can be named xl.meta, and a pipe would block.
+// openFile treats all but regular files as absent, since a folder can be named xl.meta.
 func openFile(path string) (*os.File, int64, error) {
-	info, err := os.Stat(path)
+	f, err := os.OpenFile(path, readFlags, 0)
 	if err != nil {
 		return nil, 0, err
 	}
-	if !info.Mode().IsRegular() {
-		return nil, 0, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 	}
-	f, err := os.Open(path)
-	return f, info.Size(), err
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, info.Size(), nil
 }
 
 func readDocument(path string) ([]byte, error) {
@@ -48,7 +54,7 @@ func readDocument(path string) ([]byte, error) {
 func readFolder(path string) iter.Seq2[fs.DirEntry, error] {
 	const page = 64
 	return func(yield func(fs.DirEntry, error) bool) {
-		f, err := os.Open(path + string(filepath.Separator))
+		f, err := os.OpenFile(path+string(filepath.Separator), readFlags, 0)
 		if err == nil {
 			defer f.Close()
 		}

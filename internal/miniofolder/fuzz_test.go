@@ -25,7 +25,7 @@ func FuzzObject(f *testing.F) {
 	names := []string{"headers", "text.txt", "sum-CRC32", "parts-composite", "secret-context", "secret-AES256/text.txt", "secret-kms/one-part"}
 	for i, name := range names {
 		text := must(os.ReadFile(filepath.Join(folders[0], "plain", name, metaFile)))
-		inline := must(parseMeta(bytes.NewReader(text), int64(len(text))))[0].inline
+		inline := must(new(metaParser).parse(bytes.NewReader(text), int64(len(text))))[0].inline
 		d := decoder{rest: text[8:]}
 		f.Add(uint(i), byte(3), d.bytes(), text[inline.start:][min(frameHash, inline.size):inline.size])
 	}
@@ -52,7 +52,7 @@ func FuzzDocuments(f *testing.F) {
 	f.Add([]byte(`{"version":"1.0.2","meta":{"etag":"a-1"},"parts":[{"number":1,"size":5,"actualSize":5}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		check := func(_ any, err error) { expectKind(t, err) }
-		check(parseMeta(bytes.NewReader(text), int64(len(text))))
+		check(new(metaParser).parse(bytes.NewReader(text), int64(len(text))))
 		check(parsePools(text))
 		check(parseSettings(text))
 		check(parseServerConfig(text))

@@ -26,4 +26,6 @@ const (
 	maxCachedBytes, maxCachedRanges = 4 * maxRangeBytes, 256
 	// maxSampled bounds the steps that look for a name of a common prefix before its folder is sorted.
 	maxSampled = 64
+	// A listing reads ahead by up to maxReadAhead steps, where a folder has minReadAhead more.
+	minReadAhead, maxReadAhead = 8, 32
 )

@@ -110,7 +110,7 @@ func (s *Store) Object(ctx context.Context, bucket, name string) (Object, error)
 	if !isBucketName(bucket) || !isPlainPath(bucket+"/"+strings.TrimSuffix(name, "/")) || isOfMarker {
 		return Object{}, ErrNotFound
 	}
-	o := s.lookUp(bucket, name, s.sets)
+	o := s.lookUp(bucket, name, s.sets, false)
 	if !o.Exists() {
 		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), s.checkEnoughDrives(), ErrNotFound)
 	}
@@ -129,7 +129,7 @@ func (s *Store) checkParents(path string) error {
 	return nil
 }
 
-func (s *Store) lookUp(bucket, name string, sets []set) Object {
+func (s *Store) lookUp(bucket, name string, sets []set, isBrief bool) Object {
 	if s.layout.FS {
 		return s.lookUpFile(bucket, name)
 	}
@@ -140,7 +140,7 @@ func (s *Store) lookUp(bucket, name string, sets []set) Object {
 	o := Object{Name: name}
 	var accepted []*candidate
 	for _, drives := range sets {
-		b := collectVotes(drives, path)
+		b := collectVotes(drives, path, isBrief)
 		winners, err := b.decide()
 		accepted = append(accepted, winners...)
 		o.Err = cmp.Or(o.Err, err)

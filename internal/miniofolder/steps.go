@@ -2,7 +2,6 @@ package miniofolder
 
 import (
 	"cmp"
-	"context"
 	"io/fs"
 	"maps"
 	"slices"
@@ -74,9 +73,10 @@ func (r *stepRange) search(text string) int {
 	return i
 }
 
-// readSteps reads a folder on all drives. If its steps exceed limit bytes, it returns those from the text from on that fit.
+// readSteps reads a folder on all drives. If its steps exceed maxRangeBytes, it returns those from the text from on that fit.
 // With an error, steps may be missing.
-func (s *Store) readSteps(ctx context.Context, path string, mask setMask, from string, limit int) (r *stepRange, err error) {
+func (w *walk) readSteps(path string, mask setMask, from string) (r *stepRange, err error) {
+	s, limit := w.store, w.store.rangeBytes
 	r = &stepRange{path: path}
 	found := map[string]setMask{}
 	for i, drives := range s.sets {
@@ -95,7 +95,7 @@ func (s *Store) readSteps(ctx context.Context, path string, mask setMask, from s
 				r.narrow(found, from, limit*3/4)
 			}
 		}
-		err = cmp.Or(err, drives.list(ctx, path, func(entry fs.DirEntry) { s.planSteps(entry, add) }))
+		err = cmp.Or(err, drives.list(w.ctx, path, w.isBrief, func(entry fs.DirEntry) { s.planSteps(entry, add) }))
 	}
 	r.steps = make([]step, 0, len(found))
 	for text, sets := range found {
@@ -131,9 +131,9 @@ type stepCache struct {
 }
 
 // findSteps returns a range of a folder's steps that covers from.
-func (s *Store) findSteps(ctx context.Context, path string, mask setMask, from string) (*stepRange, error) {
+func (w *walk) findSteps(path string, mask setMask, from string) (*stepRange, error) {
 	for {
-		r, other := s.steps.findOrReserve(path, from)
+		r, other := w.store.steps.findOrReserve(path, from)
 		if r != nil {
 			return r, nil
 		}
@@ -142,12 +142,12 @@ func (s *Store) findSteps(ctx context.Context, path string, mask setMask, from s
 		}
 		select {
 		case <-other:
-		case <-ctx.Done():
-			return &stepRange{}, ctx.Err()
+		case <-w.ctx.Done():
+			return &stepRange{}, w.ctx.Err()
 		}
 	}
-	r, err := s.readSteps(ctx, path, mask, from, s.rangeBytes)
-	s.steps.endReading(r, err == nil && len(r.steps) >= minCachedSteps)
+	r, err := w.readSteps(path, mask, from)
+	w.store.steps.endReading(r, err == nil && len(r.steps) >= minCachedSteps)
 	return r, err
 }
 

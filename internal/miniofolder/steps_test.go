@@ -136,7 +136,7 @@ func TestLargeFolderNeedsLittleMemory(t *testing.T) {
 	s := open(t, folder)
 	s.rangeBytes = count * 20
 	before := heap()
-	r, err := s.readSteps(t.Context(), "files", allSets, "", s.rangeBytes)
+	r, err := (&walk{store: s, ctx: t.Context()}).readSteps("files", allSets, "")
 	if kept := heap() - before; err != nil || kept > 2*s.rangeBytes || r.end == "" {
 		t.Errorf("a range of %d bytes keeps %d, and ends at %q: %v", s.rangeBytes, kept, r.end, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 )
 
 // candidate is a version on which some drives agree.
@@ -27,7 +28,7 @@ type ballot struct {
 	failure  error
 }
 
-func readMeta(folder string) ([]record, error) {
+func (p *metaParser) read(folder string) ([]record, error) {
 	f, size, err := openFile(filepath.Join(folder, metaFile))
 	if isAbsent(err) && isFile(filepath.Join(folder, "xl.json")) {
 		return nil, errLegacy
@@ -35,19 +36,30 @@ func readMeta(folder string) ([]record, error) {
 		return nil, cmp.Or(checkLink(folder), err)
 	}
 	defer f.Close()
-	return parseMeta(f, size)
+	return p.parse(f, size)
 }
 
-func collectVotes(drives set, path string) *ballot {
+// collectVotes asks the drives of a set. If isBrief is set, it stops once most of them agree, which decides the vote. The ballot
+// then lacks the files and the inline shards of the others.
+func collectVotes(drives set, path string, isBrief bool) *ballot {
 	b := &ballot{drives: drives}
 	bySignature := map[string]*candidate{}
 	// A drive that has only missed a change of tags still has a good shard.
 	inlines := map[string][]span{}
+	var parser metaParser
+	var contents, signatures []string
 	for position, d := range drives {
 		if d.folder == "" {
 			continue
 		}
-		records, err := readMeta(filepath.Join(d.folder, path))
+		if isBrief && b.isUnanimous() {
+			break
+		}
+		forms := parser.forms
+		records, err := parser.read(filepath.Join(d.folder, path))
+		if parser.forms != forms {
+			contents, signatures = signRecords(records)
+		}
 		if !isAbsent(err) {
 			b.files = append(b.files, filepath.Join(d.folder, path, metaFile))
 		}
@@ -59,13 +71,12 @@ func collectVotes(drives set, path string) *ballot {
 		if d.isComplete() {
 			b.answers++
 		}
-		for _, r := range records {
-			content := fmt.Sprintln(r.id, r.modified, r.dataFolder, r.coding, r.parts)
+		for i, r := range records {
+			content, signature := contents[i], signatures[i]
 			if inlines[content] == nil {
 				inlines[content] = make([]span, len(drives))
 			}
 			inlines[content][position] = r.inline
-			signature := fmt.Sprintf("%s%q", content, r.user)
 			c := bySignature[signature]
 			if c == nil {
 				c = &candidate{stored: stored{record: r, drives: drives, path: path, inlines: inlines[content]}}
@@ -79,6 +90,21 @@ func collectVotes(drives set, path string) *ballot {
 		}
 	}
 	return b
+}
+
+// signRecords returns texts that are equal for equal content, and for equal versions.
+func signRecords(records []record) (contents, signatures []string) {
+	for _, r := range records {
+		content := fmt.Sprintln(r.id, r.modified, r.dataFolder, r.coding, r.parts)
+		contents, signatures = append(contents, content), append(signatures, fmt.Sprintf("%s%q", content, r.user))
+	}
+	return contents, signatures
+}
+
+// isUnanimous reports whether a majority of the set has answered, and all alike.
+func (b *ballot) isUnanimous() bool {
+	isDisputed := func(c *candidate) bool { return c.firmVotes != b.answers }
+	return b.drives.isMajority(b.answers) && b.failures == 0 && !slices.ContainsFunc(b.candidates, isDisputed)
 }
 
 // decide returns the versions that exist. One that too few drives have, but that is not outvoted, may be lost data, so it

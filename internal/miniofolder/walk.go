@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // afterAll sorts after every character. A prefix with it sorts after all names with that prefix.
@@ -28,7 +29,8 @@ func (s *Store) ObjectsAfter(ctx context.Context, bucket, prefix, after string) 
 	return func(yield func(Object, error) bool) {
 		err := s.checkBucket(bucket)
 		if err == nil {
-			err = s.walk(ctx, &Listing{Bucket: bucket, Prefix: prefix, After: after}, yield)
+			w := walk{Listing: &Listing{Bucket: bucket, Prefix: prefix, After: after}, store: s, ctx: ctx, yield: yield}
+			err = w.run()
 		}
 		if err == nil {
 			err = s.CheckStopped()
@@ -62,12 +64,14 @@ func (l *Listing) CommonPrefix(name string) string {
 // SkipPrefix moves After past the names with a prefix. It may be called during the iteration.
 func (l *Listing) SkipPrefix(prefix string) { l.After = max(l.After, prefix+afterAll) }
 
-// List is ObjectsAfter for serving clients. It goes on without a drive that has disappeared, while the others suffice.
+// List is ObjectsAfter for serving clients. It goes on without a drive that has disappeared, while the others suffice. It reads
+// only as many drives as a vote needs, so its objects are only for their metadata: not for Read, Files or Outvoted.
 func (s *Store) List(ctx context.Context, l *Listing) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		err := s.checkEnoughDrives()
 		if err == nil {
-			err = s.walk(ctx, l, yield)
+			w := walk{Listing: l, store: s, ctx: ctx, yield: yield, isBrief: true}
+			err = w.run()
 		}
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(Object{}, err)
@@ -82,19 +86,22 @@ type walk struct {
 	yield func(Object, error) bool
 	// dataFolders has the folders with the parts of the last object. Not entering them saves seeks.
 	dataFolders map[string]bool
+	// isBrief is set by List. ahead has the objects that it has looked up before their turn, and visits counts all lookups.
+	isBrief bool
+	ahead   map[string]Object
+	visits  int
 }
 
-// walk begins in the folder of the prefix, since the folders above it may be large.
-func (s *Store) walk(ctx context.Context, l *Listing, yield func(Object, error) bool) error {
-	w := walk{Listing: l, store: s, ctx: ctx, yield: yield}
-	folder := l.Prefix[:strings.LastIndex(l.Prefix, "/")+1]
-	if !isBucketName(l.Bucket) || !isPlainPath(strings.TrimSuffix(l.Bucket+"/"+folder, "/")) {
+// run begins in the folder of the prefix, since the folders above it may be large.
+func (w *walk) run() error {
+	folder := w.Prefix[:strings.LastIndex(w.Prefix, "/")+1]
+	if !isBucketName(w.Bucket) || !isPlainPath(strings.TrimSuffix(w.Bucket+"/"+folder, "/")) {
 		return nil
 	}
 	if folder == "" {
 		return w.enter("", allSets)
 	}
-	if err := s.checkParents(l.Bucket + "/" + folder); err != nil {
+	if err := w.store.checkParents(w.Bucket + "/" + folder); err != nil {
 		return w.yieldUnlisted(folder, err)
 	}
 	if err := w.visit(folder, allSets); err != nil {
@@ -130,7 +137,7 @@ func (w *walk) enter(folder string, sets setMask) error {
 		next = max(next, from)
 		if r == nil || !r.covers(next) {
 			var err error
-			r, err = w.store.findSteps(w.ctx, filepath.Join(w.Bucket, folder), sets, next)
+			r, err = w.findSteps(filepath.Join(w.Bucket, folder), sets, next)
 			if err != nil {
 				err = w.yieldUnlisted(folder, err)
 			}
@@ -146,6 +153,7 @@ func (w *walk) enter(folder string, sets setMask) error {
 		case i == len(r.steps) || !strings.HasPrefix(folder+r.steps[i].text, w.Prefix):
 			return nil
 		}
+		w.readAhead(folder, r.steps[i:])
 		if err := w.take(folder, r.steps[i]); err != nil {
 			return err
 		}
@@ -200,12 +208,46 @@ func (w *walk) sample(folder string, sets setMask, left *int) error {
 	return nil
 }
 
+func (w *walk) wants(name string) bool {
+	return name > w.After && strings.HasPrefix(name, w.Prefix) && !w.dataFolders[name] && (w.Omits == nil || !w.Omits(name))
+}
+
+func (w *walk) lookUp(name string, sets setMask) Object {
+	return w.store.lookUp(w.Bucket, name, w.store.selectSets(sets), w.isBrief)
+}
+
+// readAhead looks up the next objects of a folder at the same time, so that a listing does not wait for one seek after another.
+// It takes more of them as the listing gets longer.
+func (w *walk) readAhead(folder string, steps []step) {
+	first, isVisit := strings.CutSuffix(folder+steps[0].text, visitObject)
+	_, isKnown := w.ahead[first]
+	if !w.isBrief || !isVisit || isKnown || !w.wants(first) || w.CommonPrefix(first) != "" || len(steps) < minReadAhead {
+		return
+	}
+	var lookups sync.WaitGroup
+	objects := make([]Object, min(len(steps), w.visits, maxReadAhead))
+	for i := range objects {
+		name, isVisit := strings.CutSuffix(folder+steps[i].text, visitObject)
+		if isVisit && w.wants(name) && w.CommonPrefix(name) == "" {
+			lookups.Go(func() { objects[i] = w.lookUp(name, steps[i].sets) })
+		}
+	}
+	lookups.Wait()
+	w.ahead = map[string]Object{}
+	for _, o := range objects {
+		w.ahead[o.Name] = o
+	}
+}
+
 func (w *walk) visit(name string, sets setMask) error {
-	isWanted := name > w.After && strings.HasPrefix(name, w.Prefix) && (w.Omits == nil || !w.Omits(name))
-	if !isWanted || w.dataFolders[name] {
+	if !w.wants(name) {
 		return nil
 	}
-	o := w.store.lookUp(w.Bucket, name, w.store.selectSets(sets))
+	w.visits++
+	o, isKnown := w.ahead[name]
+	if !isKnown {
+		o = w.lookUp(name, sets)
+	}
 	if !o.Exists() && !o.Outvoted {
 		return nil
 	}
@@ -233,9 +275,10 @@ func (w *walk) yieldUnlisted(folder string, cause error) error {
 }
 
 // list calls use for the entries of a folder on each drive. It fails if too few drives can be read to see every name.
-func (s set) list(ctx context.Context, path string, use func(fs.DirEntry)) error {
+// With isBrief it may stop at a majority, since that outvotes whatever only the others have.
+func (s set) list(ctx context.Context, path string, isBrief bool, use func(fs.DirEntry)) error {
 	var lastErr error
-	complete := 0
+	var complete, entries int
 drives:
 	for _, d := range s {
 		if d.folder == "" {
@@ -250,9 +293,14 @@ drives:
 				continue drives
 			}
 			use(entry)
+			entries++
 		}
 		if d.isComplete() {
 			complete++
+		}
+		// The steps of a large folder are cached, also for walks that report what is outvoted.
+		if isBrief && s.isMajority(complete) && entries < minCachedSteps/2 {
+			break
 		}
 	}
 	if !s.isEnough(complete) {

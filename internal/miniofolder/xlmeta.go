@@ -1,6 +1,7 @@
 package miniofolder
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -49,14 +50,38 @@ type storedPart struct {
 // span is a range of bytes in a file.
 type span struct{ start, size int64 }
 
-// parseMeta returns the versions of an xl.meta. It locates their inline data, but does not read it.
+// metaParser parses the xl.meta of one object on several drives. They usually have the same metadata, which is decoded once.
+type metaParser struct {
+	metadata []byte
+	records  []record
+	// forms counts the metadata that were decoded.
+	forms int
+}
+
+// isRepeated compares metadata with the last one, except for the value of EcIndex, which differs by drive and is not used.
+func (p *metaParser) isRepeated(metadata []byte) bool {
+	if len(metadata) != len(p.metadata) || p.forms == 0 {
+		return false
+	}
+	for i, b := range metadata {
+		if b == p.metadata[i] {
+			continue
+		}
+		if max(b, p.metadata[i]) > maxSetSize || !bytes.HasSuffix(metadata[:i], []byte("\xa7EcIndex")) {
+			return false
+		}
+	}
+	return true
+}
+
+// parse returns the versions of an xl.meta. It locates their inline data, but does not read it.
 //
 //	"XL2 " | major, minor | bytes(metadata) | checksum | 1 | map of id to bytes(inline data)
 //
 // Format 1.1 has no checksum. Format 1.0 has only the metadata, without a length.
-func parseMeta(file io.ReaderAt, size int64) ([]record, error) {
+func (p *metaParser) parse(file io.ReaderAt, size int64) ([]record, error) {
 	w := window{file: file, size: size}
-	w.moveTo(0, headRoom)
+	w.moveTo(0, usualMeta)
 	w.require(string(w.take(4)) == "XL2 ")
 	format := w.take(4)
 	if w.err != nil {
@@ -86,16 +111,21 @@ func parseMeta(file io.ReaderAt, size int64) ([]record, error) {
 	if minor == 3 {
 		parse = parseVersionList
 	}
-	records, err := parse(&decoder{rest: metadata})
-	if err != nil {
-		return nil, err
+	if !p.isRepeated(metadata) {
+		records, err := parse(&decoder{rest: metadata})
+		if err != nil {
+			return nil, err
+		}
+		*p = metaParser{metadata, records, p.forms + 1}
 	}
+	records := slices.Clone(p.records)
 	w.locateInline(records)
 	return records, nil
 }
 
 // headRoom is enough for all that precedes the metadata, or an entry of inline data.
-const headRoom = 64
+// usualMeta is enough for the metadata of one version.
+const headRoom, usualMeta = 64, 1 << 10
 
 // window decodes a range of a file.
 type window struct {
@@ -111,7 +141,12 @@ func (w *window) moveTo(start, length int64) {
 	if w.err != nil {
 		return
 	}
-	buffer := make([]byte, min(length, w.size-start))
+	length = min(length, w.size-start)
+	if skip := start - w.offset(); skip >= 0 && start+length <= w.end {
+		w.rest = w.rest[skip:]
+		return
+	}
+	buffer := make([]byte, length)
 	n, err := w.file.ReadAt(buffer, start)
 	if !errors.Is(err, io.EOF) {
 		w.err = err
