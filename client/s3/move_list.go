@@ -197,6 +197,8 @@ func (m *pageMerger) addTheirs(o miniofolder.Object) error {
 	case prefix != "":
 		m.listing.SkipPrefix(prefix)
 		err = m.add(client.VersionEntry{Entry: client.Entry{Prefix: prefix}})
+	case errors.Is(o.Err, miniofolder.ErrUnlisted) && len(m.page) == m.limit:
+		return errPageFull
 	case errors.Is(o.Err, miniofolder.ErrUnlisted):
 		return o.Err
 	case !isDeleted:

@@ -137,6 +137,10 @@ func (u *unmoved) senders() map[string]func(method, path, body string, header ..
 func (u *unmoved) probeObjects() (probes []probe) {
 	absent := []miniotest.Seen{{Bucket: "plain", Name: "absent"}, {Bucket: "plain", Name: "dir__XLDIR__"}, {Bucket: "versioned", Name: "a", ID: "absent"}}
 	for _, v := range slices.Concat(u.seen, absent) {
+		isSampled := slices.Contains([]string{"a", "absent", "deleted", "dir/", "headers", "parts-composite", "strict"}, v.Name) && v.Bucket != "suspended"
+		if !isSampled && !tier.Includes(tier.Full) {
+			continue
+		}
 		add := func(sender, method, query string, header ...string) {
 			probes = append(probes, probe{sender, method, "/" + v.Bucket + "/" + v.Name + "?" + query, header})
 		}
@@ -198,6 +202,10 @@ func (u *unmoved) probeListings() (probes []probe) {
 				"metadata=true", "max-keys=0", "max-keys=3", "max-keys=2&delimiter=/", "max-keys=1&delimiter=l", "delimiter=-&prefix=s", "prefix=dir/",
 				"prefix=outer&delimiter=/&max-keys=1", "prefix=../plain/", "delimiter=/&marker=dir/a&start-after=dir/a&key-marker=dir/a",
 			} {
+				isLong := bucket == "plain" && (query == "max-keys=3" || query == "max-keys=1&delimiter=l")
+				if isLong && !tier.Includes(tier.Full) {
+					continue
+				}
 				paths, _ := u.listPages("/" + bucket + "?" + strings.TrimPrefix(kind+"&"+query, "list-type=1&"))
 				for _, path := range paths {
 					probes = append(probes, probe{"root", "GET", path, nil})
@@ -211,7 +219,7 @@ func (u *unmoved) probeListings() (probes []probe) {
 }
 
 func TestUnmovedNamesAreServedAsAfterTheMove(t *testing.T) {
-	for _, fixture := range tier.Pick([]string{"one-drive"}, []string{"one-drive", "four-drives", "two-pools"}, []string{"one-drive", "four-drives", "two-pools"}) {
+	for _, fixture := range []string{"one-drive", "four-drives", "two-pools"}[:tier.Pick(1, 3, 3)] {
 		t.Run(fixture, func(t *testing.T) { compareStages(t, newUnmoved(t, fixture)) })
 	}
 }
@@ -278,6 +286,7 @@ func compareStages(t *testing.T, u *unmoved) {
 var listedKey = regexp.MustCompile(`<(Key|VersionId|CommonPrefixes><Prefix)>[^<]*`)
 
 func TestListingsAreWholeWhileNamesMove(t *testing.T) {
+	tier.Need(t, tier.Full)
 	u := newUnmoved(t, "four-drives")
 	list := func(path string) []string {
 		_, bodies := u.listPages(path)
@@ -347,6 +356,13 @@ func TestUnreadableObjectFailsAlone(t *testing.T) {
 	if got := list(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+
+	if err := os.Symlink("absent", filepath.Join(u.folders[0], "plain/public/volume")); err != nil {
+		t.Skip(err)
+	}
+	u.must(200, "GET", "/plain?delimiter=/", "")
+	u.must(200, "GET", "/plain?prefix=public/&max-keys=1", "")
+	u.must(500, "GET", "/plain?prefix=public/volume/", "")
 }
 
 func TestUnmovedObjectsWithCustomerKeys(t *testing.T) {

@@ -62,6 +62,8 @@ type content struct {
 	left  int64
 	// digest is the MD5 that the content must have, or nil.
 	digest []byte
+	// isServing is set by ReadFrom.
+	isServing bool
 	// Releases of 2021 computed the ETag from the compressed bytes, so both forms are hashed.
 	plain, packed etagHash
 	err           error
@@ -70,21 +72,22 @@ type content struct {
 // Read opens the content of a version that this package has returned. Damage that parity cannot repair is ErrDamaged, and
 // is reported before the last byte.
 func (s *Store) Read(ctx context.Context, v Version) (io.ReadCloser, error) {
-	return openContent(ctx, v, 0, true)
+	return openContent(ctx, v, 0, false)
 }
 
-// ReadFrom is Read for serving a client, from an offset within the content. It relies on the checksum of each shard, as MinIO
-// does. FS mode has none, so there a read from the start checks the ETag.
+// ReadFrom is Read for serving a client, from an offset within the content. In place of the ETag it relies on the checksum of
+// each shard, and on the parity of each part's first block. FS mode has neither, so there a read from the start checks the ETag.
 func (s *Store) ReadFrom(ctx context.Context, v Version, offset int64) (io.ReadCloser, error) {
-	return openContent(ctx, v, offset, s.layout.FS && offset == 0)
+	return openContent(ctx, v, offset, true)
 }
 
-func openContent(ctx context.Context, v Version, offset int64, checksETag bool) (io.ReadCloser, error) {
+func openContent(ctx context.Context, v Version, offset int64, isServing bool) (io.ReadCloser, error) {
 	if v.Err != nil || v.Marker || v.stored == nil {
 		return nil, cmp.Or(v.Err, ErrNotFound)
 	}
 	c := &content{ctx: ctx, stored: v.stored, waiting: v.stored.parts, plain: etagHash{Hash: md5.New()}, packed: etagHash{Hash: md5.New()}}
-	if checksETag {
+	c.isServing = isServing
+	if !isServing || v.stored.isFS && offset == 0 {
 		c.digest = v.stored.digest
 	}
 	for offset > 0 && len(c.waiting) > 0 && offset >= c.waiting[0].ActualSize {
@@ -178,6 +181,7 @@ func (c *content) openStored(p storedPart, start int64) error {
 	}
 	shards := newShardReader(s, p)
 	shards.done = start - start%s.coding.blockSize
+	shards.checksOrder = c.isServing
 	c.part, c.files = shards, shards
 	_, err := io.CopyN(io.Discard, shards, start-shards.done)
 	return err

@@ -77,7 +77,7 @@ func TestFlippedBitsAndMissingDrives(t *testing.T) {
 	}
 }
 
-func TestETagFindsShardsInTheWrongPlace(t *testing.T) {
+func TestShardsInTheWrongPlaceAreFound(t *testing.T) {
 	folders, seen := miniotest.Unpack(t, "four-drives")
 	for _, name := range []string{"plain/large", "plain/parts-whole", "plain/dir0"} {
 		path := []string{t.TempDir(), folders[0], folders[1], folders[2], folders[3]}
@@ -92,7 +92,18 @@ func TestETagFindsShardsInTheWrongPlace(t *testing.T) {
 		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "ETag") {
 			t.Errorf("%s: %v", name, err)
 		}
+		s := open(t, folders...)
+		v := must(s.Object(t.Context(), "plain", strings.TrimPrefix(name, "plain/"))).Versions[0]
+		_, err = s.ReadFrom(t.Context(), v, v.Size-1)
+		expect(t, err, ErrDamaged)
 	}
+}
+
+func describeVote(o Object) (outcome []any) {
+	for _, v := range o.Versions {
+		outcome = append(outcome, v.ETag, v.Err != nil)
+	}
+	return append(outcome, o.Err != nil)
 }
 
 func TestVoting(t *testing.T) {
@@ -100,8 +111,8 @@ func TestVoting(t *testing.T) {
 	s := open(t, folders...)
 	// Each letter is a drive: it has version a or b, nothing (-), or a damaged file (x), or it is missing (?) or healing (h).
 	for drives, want := range map[string]error{
-		"baaa": nil, "aa--": nil, "xxaa": nil, "b?aa": nil, "hhaa": nil,
-		"a---": ErrNotFound, "a?--": ErrNotFound, "x---": ErrNotFound,
+		"baaa": nil, "aaab": nil, "aaax": nil, "aa--": nil, "xxaa": nil, "b?aa": nil, "hhaa": nil,
+		"a---": ErrNotFound, "---a": ErrNotFound, "a?--": ErrNotFound, "x---": ErrNotFound,
 		"aabb": ErrDamaged, "ab??": ErrDamaged, "a-??": ErrDamaged, "a-hh": ErrDamaged, "xx--": ErrDamaged, "axxx": ErrDamaged,
 	} {
 		t.Run(drives, func(t *testing.T) {
@@ -120,6 +131,8 @@ func TestVoting(t *testing.T) {
 			}
 			content, err := get(t, s, "plain", "vote")
 			expect(t, err, want)
+			whole, brief := s.lookUp("plain", "vote", s.sets, false), s.lookUp("plain", "vote", s.sets, true)
+			same(t, describeVote(whole), describeVote(brief))
 			if err == nil {
 				same(t, must(get(t, s, "plain", "dir0")), content)
 				same(t, strings.Contains(drives, "b"), must(s.Object(t.Context(), "plain", "vote")).Outvoted)

@@ -1,6 +1,7 @@
 package miniofolder
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +37,8 @@ type shardReader struct {
 	// pending has the data shards of the current block that were not yet returned.
 	pending [][]byte
 	code    func() (reedsolomon.Encoder, error)
+	// checksOrder makes the next block need one more shard, if there is one, which must agree with the others.
+	checksOrder bool
 }
 
 type shardFile struct {
@@ -76,7 +79,9 @@ func (r *shardReader) readBlock() error {
 	shards := make([][]byte, len(r.files))
 	var good int64
 	var reason error
+	asked := 0
 	for i := 0; i < len(shards) && good < c.data; i++ {
+		asked++
 		shard, err := r.readFrame(&r.files[i], divideUp(size, c.data))
 		if err != nil {
 			reason = err
@@ -98,11 +103,40 @@ func (r *shardReader) readBlock() error {
 			return err
 		}
 	}
+	if r.checksOrder {
+		r.checksOrder = false
+		if err := r.checkOrder(shards[:asked], divideUp(size, c.data)); err != nil {
+			return err
+		}
+	}
 	r.done += size
 	r.pending = shards[:c.data]
 	for i, shard := range r.pending {
 		r.pending[i] = shard[:min(size, int64(len(shard)))]
 		size -= int64(len(r.pending[i]))
+	}
+	return nil
+}
+
+// checkOrder compares the first intact shard after those that were read with its expected value. The checksum of a frame does not
+// show that its file is on the wrong drive.
+func (r *shardReader) checkOrder(read [][]byte, size int64) error {
+	for i := len(read); i < len(r.files); i++ {
+		spare, err := r.readFrame(&r.files[i], size)
+		if err != nil {
+			continue
+		}
+		shards, wanted := make([][]byte, len(r.files)), make([]bool, len(r.files))
+		copy(shards, read)
+		wanted[i] = true
+		code, err := r.code()
+		if err == nil {
+			err = code.ReconstructSome(shards, wanted)
+		}
+		if err == nil && !bytes.Equal(shards[i], spare) {
+			return damaged("the shards of part %d do not fit together, as if files had been moved between drives", r.part.Number)
+		}
+		return err
 	}
 	return nil
 }
