@@ -204,16 +204,32 @@ func (v *verifier) findTolerance(o client.Object) int {
 	return Redundancy{Code: o.Code, Copies: cmp.Or(o.Redundancy, v.copies)}.tolerance()
 }
 
+// hashOriginal leaves out the MD5 where each shard has a checksum. The import has checked the ETag of the bytes that it copied,
+// so the comparison with that copy shows the rest.
 func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Version) ([]byte, error) {
 	if original.Marker || original.Err != nil {
 		return nil, original.Err
 	}
-	content, err := v.store.Read(ctx, original)
+	content, err := v.store.ReadFrom(ctx, original, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer content.Close()
 	return hashOf(content)
+}
+
+// checkOriginal reads a version as an import does, with the check of its ETag.
+func (v *verifier) checkOriginal(ctx context.Context, original miniofolder.Version) error {
+	if original.Marker {
+		return original.Err
+	}
+	content, err := v.store.Read(ctx, original)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	_, err = io.Copy(io.Discard, content)
+	return err
 }
 
 // hashOf uses BLAKE3. Without the CPU's help, SHA-256 would take a third of a move that frees on the way.
