@@ -125,11 +125,14 @@ func groupByKind(facts []string) []string {
 	return append(slices.DeleteFunc(facts, isPrefix), prefixes...)
 }
 
-// describe leaves out where the stores differ without a move: the code for a missing null version, the id in a response
-// about attributes, and the headers for a null delete marker.
+// describe leaves out where the stores differ without a move: the codes for a lock and for a missing null version, the id in a
+// response about attributes, and the headers for a null delete marker.
 func (s *side) describe(r request, got *s3test.Answer) []string {
 	if got.Code() == "NoSuchVersion" && r.hasAny("versionId=null") {
 		return []string{"404 NoSuchKey"}
+	}
+	if got.Code() == "InvalidRequest" && bytes.Contains(got.Body, []byte("WORM")) {
+		return []string{"403 AccessDenied"}
 	}
 	if got.Status >= http.StatusMultipleChoices {
 		return []string{strings.TrimSpace(fmt.Sprint(got.Status, " ", got.Code()))}

@@ -53,7 +53,7 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 	}
 	for _, drives := range []int{1, 4, 8} {
 		t.Run(fmt.Sprint(drives), func(t *testing.T) {
-			if drives == 8 {
+			if drives != 4 { // Four drives meet every kind of fault.
 				tier.Need(t, tier.Release)
 			}
 			h := newHistory(t, drives)
@@ -61,6 +61,7 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 			h.here.Endpoint = h.endpoint
 			h.expectEqual(h.observeSettings(h.here.Endpoint), h.observeSettings(h.there.Endpoint))
 			h.compareAll()
+			h.deleteLocked()
 			h.takeSteps(steps)
 			h.order("free-", h.awaitBlocked("not enough free space"))
 			for i, limit := range h.drawLimits(holds) {
@@ -228,6 +229,15 @@ func (h *history) finish(steps int) {
 	h.takeSteps(steps / 5)
 	h.killAndCutPower()
 	h.restart()
+}
+
+// deleteLocked is no random step, because the bucket with locks is the first to move.
+func (h *history) deleteLocked() {
+	for _, path := range []string{"locked/default", "locked/held", "locked/strict", "locked/released"} {
+		r := change(http.MethodDelete, path, "versionId="+h.versions[path][0])
+		h.compare(r.with(pick(h, "", "X-Amz-Bypass-Governance-Retention: true")))
+		h.compare(listNear(path))
+	}
 }
 
 func (h *history) takeSteps(count int) {
