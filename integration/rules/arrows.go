@@ -35,7 +35,8 @@ var rooms = []room{
 	// The command. Only cli knows all three products, and only main and the manual know cli.
 	// The groups of commands share code only through cmdutil.
 	{program + "cli/cmdutil", inCLI("metaserver/...", "cmd/internal/spill", program+"export", program+"export/target", program+"server/...", program+"spell")},
-	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein", program+"server/...")},
+	{program + "cli/serve", inCLI("blockserver/...", "metaserver/...", "cmd/backup", program+"console/...", program+"miniomode", program+"movein",
+		program+"movestatus", program+"server/...")},
 	{program + "cli/object", inCLI()},
 	{program + "cli/bucket", inCLI(program+"estimate", program+"export/...", program+"foldersize", program+"minioimport", program+"miniomode", program+"movein",
 		program+"replicate", program+"server")},
@@ -62,7 +63,8 @@ var rooms = []room{
 	{program + "replicate", withSDK(program+"heal", program+"identitysetting", program+"transfer")},
 	{program + "minioimport", withSDK(program + "apply")},
 	{program + "miniomode", withSDK(program+"apply", program+"keyfile", program+"minioimport", program+"movein", program+"server/disks", program+"server/ports")},
-	{program + "movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minioimport", program+"server/disks")},
+	{program + "movein", withSDK("blockserver/durable", "blockserver/store", "metaserver/state/...", program+"minioimport", program+"movestatus", program+"server/disks")},
+	{program + "movestatus", []string{"protocol/pb"}},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
 	{program + "transfer/filter", withSDK()},
 	{program + "transfer/location", withSDK()},
@@ -95,7 +97,7 @@ var rooms = []room{
 	{program + "server/ports", []string{"protocol"}},
 	{program + "server/aside", nil},
 	{program + "server/control", []string{"protocol"}},
-	{program + "server/diagnosis", withSDK(program + "server/aside")},
+	{program + "server/diagnosis", withSDK(program+"movestatus", program+"server/aside")},
 	{program + "server/gateway", withSDK()},
 	{program + "server/notify", []string{"protocol", "protocol/pb"}},
 	{program + "server/peers", withSDK()},
@@ -106,7 +108,8 @@ var rooms = []room{
 		withSDK("metaserver/state", "cmd/backup", "cmd/inventory", program+"giveup",
 			program+"server/disks", program+"server/ports", program+"server/repair"),
 	},
-	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup", program+"server/...")},
+	{program + "server", withSDK("blockserver", "metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"giveup",
+		program+"movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
 	{program + "console/web", withSDK(program + "bucketsetting")},
@@ -130,7 +133,7 @@ var rooms = []room{
 	{program + "identitysetting", withSDK(program+"bandwidth", program+"bucketsetting", program+"report", program+"literal")},
 	{program + "blockmap", withSDK(program + "report")},
 	{program + "lossreport", []string{"protocol", "cmd/backup", "cmd/inventory"}},
-	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
+	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory", program+"movestatus")},
 	{program + "config", withSDK(program+"spell", program+"literal")},
 	{program + "bucketsetting", withSDK()},
 	{program + "foldersize", withSDK()},

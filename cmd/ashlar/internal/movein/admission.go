@@ -117,7 +117,7 @@ func (r *run) blockForSpace(v volume) *blockage {
 	}
 	if old := listWithPrefix(r.cfg.Source.Folders[0], OldStorePrefix); len(old) > 0 && !HasFreed(r.disks()) {
 		b.Evidence = append(b.Evidence, fmt.Sprintf("a store that was set aside takes space in %s, and only that has what clients wrote to it; "+
-			"to serve it again, stop the server, rename it to %s in each data folder, and unset %s", strings.Join(old, " and "), StoreFolder, ChoiceVariable))
+			"to serve it again, stop the server, move the new %[2]s out of each data folder, and take the old one: rename it to %[2]s, and unset %[3]s", strings.Join(old, " and "), StoreFolder, ChoiceVariable))
 	}
 	return b
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
-	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/sleep"
 )
@@ -114,7 +113,7 @@ func (r *run) report(ctx context.Context, err error) (isRetried bool) {
 func (r *run) explain(ctx context.Context, err error) *blockage {
 	b := &blockage{Trouble: movestatus.Trouble{Why: err.Error()}}
 	switch {
-	case errors.Is(err, miniofolder.ErrRunning):
+	case errors.Is(err, errMinIOHasRun):
 		r.shown.hasMinIORun.Store(true)
 		return &blockage{Trouble: troubleWithMinIO, needsOperator: true}
 	case errors.Is(err, errNoGain):

@@ -11,7 +11,6 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
-	"github.com/ashlar/ashlar/internal/miniofolder"
 	"github.com/ashlar/ashlar/internal/moving"
 )
 
@@ -179,7 +178,7 @@ func (b *batcher) isFull(cost int64) bool {
 // admit adds a name to the batch, or to the next one. While clients keep the gateway busy, one name is copied at a time.
 func (b *batcher) admit(ctx context.Context, name objectName, bytes int64, await func() bool) error {
 	if b.shown.hasMinIORun.Load() {
-		return miniofolder.ErrRunning
+		return errMinIOHasRun
 	}
 	cost := bytes + spacePerVersion
 	pauses := b.until != nil && name.follows(*b.until)

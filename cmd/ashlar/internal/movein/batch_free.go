@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -124,7 +125,7 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	if b.mustYield() {
 		group.SetLimit(1)
 	}
-	for _, name := range b.names {
+	for _, name := range b.listWithoutKept() {
 		group.Go(func() error {
 			files, stays, err := b.verifyName(working, name)
 			if err != nil || working.Err() != nil {
@@ -162,6 +163,18 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	return b.verifier.store.CheckStopped()
 }
 
+// listWithoutKept leaves out the names that an earlier attempt has kept. Clients read their files, even if they are copied by now.
+func (b *batcher) listWithoutKept() []objectName {
+	kept := map[string][]string{}
+	return slices.DeleteFunc(slices.Clone(b.names), func(name objectName) bool {
+		if _, isKnown := kept[name.Bucket]; !isKnown {
+			kept[name.Bucket] = b.move.Kept(name.Bucket)
+		}
+		_, isKept := slices.BinarySearch(kept[name.Bucket], string(name.Name))
+		return isKept
+	})
+}
+
 // verifyName returns the files that may be deleted, or why they stay.
 func (b *batcher) verifyName(ctx context.Context, name objectName) (files []planEntry, stays, err error) {
 	b.mu.Lock()
@@ -180,9 +193,6 @@ func (b *batcher) verifyName(ctx context.Context, name objectName) (files []plan
 	}
 	if isAshlars {
 		return b.verifyTaken(ctx, name, o)
-	}
-	if !name.follows(b.record.Passed.Last) {
-		return nil, errors.New("it has failed to move"), nil
 	}
 	exact := &verifier{Free: b.verifier.Free, store: b.verifier.store, copies: b.verifier.copies, keepsStronger: true}
 	files, _, stays = exact.verifyObject(ctx, o)

@@ -141,3 +141,15 @@ func TestOfferToFreeNamesWhatCannotBeCopied(t *testing.T) {
 		t.Errorf("got %+v, want the object and a new code", b)
 	}
 }
+
+func TestNameThatIsKeptAheadOfTheCursorIsNotPlanned(t *testing.T) {
+	b := newBed(t, newFSDrive(t, "files/a", "files/b"))
+	must(t, b.start(movestatus.Pause))
+	b.await(movestatus.Paused)
+	b.stop()
+	must(t, b.mover.Move().Keep(t.Context(), "files", "a"))
+	batch := &batcher{run: b.mover.unfinished, names: []objectName{{"files", []byte("a")}, {"files", []byte("b")}}}
+	if got := batch.listWithoutKept(); len(got) != 1 || got[0].String() != "files/b" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -38,6 +38,7 @@ func (r *run) retryFailed(ctx context.Context) error {
 	}
 	r.log.Warn("the move from MinIO ends without the items that cannot be copied, as was chosen", "items", lost.count)
 	rec.Problems += lost.count
+	rec.HasGaps = true
 	if err := rec.save(ctx, r.client); err != nil {
 		return err
 	}

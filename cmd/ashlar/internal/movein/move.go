@@ -10,7 +10,11 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 )
 
-var errPaused = errors.New("the move from MinIO is paused")
+var (
+	errPaused = errors.New("the move from MinIO is paused")
+	// errMinIOHasRun is certain, unlike miniofolder.ErrRunning of an open store, which a failing drive can cause too.
+	errMinIOHasRun = errors.New("MinIO has run during the move")
+)
 
 // advance is one attempt to finish the move. It begins with the stored record, so it may be canceled or fail anywhere.
 func (r *run) advance(ctx context.Context) error {
@@ -37,11 +41,11 @@ func (r *run) reload(ctx context.Context) error {
 // openSource finds MinIO's drives again, of which one may have failed since the last attempt.
 func (r *run) openSource(ctx context.Context) error {
 	store, now, err := open(ctx, r.cfg.Source)
+	if errors.Is(err, miniofolder.ErrRunning) || err == nil && now.showsRunSince(r.record.Seen) {
+		return errMinIOHasRun
+	}
 	if err != nil {
 		return err
-	}
-	if now.showsRunSince(r.record.Seen) {
-		return miniofolder.ErrRunning
 	}
 	status, err := r.client.Status(ctx)
 	if err != nil {
