@@ -30,8 +30,8 @@ type volume struct {
 	drives, least, most int
 	// driveSize and free are bytes of each file system, and bulk is the bytes of that bucket on each.
 	driveSize, free, bulk int64
-	// addObjects may be nil.
-	addObjects func(*world)
+	// stop replaces stopMinIO, unless it is nil.
+	stop func(*world)
 }
 
 // fullVolume is 85 % full. Its drives are about the smallest of which the rest exceeds the reserve of a metaserver.
@@ -66,10 +66,10 @@ func newFullWorld(t *testing.T, v volume) fullWorld {
 	w.minio.Restart()
 	w.minio.WriteHistory(w.random.Uint64(), historySteps)
 	w.putBulk(int(v.bulk)*max(v.drives/2, 1), v.least, v.most)
-	if v.addObjects != nil {
-		v.addObjects(w.world)
+	if v.stop == nil {
+		v.stop = (*world).stopMinIO
 	}
-	w.stopMinIO()
+	v.stop(w.world)
 	for _, d := range w.drives {
 		must(t, d.Fill(v.free))
 		w.remount(d)
@@ -240,15 +240,18 @@ func TestFreeOnTheWayKeepsWhatItCannotVerify(t *testing.T) {
 	w.chooseFreeing()
 	w.killServerAt("unlinkat", w.findLeft("*/part.1")...)
 
-	// MinIO replaces an object that the committed plan names.
+	// MinIO replaces an object that the committed plan names, and adds one that the move has not passed.
 	w.minio.Restart()
 	w.minio.Do(http.MethodPut, "store/0000", []byte("newer"))
+	w.minio.Do(http.MethodPut, "versioned/later", nil)
 	w.minio.Stop()
 	w.choose("keep", w.refused("MinIO may have run", "Do not start MinIO"))
 	w.order("skip", w.startBlocked("store/0001"))
 	w.awaitState(ended)
-	if got := w.send(w.endpoint, rootKey, "GET /store/0000"); string(got.Body) != "newer" {
-		t.Errorf("the object that MinIO has replaced has %d bytes", len(got.Body))
+	w.expectStatus(http.StatusOK, "GET /store/0000", "GET /versioned/later")
+	w.expect(exitPartial, "stays: store/0000", w.freeLine("--yes")...)
+	if len(w.find("store/0000/xl.meta")) == 0 {
+		t.Error("what MinIO has written to a name that had moved must stay in its files")
 	}
 	if left := w.find("store/*/*/part.1"); len(left) != 1 || !strings.Contains(left[0], "0001") {
 		t.Errorf("exactly the damaged object must stay, not %s", left)
@@ -289,6 +292,10 @@ func TestFreeOnTheWayReportsABadCopyOfAHalfDeletedOriginal(t *testing.T) {
 		t.Errorf("beside a lost block, %s must stay", originals)
 	}
 	w.expectStatus(http.StatusOK, "GET /versioned/a")
+	c := s3test.Client{Endpoint: w.endpoint, Key: rootKey}
+	if got, err := c.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/store/0000"}); err == nil && got.Status == http.StatusOK {
+		t.Error("the bad copy is served")
+	}
 }
 
 func TestFreeOnTheWayOnTwoDrives(t *testing.T) {

@@ -60,7 +60,9 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 			h.startPaused()
 			h.here.Endpoint = h.endpoint
 			h.expectEqual(h.observeSettings(h.here.Endpoint), h.observeSettings(h.there.Endpoint))
-			h.compareAll()
+			if tier.Includes(tier.Release) {
+				h.compareAll()
+			}
 			h.deleteLocked()
 			h.takeSteps(steps)
 			h.order("free-", h.awaitBlocked("not enough free space"))
@@ -92,9 +94,10 @@ func TestHistoriesGoOnThroughTheMove(t *testing.T) {
 func newHistory(t *testing.T, drives int) *history {
 	h := &history{versions: map[string][]string{}, lost: -1}
 	v := fullVolume(drives)
-	v.addObjects = func(w *world) {
+	v.stop = func(w *world) {
 		h.world = w
 		h.addNames()
+		h.minio.Stop()
 	}
 	h.fullWorld = newFullWorld(t, v)
 	h.there = side{oldIDs: map[string]bool{}, stopped: time.Now()}

@@ -261,8 +261,8 @@ func TestMoveInWithoutDamagedObjects(t *testing.T) {
 func TestMoveInWithoutAnUnreadableFolder(t *testing.T) {
 	w := newSmallWorld(t, 1, "a", "z")
 	must(t, os.Symlink("unmounted", filepath.Join(w.minio.Folders[0], "linked")))
-	w.choose("skip", w.refused("bucket linked", "cannot be listed"))
-	w.startOnVolume()
+	w.order("skip", w.startBlocked("bucket linked", "cannot be listed"))
+	w.awaitState(ended)
 	w.expectStatus(http.StatusOK, "GET /files/a", "GET /files/z")
 	w.expect(exitPartial, "stays: bucket linked", w.freeLine("--yes")...)
 }

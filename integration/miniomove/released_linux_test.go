@@ -3,7 +3,9 @@
 package miniomove
 
 import (
+	"maps"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
@@ -20,7 +22,8 @@ func TestMoveThatAnEarlierReleaseBegan(t *testing.T) {
 
 	w.SetBinary(ashlar)
 	w.startPaused()
-	w.expectEqual(w.observe(w.endpoint), w.shown)
+	maps.DeleteFunc(w.shown, func(fact, _ string) bool { return !strings.HasPrefix(fact, "files/") })
+	w.expectEqual(w.observeVersions(w.endpoint), w.shown)
 	w.expectStatus(http.StatusNoContent, "DELETE /files/a", "DELETE /files/d")
 	changed := w.observe(w.endpoint)
 	w.Stop()

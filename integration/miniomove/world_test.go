@@ -131,7 +131,13 @@ var settingValue = regexp.MustCompile(`<(Status|ObjectLockEnabled|Mode|Years|Day
 
 // observe returns what clients see of a server: its versions, its settings, and what each key may do.
 func (w *world) observe(endpoint string) map[string]string {
-	facts := w.observeSettings(endpoint)
+	facts := w.observeVersions(endpoint)
+	maps.Copy(facts, w.observeSettings(endpoint))
+	return facts
+}
+
+func (w *world) observeVersions(endpoint string) map[string]string {
+	facts := map[string]string{}
 	for _, v := range miniotest.Observe(w.t, endpoint, rootKey.ID, rootKey.Secret) {
 		facts[fmt.Sprintf("%s/%s, version %s", v.Bucket, v.Name, v.ID)] = describe(v)
 	}
@@ -170,7 +176,7 @@ func describe(v miniotest.Seen) string {
 		v.Header.Del(hold)
 	}
 	v.Modified = v.Modified.UTC()
-	if slices.Contains([]string{"plain", "odd", "store"}, v.Bucket) { // Without versioning, Ashlar lists whole seconds.
+	if slices.Contains([]string{"plain", "odd", "store", "files"}, v.Bucket) { // Without versioning, Ashlar lists whole seconds.
 		v.Modified = v.Modified.Truncate(time.Second)
 	}
 	return fmt.Sprintf("%+v", v)
