@@ -28,7 +28,7 @@ type Usage struct {
 	// Puts are running puts and copies that have more than protocol.MaxBlocksPerPage blocks already.
 	Puts          Amount
 	DeleteMarkers int64
-	// Counting means that the cluster is still counting the objects from before feature level 3, so some are missing.
+	// Counting means that the cluster is still counting the objects from before feature level 3, or moving them in from MinIO, so some may be missing.
 	Counting bool
 	Version  Version
 }

@@ -82,7 +82,7 @@ func copyOriginal(ctx context.Context, move *moving.Move, bucket string, o minio
 		}
 	}
 	b := &bucketImport{
-		Import: Import{Client: move.Client(), Verify: verifies, Problem: note}, place: ImportPlace{Bucket: bucket, Into: bucket},
+		Import: Import{Client: move.Client(), Move: move, Verify: verifies, Problem: note}, place: ImportPlace{Bucket: bucket, Into: bucket},
 		store: remote.Folders{Store: move.Store()}, limit: bwlimit.New(0), warned: map[string]bool{}, failed: map[string]bool{},
 	}
 	if err := b.describeMovingBucket(ctx, o); err != nil {

@@ -356,7 +356,11 @@ func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error 
 	case b.Verify:
 		return errors.New("the object is deleted at the source, and its delete marker is not current here; import again")
 	case b.writes():
-		if _, err := b.Client.ImportDelete(ctx, b.place.Into, v.Name, b.importOf(v)); err != nil {
+		err := b.Move.Write(ctx, b.place.Into, v.Name, func(ctx context.Context) error {
+			_, err := b.Client.ImportDelete(ctx, b.place.Into, v.Name, b.importOf(v))
+			return err
+		})
+		if err != nil {
 			return err
 		}
 		if err := b.putMarker(ctx, v); err != nil {

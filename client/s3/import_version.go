@@ -82,15 +82,16 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 }
 
 // writeOnce repeats write through outages of this cluster. After an unknown outcome it first looks v up.
-func (b *bucketImport) writeOnce(ctx context.Context, v remote.Version, write func() error) error {
-	return outage.ForCluster(b.Client).DoWrite(ctx, write, func() (bool, error) {
+func (b *bucketImport) writeOnce(ctx context.Context, v remote.Version, write func(context.Context) error) error {
+	fenced := func() error { return b.Move.Write(ctx, b.place.Into, v.Name, write) }
+	return outage.ForCluster(b.Client).DoWrite(ctx, fenced, func() (bool, error) {
 		ours, err := b.findOwnName(ctx, v.Name)
 		return slices.ContainsFunc(ours, func(o ownVersion) bool { return o.ID == importedID(v) && o.is(v) }), err
 	})
 }
 
 func (b *bucketImport) putMarker(ctx context.Context, v remote.Version) error {
-	return b.writeOnce(ctx, v, func() error {
+	return b.writeOnce(ctx, v, func(ctx context.Context) error {
 		_, err := b.Client.ImportMarker(ctx, b.place.Into, v.Name, b.importOf(v))
 		return err
 	})
@@ -115,7 +116,7 @@ func (b *bucketImport) putVersion(
 	ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option,
 ) (*contentProof, error) {
 	var sent sentVersion
-	err := b.writeOnce(ctx, v, func() error { return b.sendVersion(ctx, v, told, parts, last, opts, &sent) })
+	err := b.writeOnce(ctx, v, func(ctx context.Context) error { return b.sendVersion(ctx, v, told, parts, last, opts, &sent) })
 	if err != nil {
 		return sent.proof, err
 	}
@@ -329,18 +330,13 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 	}
 	others := attributes.ReplaceTags || change.LegalHold != nil
 	if b.writes() && others {
-		_, err = outage.Idempotent(ctx, b.Client, func() (client.Version, error) {
-			return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v), attributes, client.LockChange{LegalHold: change.LegalHold})
-		})
+		err = b.putAttributes(ctx, v, attributes, client.LockChange{LegalHold: change.LegalHold})
 	}
 	if change.Retention != nil && err == nil {
 		if !b.writes() {
 			err = b.previewUnlock(ctx, v, change.Retention)
 		} else {
-			_, err = outage.Idempotent(ctx, b.Client, func() (client.Version, error) {
-				return b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v),
-					client.AttributeChange{}, client.LockChange{Retention: change.Retention})
-			})
+			err = b.putAttributes(ctx, v, client.AttributeChange{}, client.LockChange{Retention: change.Retention})
 		}
 		if err != nil {
 			err = fmt.Errorf("its retention has changed at the source, and cannot be changed here: %w", err)
@@ -350,6 +346,14 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 		b.count(func(p *ImportProgress) { p.Updated++ })
 	}
 	return err
+}
+
+func (b *bucketImport) putAttributes(ctx context.Context, v remote.Version, attributes client.AttributeChange, lock client.LockChange) error {
+	write := func(ctx context.Context) error {
+		_, err := b.Client.ImportAttributes(ctx, b.place.Into, v.Name, b.importOf(v), attributes, lock)
+		return err
+	}
+	return outage.ForCluster(b.Client).DoWrite(ctx, func() error { return b.Move.Write(ctx, b.place.Into, v.Name, write) }, nil)
 }
 
 // verifyContent reads an object version from both the source and this cluster, and compares the two.

@@ -42,6 +42,7 @@ func TestOthersWaitForTheMove(t *testing.T) {
 		func() error { return c.SetAttributes(ctx, "plain", "new", client.AttributeChange{ReplaceTags: true}) },
 		func() error { return c.Delete(ctx, "plain", "empty") },
 		func() error { return errorOf(c.DeletePrefix(ctx, "plain", "dir")) },
+		func() error { return errorOf(c.ForkBucket(ctx, "plain", "fork", client.Fork{})) },
 		func() error { return errorOf(c.CreateSnapshot(ctx, "plain", "half")) },
 		func() error {
 			return errorOf(c.ImportMarker(ctx, "versioned", "b", client.Import{VersionID: versionOfFixture, Modified: time.Now()}))
@@ -95,6 +96,33 @@ func TestOthersWaitForTheMove(t *testing.T) {
 	if err := errorOf(c.Stat(moving.Context(ctx), "locked", "held")); !errors.Is(err, client.ErrUnauthorized) {
 		t.Errorf("the policy does not apply after the move: %v", err)
 	}
+}
+
+func TestHalfBucketIsNotTakenForWhole(t *testing.T) {
+	b := newMoveBed(t, func(*moveBed) {})
+	ctx, c := t.Context(), b.cluster.Client()
+	b.succeed(errorOf(c.SetBucket(ctx, "plain", client.BucketChange{TrashKeep: new(time.Hour)})))
+	b.must(200, "PUT", "/plain/new", "new")
+	during, err := c.Usage(ctx, "plain")
+	if err != nil || !during.Counting {
+		t.Errorf("the usage of a moving bucket seems exact: %+v, %v", during, err)
+	}
+	b.copyAll()
+	b.finish()
+	after, err := c.Usage(ctx, "plain")
+	if err != nil || after.Counting {
+		t.Errorf("the usage after the move: %+v, %v", after, err)
+	}
+	for i, err := range []error{
+		errorOf(c.RestorePrefix(ctx, "plain", "", during.Version, client.Restore{})),
+		errorOf(c.ForkBucket(ctx, "plain", "fork", client.Fork{At: during.Version})),
+		firstError(c.List(ctx, "plain", client.At(during.Version))),
+	} {
+		if !errors.Is(err, client.ErrBeyondHorizon) {
+			t.Errorf("request %d for a moment of the move: %v", i, err)
+		}
+	}
+	b.succeed(errorOf(c.Stat(ctx, "plain", "large", client.At(after.Version))))
 }
 
 func TestLifecycleWaitsForTheMove(t *testing.T) {

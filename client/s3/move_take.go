@@ -108,7 +108,7 @@ func (q *request) takeOverwritten() error {
 func (q *request) endWrite() { q.gateway.cfg.Move.EndOverwrite(q.bucket, q.name) }
 
 // takeDeleted takes a name that the request deletes. If nothing remains of the object, not even an event, the mark alone deletes
-// it. That needs no space, and works for an object that cannot be read.
+// it. That needs no space for blocks, and works for an object that cannot be read.
 func (q *request) takeDeleted(ctx context.Context, d client.Deletion, hasCondition bool) error {
 	found, err := q.authorizeTake(ctx, q.bucket, d.Name, d.VersionID)
 	if err != nil {

@@ -395,6 +395,46 @@ func TestRefusedChangesLoseAndCopyNothing(t *testing.T) {
 	}
 }
 
+func TestReadersCannotDeleteByMark(t *testing.T) {
+	b := newMoveBed(t, func(*moveBed) {})
+	b.server = b.serve(s3.Config{Move: b.move, AllowPublic: true})
+	b.must(204, "DELETE", "/plain?publicAccessBlock", "")
+	b.must(204, "PUT", "/plain?policy", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":["s3:GetObject","s3:ListBucket","s3:PutObject"],`+
+		`"Resource":["arn:aws:s3:::plain","arn:aws:s3:::plain/*"]}]}`)
+	b.anonymous("DELETE", "/plain/headers", "")
+	b.anonymous("POST", "/plain?delete", "<Delete><Object><Key>headers</Key></Object></Delete>")
+	b.must(404, "DELETE", "/plain/headers?versionId="+versionOfFixture, "")
+	if got := b.anonymous("HEAD", "/plain/headers", ""); got.status != 200 || b.countMarks() > 0 {
+		t.Errorf("refused deletes leave %d marks, and %+v", b.countMarks(), got)
+	}
+}
+
+func TestFormsDuringMove(t *testing.T) {
+	b := newMoveBed(t, func(b *moveBed) {
+		b.duplicate("plain/headers", "plain/form")
+		b.duplicate("versioned/a", "versioned/form")
+	})
+	for _, bucket := range []string{"plain", "versioned"} {
+		path := "/" + bucket + "/form"
+		before := b.observe(path)
+		if got := b.postForm(bucket, `, ["content-length-range", 0, 1]`); got.status != 400 || b.observe(path) != before {
+			t.Errorf("a form that is too large gets %+v, and changes %s into %s", got, before, b.observe(path))
+		}
+		if got := b.postForm(bucket, ""); got.status != 204 {
+			t.Fatalf("a form gets %+v", got)
+		}
+	}
+	for range 2 {
+		b.restart()
+		b.hasBody(b.must(200, "GET", "/plain/form", ""), "content")
+		b.hasBody(b.must(200, "GET", "/versioned/form", ""), "content")
+		if versions := b.observe("/versioned/form"); !strings.Contains(versions, versionOfFixture) {
+			t.Errorf("a form has hidden MinIO's versions: %s", versions)
+		}
+		b.copyAll()
+	}
+}
+
 func TestPolicyOnTagsDuringMove(t *testing.T) {
 	b := newMoveBed(t, func(b *moveBed) { b.duplicate("plain/headers", "plain/tagged") })
 	b.server = b.serve(s3.Config{Move: b.move, AllowPublic: true})

@@ -44,11 +44,37 @@ func (s Sender) Mark(delegation []byte) []byte { return append([]byte{byte(s)}, 
 
 // Cut is the reverse of Mark.
 func Cut(marked string) (s Sender, delegation string) {
-	if marked == "" || Sender(marked[0]) != Gateway && Sender(marked[0]) != Mover {
-		return Other, marked
+	switch {
+	case marked == "":
+	case Sender(marked[0]) == Gateway:
+		return Gateway, marked[1:]
+	case Sender(marked[0]) == Mover: // It acts for nobody else.
+		return Mover, ""
 	}
-	return Sender(marked[0]), marked[1:]
+	return Other, marked
 }
+
+// Fence is an empty object in protocol.GatewayBucket. The log refuses a write with a fenced mark unless it has the mark's version.
+const Fence = "minio-fence"
+
+// MarkFenced returns the mover's mark with a version of Fence. A zero version makes the metaserver ask for another.
+func MarkFenced(fence protocol.Version) []byte { return Mover.Mark(fence.AppendBinary(nil)) }
+
+// FindFence is the reverse of MarkFenced. A damaged version counts as zero.
+func FindFence(marked string) (fence protocol.Version, isFenced bool) {
+	if len(marked) < 2 || Sender(marked[0]) != Mover {
+		return fence, false
+	}
+	fence, _ = protocol.VersionFromBytes([]byte(marked[1:]))
+	return fence, true
+}
+
+// A bucket with a trash can be read as of earlier versions of the log, at which the state had only a part of it. So its move leaves
+// an empty object in protocol.GatewayBucket. That has the version at which the move ended, and in its metadata that of the start.
+const (
+	EndedPrefix = "minio-moved/"
+	BegunKey    = "begun"
+)
 
 const reason = " is still moving in from MinIO"
 

@@ -16,5 +16,6 @@
 //   - Mark first. A mark is durable before the change that needs it, and stays until the cursor is durable beyond it. Marks,
 //     cursor and objects are in one log, so older metadata has an older state of all three.
 //   - Imports hold the lock. A name is imported only under its lock, and a request that may delete waits for that lock.
+//   - No late import. An import that has failed may still be under way. The fence stops it before its name is changed ([Move.Write]).
 //   - Readers first. MinIO's files of a name are deleted only after all who found them there have ended.
 package moving

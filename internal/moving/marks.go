@@ -127,7 +127,7 @@ func (m *Move) checkRoom(b *bucket, name string) error {
 
 func (m *Move) storeMark(ctx context.Context, bucket, name string, k kind) error {
 	metadata := map[string]string{nameKey: base64.RawStdEncoding.EncodeToString([]byte(name))}
-	_, err := m.client.Put(Context(context.WithoutCancel(ctx)), protocol.GatewayBucket, nameMark(bucket, name, k), strings.NewReader(""),
+	_, err := m.client.Put(context.WithoutCancel(ctx), protocol.GatewayBucket, nameMark(bucket, name, k), strings.NewReader(""),
 		client.WithUserMetadata(metadata))
 	return err
 }
@@ -207,6 +207,9 @@ func (m *Move) removePassedMarks(ctx context.Context) error {
 	m.mu.Unlock()
 	if len(names) == 0 {
 		return nil
+	}
+	if err := m.fence.settleAll(ctx); err != nil {
+		return err
 	}
 	for _, k := range kinds {
 		if err := m.deleteMarks(ctx, objects[k]); err != nil {

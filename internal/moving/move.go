@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/ashlar/ashlar/client"
@@ -37,6 +38,7 @@ type Move struct {
 	store  *miniofolder.Store
 	// copying has an element for each name that is copied for a client.
 	copying chan struct{}
+	fence   fence
 
 	mu     sync.Mutex
 	passed Position
@@ -55,6 +57,7 @@ func Open(ctx context.Context, cfg Config) (*Move, error) {
 	m := &Move{
 		client: cfg.Client, store: cfg.Store, passed: cfg.Passed, copying: make(chan struct{}, maxTakes),
 		buckets: map[string]*bucket{}, locks: map[Position]chan struct{}{}, holds: map[*hold]bool{},
+		fence: fence{client: cfg.Client, doubts: map[Position]bool{}},
 	}
 	cursors, err := m.client.Cursors(ctx, "")
 	if err != nil {
@@ -63,6 +66,7 @@ func Open(ctx context.Context, cfg Config) (*Move, error) {
 	for _, c := range cursors {
 		if c.Name == movemark.Cursor {
 			m.buckets[c.Bucket] = newBucket(c.Bucket)
+			m.fence.doubtsAll = true // An earlier process may have left writes under way.
 		}
 	}
 	if err := m.loadMarks(ctx); err != nil {
@@ -198,6 +202,9 @@ func (m *Move) Finish(ctx context.Context, bucket string) error {
 		if err := m.checkPassed(ctx, bucket); err != nil {
 			return err
 		}
+		if err := m.fence.settleAll(ctx); err != nil { // Without the cursor, others can delete, and they take no name.
+			return err
+		}
 		if err := m.removeCursor(Context(ctx), bucket); err != nil {
 			return err
 		}
@@ -208,6 +215,9 @@ func (m *Move) Finish(ctx context.Context, bucket string) error {
 		}
 		m.step++
 		m.mu.Unlock()
+	}
+	if err := m.fence.delete(ctx); err != nil {
+		return err
 	}
 	return m.removeAllMarks(ctx, bucket)
 }
@@ -233,7 +243,7 @@ func (m *Move) checkPassed(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// removeCursor sets the quota first, because the cursor holds it.
+// removeCursor first stores what only the cursor holds: the quota, and when the move began.
 func (m *Move) removeCursor(ctx context.Context, bucket string) error {
 	cursor, err := m.readCursor(ctx, bucket)
 	if err != nil || cursor.Version.IsZero() {
@@ -245,6 +255,12 @@ func (m *Move) removeCursor(ctx context.Context, bucket string) error {
 	}
 	if quota, _ := strconv.ParseInt(string(cursor.Value), 10, 64); quota > 0 && row.Quota.Bytes == 0 {
 		if _, err := m.client.SetBucket(ctx, bucket, client.BucketChange{QuotaBytes: &quota}); err != nil {
+			return err
+		}
+	}
+	if row.TrashKeep > 0 {
+		begun := client.WithUserMetadata(map[string]string{movemark.BegunKey: cursor.Version.String()})
+		if _, err := m.client.Put(ctx, protocol.GatewayBucket, movemark.EndedPrefix+bucket, strings.NewReader(""), begun); err != nil {
 			return err
 		}
 	}

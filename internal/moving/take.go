@@ -56,6 +56,16 @@ type Copier func(context.Context, miniofolder.Object) error
 // Take returns when the name is Ashlar's, and stays so whatever is done to it. It calls copyName if the name is MinIO's. The copy
 // goes on if ctx ends, so a client that gives up on a large object finds it further on with its next attempt.
 func (m *Move) Take(ctx context.Context, bucket, name string, copyName Copier) error {
+	if m == nil {
+		return nil
+	}
+	if err := m.take(ctx, bucket, name, copyName); err != nil {
+		return err
+	}
+	return m.fence.settle(ctx, Position{bucket, name})
+}
+
+func (m *Move) take(ctx context.Context, bucket, name string, copyName Copier) error {
 	_, unlock, err := m.Lock(ctx, bucket, name)
 	if err != nil {
 		return err
@@ -114,7 +124,7 @@ func (m *Move) markTaken(ctx context.Context, b *bucket, name string) error {
 	if !m.needsMark(b, name) {
 		return nil
 	}
-	if err := m.storeMark(ctx, b.name, name, taken); err != nil {
+	if err := m.storeMark(Context(ctx), b.name, name, taken); err != nil {
 		return err
 	}
 	m.noteMark(b, name, taken, true)
@@ -158,7 +168,8 @@ func (m *Move) Keep(ctx context.Context, bucket, name string) error {
 		return err
 	}
 	m.noteMark(b, name, kept, false) // It comes first, because a write that fails may have been committed.
-	return m.storeMark(ctx, bucket, name, kept)
+	// If the mark arrived after the name's others were removed, it would give the name back to MinIO.
+	return m.Write(ctx, bucket, name, func(ctx context.Context) error { return m.storeMark(ctx, bucket, name, kept) })
 }
 
 // BeginOverwrite prepares an unconditional put in a bucket without versioning. The name stays MinIO's until the put is committed,
@@ -173,7 +184,7 @@ func (m *Move) BeginOverwrite(ctx context.Context, bucket, name string) error {
 	if err := m.checkRoom(b, name); err != nil {
 		return err
 	}
-	if err := m.storeMark(ctx, bucket, name, overwritten); err != nil {
+	if err := m.storeMark(Context(ctx), bucket, name, overwritten); err != nil {
 		return err
 	}
 	m.noteMark(b, name, overwritten, false)

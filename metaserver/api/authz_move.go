@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/movemark"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -57,6 +58,11 @@ func (d *decider) isExemptMove(bucket string) (bool, error) {
 
 // guardMove refuses an authorized request that must wait for the end of a move.
 func (d *decider) guardMove(request any) error {
+	if q, ok := request.(namesPast); ok && q.GetAt() != nil {
+		if err := d.guardPastOfMove(q.GetBucket(), pbversion.From(q.GetAt())); err != nil {
+			return err
+		}
+	}
 	switch q := request.(type) {
 	case *pb.BucketUpdateRequest:
 		return d.guardSettingsOfMove(q)
@@ -75,6 +81,43 @@ func (d *decider) guardMove(request any) error {
 		return nil
 	}
 	return d.refuseIfMoving("only the S3 port of the server that has MinIO's folders can use its objects", d.listBucketsOfObjects(request)...)
+}
+
+type namesPast interface {
+	GetBucket() string
+	GetAt() *pb.Version
+}
+
+// guardPastOfMove refuses a point in time at which a bucket was moving. A restore to it would delete all that was copied later.
+func (d *decider) guardPastOfMove(bucket string, at protocol.Version) error {
+	move, err := state.FindVersion(d.view, protocol.GatewayBucket, movemark.EndedPrefix+bucket, "")
+	if move == nil || err != nil {
+		return err
+	}
+	var begun protocol.Version
+	for _, m := range move.GetUserMetadata() {
+		if m.GetKey() == movemark.BegunKey {
+			begun, _ = protocol.ParseVersion(m.GetValue()) // In doubt, all earlier versions are refused.
+		}
+	}
+	if ended := pbversion.From(move.GetVersion()); begun.Less(at) && at.Less(ended) {
+		return protocol.Errorf(protocol.BeyondHorizon,
+			"at version %s, bucket %s was moving in from MinIO, so its history lacks objects; choose a moment from version %s on, or undelete from the trash",
+			at, bucket, ended)
+	}
+	return nil
+}
+
+// noteMoves tells the reader of a usage that it lacks MinIO's objects.
+func (d *decider) noteMoves(ans *pb.UsageAnswer) error {
+	for _, b := range ans.GetBuckets() {
+		isMoving, err := d.isMoving(b.GetBucket())
+		if err != nil {
+			return err
+		}
+		ans.Counting = ans.Counting || isMoving
+	}
+	return nil
 }
 
 // listBucketsOfObjects returns the buckets whose objects a request reads or changes.
@@ -154,6 +197,24 @@ func checkNotMoving[Q interface{ GetBucket() string }](ctx context.Context, q Q)
 	}
 	defer v.Close()
 	return d.run(v, func() error { return d.refuseIfMoving("this would see only a part of it", q.GetBucket()) })
+}
+
+// addFenceOfMove makes the log refuse a write of the move if its fence has changed (package moving). No bucket's rules apply to such
+// a write, so the fence replaces them in the access check.
+func (d *decider) addFenceOfMove(cmd *record.Command) error {
+	fence, isFenced := movemark.FindFence(rpc.DelegationOf(d))
+	isWrite := cmd.GetImport() != nil || cmd.GetCommit() != nil
+	if !isFenced || !isWrite {
+		return nil
+	}
+	if fence.IsZero() {
+		return protocol.Errorf(protocol.TicketRefused, "this write of the move from MinIO needs a new fence")
+	}
+	cmd.Access = &record.AccessCheck{
+		At: pbversion.To(fence), Owner: d.check.GetOwner(),
+		Objects: []*record.CheckedObject{{Bucket: protocol.GatewayBucket, Name: movemark.Fence}},
+	}
+	return nil
 }
 
 // silenceMove marks the imports of a move, for which MinIO has sent the events already.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -14,7 +15,9 @@ import (
 
 // acceptUnmoved lets the decision about r use the gateway's description of the object, if there is one.
 func (d *decider) acceptUnmoved(r access.Request) {
-	d.unmoved = miniopolicy.FindUnmoved(d.caller.Facts, r.Bucket, r.Name)
+	if d.caller.mark == movemark.Gateway {
+		d.unmoved = miniopolicy.FindUnmoved(d.caller.Facts, r.Bucket, r.Name)
+	}
 }
 
 // findObjectAccess returns nil if the object does not exist.

@@ -17,7 +17,14 @@ func (a *API) usageGet(ctx context.Context, q *pb.UsageRequest) (*pb.UsageAnswer
 	if err := checkLevel(q.GetLevel()); err != nil {
 		return nil, err
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.BucketUsage)
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.UsageRequest) (*pb.UsageAnswer, error) {
+		ans, err := state.BucketUsage(r, q)
+		if err != nil {
+			return nil, err
+		}
+		d := deciderOf(ctx)
+		return ans, d.run(r, func() error { return d.noteMoves(ans) })
+	})
 }
 
 // usageList returns one page of the per-bucket usage listing, omitting internal buckets and those that the caller may
@@ -36,10 +43,11 @@ func (a *API) usageList(ctx context.Context, q *pb.BucketListRequest) (*pb.Usage
 		}
 		err := d.run(r, func() error {
 			buckets, next, err := pager.page(ctx, q.GetAfter(), q.GetLimit())
-			if err == nil {
-				ans.Buckets, ans.Next = buckets, next
+			if err != nil {
+				return err
 			}
-			return err
+			ans.Buckets, ans.Next = buckets, next
+			return d.noteMoves(ans)
 		})
 		return ans, err
 	})

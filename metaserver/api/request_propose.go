@@ -36,6 +36,9 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 			return nil, err
 		}
 		cmd.Access = d.check
+		if err := d.addFenceOfMove(cmd); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.markKeptRights(ctx, cmd); err != nil {
 		return nil, err

@@ -75,7 +75,11 @@ func (r *run) dropBadCopy(ctx context.Context, o miniofolder.Object, cause error
 	// An import can only append versions, so the newest goes first.
 	for _, v := range slices.Backward(o.Versions) {
 		version := client.Import{VersionID: v.ID, Modified: time.UnixMilli(max(v.Modified.UnixMilli(), 1))}
-		if _, err := r.client.ImportDelete(ctx, v.Bucket, v.Name, version); err != nil {
+		err := r.move.Write(ctx, v.Bucket, v.Name, func(ctx context.Context) error {
+			_, err := r.client.ImportDelete(ctx, v.Bucket, v.Name, version)
+			return err
+		})
+		if err != nil {
 			return fmt.Errorf("%w; its original is intact, but the copy cannot be deleted, and stays even if it is skipped: %v", cause, err)
 		}
 	}

@@ -141,7 +141,7 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 
 func printUsageTable(a *app.App, rows [][]string, counting bool) error {
 	if counting {
-		a.Screen.Notef("ashlar: the cluster is still counting the objects from before its upgrade, so these numbers are too low")
+		a.Screen.Notef("ashlar: the cluster is still moving objects in from MinIO, or counting those from before its upgrade, so these numbers are too low")
 	}
 	return a.Screen.PrintTable(rows)
 }

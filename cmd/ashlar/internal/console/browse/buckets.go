@@ -29,6 +29,8 @@ type bucketsView struct {
 	Quota      web.OwnerQuota
 	// UsageError says why the usage of some rows is missing.
 	UsageError string
+	// IsCounting is set if the usage of a row lacks objects.
+	IsCounting bool
 	// SignInCommand is set for the first key of a server, whose holder probably looks for the pages of operators.
 	SignInCommand string
 }
@@ -52,6 +54,9 @@ func listBuckets(r *web.Request) error {
 	}
 	if v.Rows, err = describeBuckets(r, buckets); err != nil {
 		v.UsageError = web.DescribeError(err)
+	}
+	for _, row := range v.Rows {
+		v.IsCounting = v.IsCounting || row.Usage != nil && row.Usage.Counting
 	}
 	if !r.Who.Operator && !r.IsRefresh() {
 		v.Quota = r.ReadOwnerQuota()
