@@ -209,6 +209,10 @@ func (h *history) loseDrive(steps int) {
 	h.lost = h.random.IntN(len(h.drives))
 	h.t.Logf("%s dies", h.drives[h.lost].Dir)
 	must(h.t, h.drives[h.lost].Die())
+	h.t.Cleanup(func() { // The cleanup of MinIO needs all drives.
+		h.Kill()
+		h.remount(h.drives[h.lost])
+	})
 	h.takeSteps(steps)
 	h.interruptChanges(h.killAndCutPower)
 	h.resumeUntil(h.originals[len(h.originals)-1])
