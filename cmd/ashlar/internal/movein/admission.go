@@ -10,6 +10,9 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 )
 
+// leastRoom stays free on each drive even with the choice anyway. A full metaserver could not record the choice to free.
+const leastRoom = 16 << 20
+
 var errShortOfSpace = errors.New("the rest of the copy may not fit")
 
 // checkSpace lets the copy go on if the rest fits, or if the operator has chosen what to do about that. So the move does not take
@@ -54,7 +57,7 @@ func (d *demand) canFree(v volume) bool {
 // call does not cause a count after each batch.
 func (r *run) isShortOfSpace() bool {
 	rec := r.record
-	if rec.FreesOnTheWay || rec.IgnoresSpace {
+	if rec.FreesOnTheWay || rec.IgnoresSpace && r.measureFree() >= int64(r.redundancy.width())*leastRoom {
 		return false
 	}
 	rest := rec.Total.minus(rec.Passed.Size).weight() * rec.Expansion
@@ -111,7 +114,7 @@ func (r *run) blockForSpace(v volume) *blockage {
 	case missingWhenFreed < missing:
 		b.Steps = append(b.Steps, movestatus.Step{Text: "add at least " + text.Size(uint64(missingWhenFreed)) + "; you can then choose to free MinIO's files on the way"})
 	}
-	b.Steps = append(b.Steps, movestatus.Step{Text: "try it, because your data compresses or deduplicates well; if the disks fill up, clients cannot write", Choice: anyway})
+	b.Steps = append(b.Steps, movestatus.Step{Text: "try it, because your data compresses or deduplicates well; that can take the space that clients need", Choice: anyway})
 	if weaker := r.describeWeakerMetadata(c.parity); weaker != "" && c.canFree(v) {
 		b.Evidence = append(b.Evidence, weaker)
 	}
