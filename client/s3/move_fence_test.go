@@ -135,3 +135,12 @@ func TestLateImportBringsNothingBack(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningImportOutlivesAnothersFailure(t *testing.T) {
+	b := newMoveBed(t, func(*moveBed) {})
+	b.succeed(b.move.Write(t.Context(), "plain", "running", func(ctx context.Context) error {
+		_ = b.move.Write(ctx, "plain", "headers", func(context.Context) error { return context.Canceled })
+		b.must(204, "DELETE", "/plain/headers", "")
+		return errorOf(b.c.Put(ctx, "plain", "running", strings.NewReader(strings.Repeat("x", 1<<20)), client.Importing(client.Import{Modified: time.Now()})))
+	}))
+}
