@@ -129,7 +129,7 @@ func (b *batcher) noteProblem(p s3.ImportProblem) {
 	}
 }
 
-// begin sizes a batch so that it takes at most half of the free space, even if none of its blocks is coded.
+// begin sizes a batch so that it takes at most half of the usable space, even if none of its blocks is coded.
 func (b *batcher) begin(ctx context.Context) error {
 	if err := b.codeWaitingBlocks(ctx); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (b *batcher) begin(ctx context.Context) error {
 		return err
 	}
 	b.neverYields = settings.GetNeverYields()
-	limit := b.measureFree() / int64(2*b.redundancy.Copies)
+	limit := b.measureUsable() / int64(2*b.redundancy.Copies)
 	if b.record.FreesOnTheWay {
 		limit = min(limit, b.limitFreeing())
 	}
@@ -165,6 +165,13 @@ func (b *batcher) reset(limit int64) {
 
 func (r *run) measureFree() int64 {
 	return r.measureVolume(noCredit).findRoom(r.redundancy.width())
+}
+
+// measureUsable leaves space for clients, and for the metadata's logs, which grow in steps. A metaserver that reaches its reserve
+// refuses the record, and so the freeing that would make space. A share remains usable, so that batches do not shrink to one name.
+func (r *run) measureUsable() int64 {
+	free := r.measureFree()
+	return max(free-int64(r.redundancy.width())*spacePerDrive/2, free/3)
 }
 
 func (b *batcher) mustYield() bool { return !b.neverYields && b.load.isHigh() }

@@ -23,7 +23,7 @@ const (
 )
 
 // codeWaitingBlocks has the cluster code the blocks that filled no stripe during their upload, once their copies take half
-// as much space as is free. That would otherwise happen a day later. It needs some space itself.
+// as much space as is usable. That would otherwise happen a day later. It needs some space itself.
 func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 	if b.redundancy.Code == 0 || b.hasStalled {
 		return nil
@@ -34,7 +34,7 @@ func (b *batcher) codeWaitingBlocks(ctx context.Context) error {
 	}
 	waiting := status.GetCounters().GetWaitingStoredBytes()
 	canCode := countWorking(status) >= b.redundancy.Code.Pieces()
-	if !canCode || int64(waiting)*int64(b.redundancy.Copies) <= b.measureFree()/2 {
+	if !canCode || int64(waiting)*int64(b.redundancy.Copies) <= b.measureUsable()/2 {
 		return nil
 	}
 	b.log.Info("erasure coding replicated blocks, to make space for the move", "size", text.Size(waiting))

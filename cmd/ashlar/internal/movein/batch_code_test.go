@@ -47,7 +47,7 @@ func TestCodingBeginsWhileItStillHasSpace(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		log := slog.New(slog.NewTextHandler(cancelingLog{cancel}, nil))
 		b := &batcher{run: &run{Mover: mover, client: c, log: log, record: &record{Format: recordFormat}}}
-		b.redundancy = Redundancy{Code: code, Copies: int(b.measureFree() / 100 * percent / waiting)}
+		b.redundancy = Redundancy{Code: code, Copies: int(b.measureUsable() / 100 * percent / waiting)}
 		err := b.codeWaitingBlocks(ctx)
 		hasBegun := ctx.Err() != nil
 		cancel()
