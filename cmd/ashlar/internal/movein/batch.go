@@ -171,7 +171,7 @@ func (r *run) measureFree() int64 {
 // refuses the record, and so the freeing that would make space. A share remains usable, so that batches do not shrink to one name.
 func (r *run) measureUsable() int64 {
 	free := r.measureFree()
-	return max(free-int64(r.redundancy.width())*spacePerDrive/2, free/3)
+	return max(free-int64(min(r.redundancy.width(), r.drives()))*spacePerDrive/2, free/3)
 }
 
 func (b *batcher) mustYield() bool { return !b.neverYields && b.load.isHigh() }
