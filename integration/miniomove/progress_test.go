@@ -53,12 +53,14 @@ func (w *world) readProgress() (p progress) {
 // awaitState waits until the move is in one of these states.
 func (w *world) awaitState(states ...string) (p progress) {
 	w.t.Helper()
-	isReached := wait.For(func() bool {
+	isReached := func() bool {
 		p = w.readProgress()
 		return slices.Contains(states, p.State)
-	})
-	if !isReached {
-		w.t.Fatalf("the move is not %s: %s", strings.Join(states, " or "), p.text)
+	}
+	for last := ""; !wait.For(isReached); last = p.Last {
+		if p.Last == last { // A move whose cursor advances gets more time.
+			w.t.Fatalf("the move is not %s: %s", strings.Join(states, " or "), p.text)
+		}
 	}
 	return p
 }
