@@ -46,7 +46,7 @@ func (s *Store) checkBucket(name string) error {
 func (s set) hasBucket(name string) bool {
 	var have, lack int
 	for _, d := range s {
-		if d.folder == "" {
+		if d.folder == "" || d.isGone() {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(d.folder, name))

@@ -9,6 +9,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"slices"
 
 	"github.com/klauspost/compress/s2"
 )
@@ -76,9 +77,34 @@ func (s *Store) Read(ctx context.Context, v Version) (io.ReadCloser, error) {
 }
 
 // ReadFrom is Read for serving a client, from an offset within the content. In place of the ETag it relies on the checksum of
-// each shard, and on the parity of each part's first block. FS mode has neither, so there a read from the start checks the ETag.
+// each shard, and on any parity of each part's first block. FS mode has neither, so there a read from the start checks the ETag.
 func (s *Store) ReadFrom(ctx context.Context, v Version, offset int64) (io.ReadCloser, error) {
+	if v.Err == nil && v.stored != nil && v.stored.hasDoubtfulInline() {
+		if err := s.checkContent(ctx, v); err != nil {
+			return nil, err
+		}
+	}
 	return openContent(ctx, v, offset, true)
+}
+
+// hasDoubtfulInline reports whether a read may get inline data that the version does not claim. If that is left over from an
+// earlier object, its checksums and its parity pass, and only the ETag reveals it.
+func (s *stored) hasDoubtfulInline() bool {
+	return !s.has("inline-data") && slices.ContainsFunc(s.inlines, s.fitsInline)
+}
+
+func (s *stored) fitsInline(inline span) bool {
+	return len(s.parts) == 1 && inline.size == s.coding.framedSize(s.parts[0].Size)
+}
+
+func (s *Store) checkContent(ctx context.Context, v Version) error {
+	content, err := s.Read(ctx, v)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	_, err = io.Copy(io.Discard, content)
+	return err
 }
 
 func openContent(ctx context.Context, v Version, offset int64, isServing bool) (io.ReadCloser, error) {

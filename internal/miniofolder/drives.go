@@ -31,26 +31,11 @@ func (s set) outvotes(have, lack int) bool { return lack > have && s.isEnough(la
 
 func (d drive) isComplete() bool { return d.folder != "" && !d.healing }
 
-// checkEnoughDrives fails if so many drives have disappeared since Open that their empty folders would outvote the others.
-func (s *Store) checkEnoughDrives() error {
-	for _, drives := range s.sets {
-		var have int
-		var gone []string
-		for _, d := range drives {
-			switch {
-			case d.folder == "":
-			case isFile(formatPath(d.folder)):
-				have++
-			default:
-				gone = append(gone, d.folder)
-			}
-		}
-		if len(gone) > 0 && !drives.isEnough(have) {
-			return fail(ErrDrives, "MinIO's drives %q have disappeared; mount them", gone)
-		}
-	}
-	return nil
-}
+// errGone ends a lookup or a walk, since no single object or folder is at fault.
+var errGone = fail(ErrDrives, "too many of MinIO's drives have disappeared; mount them")
+
+// isGone reports whether a drive has disappeared or died since Open. It may then look empty, which must not count as a vote.
+func (d drive) isGone() bool { return !isFile(formatPath(d.folder)) }
 
 type driveFormat struct {
 	Version, Format, ID string

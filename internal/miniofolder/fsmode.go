@@ -17,9 +17,12 @@ func (s *Store) lookUpFile(bucket, name string) Object {
 	root := s.layout.Folders[0]
 	path := filepath.Join(root, bucket, name)
 	info, err := os.Stat(path)
-	if isAbsent(err) {
+	switch {
+	case err != nil && s.sets[0][0].isGone():
+		return Object{Name: name, Err: errGone}
+	case isAbsent(err):
 		return Object{Name: name, Err: checkLink(path)}
-	} else if err != nil {
+	case err != nil:
 		return Object{Name: name, Err: asFailure(err)}
 	}
 	var r record

@@ -3,6 +3,7 @@ package miniofolder
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -111,8 +112,11 @@ func (s *Store) Object(ctx context.Context, bucket, name string) (Object, error)
 		return Object{}, ErrNotFound
 	}
 	o := s.lookUp(bucket, name, s.sets, false)
+	if errors.Is(o.Err, errGone) {
+		return Object{}, o.Err
+	}
 	if !o.Exists() {
-		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), s.checkEnoughDrives(), ErrNotFound)
+		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), ErrNotFound)
 	}
 	return o, nil
 }

@@ -111,6 +111,12 @@ func TestOldAndUnknownMetadata(t *testing.T) {
 			if err == nil {
 				same(t, content, got)
 			}
+			if name == "only stale data" {
+				for offset := range int64(2) {
+					_, err := s.ReadFrom(t.Context(), must(s.Object(t.Context(), "files", name)).Versions[0], offset)
+					expect(t, err, ErrDamaged)
+				}
+			}
 		})
 	}
 	write(t, folder, "legacy/a/xl.json", []byte("{}"))

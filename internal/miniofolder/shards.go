@@ -170,7 +170,7 @@ func (r *shardReader) open(f *shardFile) (err error) {
 		return errNoDrive
 	}
 	f.file, _, err = openFile(s.partPath(d, r.part))
-	if isAbsent(err) && len(s.parts) == 1 && inline.size == s.coding.framedSize(r.part.Size) {
+	if isAbsent(err) && s.fitsInline(inline) {
 		f.start = inline.start
 		f.file, _, err = openFile(filepath.Join(d.folder, s.path, metaFile))
 	}

@@ -63,6 +63,8 @@ type stepRange struct {
 	path, first, end string
 	steps            []step
 	bytes            int
+	// isBrief means that outvoted names may be missing, so only List may use the range.
+	isBrief bool
 }
 
 func (r *stepRange) covers(text string) bool { return r.first <= text && (r.end == "" || text < r.end) }
@@ -77,7 +79,7 @@ func (r *stepRange) search(text string) int {
 // With an error, steps may be missing.
 func (w *walk) readSteps(path string, mask setMask, from string) (r *stepRange, err error) {
 	s, limit := w.store, w.store.rangeBytes
-	r = &stepRange{path: path}
+	r = &stepRange{path: path, isBrief: w.isBrief}
 	found := map[string]setMask{}
 	for i, drives := range s.sets {
 		if mask&maskOf(i) == 0 {
@@ -133,7 +135,7 @@ type stepCache struct {
 // findSteps returns a range of a folder's steps that covers from.
 func (w *walk) findSteps(path string, mask setMask, from string) (*stepRange, error) {
 	for {
-		r, other := w.store.steps.findOrReserve(path, from)
+		r, other := w.store.steps.findOrReserve(path, from, w.isBrief)
 		if r != nil {
 			return r, nil
 		}
@@ -153,11 +155,12 @@ func (w *walk) findSteps(path string, mask setMask, from string) (*stepRange, er
 
 // findOrReserve returns a cached range, or the channel of another reader of the folder. With neither, the caller must read the
 // folder, and call endReading.
-func (c *stepCache) findOrReserve(path, from string) (*stepRange, <-chan struct{}) {
+func (c *stepCache) findOrReserve(path, from string, isBrief bool) (*stepRange, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, r := range c.ranges {
-		if r.path == path && r.covers(from) {
+		isDetailed := isBrief || !r.isBrief
+		if isDetailed && r.path == path && r.covers(from) {
 			copy(c.ranges[1:], c.ranges[:i])
 			c.ranges[0] = r
 			return r, nil

@@ -91,9 +91,9 @@ func TestCacheOfStepsIsBounded(t *testing.T) {
 	for bytes, want := range map[int]int{1: maxCachedRanges, maxRangeBytes: maxCachedBytes / maxRangeBytes} {
 		c := stepCache{reading: map[string]chan struct{}{}}
 		for i := range 2 * maxCachedRanges {
-			c.findOrReserve(fmt.Sprint(i), "")
+			c.findOrReserve(fmt.Sprint(i), "", false)
 			c.endReading(&stepRange{path: fmt.Sprint(i), bytes: bytes}, true)
-			if first, _ := c.findOrReserve("0", ""); first == nil {
+			if first, _ := c.findOrReserve("0", "", false); first == nil {
 				t.Fatalf("the range in use is gone after %d others", i)
 			}
 		}
@@ -117,6 +117,88 @@ func TestDrivesThatDisappear(t *testing.T) {
 		break
 	}
 	expect(t, err, ErrDrives)
+}
+
+// unmount hides drives until the returned function is called.
+func unmount(t *testing.T, folders ...string) (mount func()) {
+	for _, folder := range folders {
+		expect(t, os.Rename(folder, folder+"-away"), nil)
+	}
+	return func() {
+		for _, folder := range folders {
+			expect(t, os.Rename(folder+"-away", folder), nil)
+		}
+	}
+}
+
+// addFolders makes the steps of a bucket's top folder worth caching.
+func addFolders(t *testing.T, count int, bucket string, drives []string) {
+	for _, drive := range drives {
+		for i := range count {
+			expect(t, os.MkdirAll(filepath.Join(drive, bucket, fmt.Sprint("zz", i)), 0o700), nil)
+		}
+	}
+}
+
+func TestWalkIsWholeAfterAPoolHasReturned(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "two-pools")
+	addFolders(t, minCachedSteps/2, "plain", folders[:1])
+	want := names(t, open(t, folders...), "plain", "")
+	s := open(t, folders...)
+	var second []string
+	for _, d := range s.sets[slices.IndexFunc(s.sets, func(drives set) bool { return !slices.Contains(drives, drive{folder: folders[0]}) })] {
+		second = append(second, d.folder)
+	}
+	mount := unmount(t, second...)
+	var err error
+	for _, err = range s.Objects(t.Context(), "plain", "") {
+	}
+	expect(t, err, ErrDrives)
+	mount()
+	same(t, want, names(t, s, "plain", ""))
+}
+
+func TestCacheHidesNoOutvotedName(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "four-drives")
+	addFolders(t, minCachedSteps/2, "plain", folders[:1])
+	s := open(t, folders...)
+	last := s.sets[0][3].folder
+	expect(t, os.CopyFS(filepath.Join(last, "plain/leftover"), os.DirFS(filepath.Join(last, "plain/empty"))), nil)
+	listKeys(t, s, Listing{Bucket: "plain"})
+	same(t, []string{"leftover"}, names(t, s, "plain", "leftover"))
+}
+
+func TestListingFailsIfDrivesDisappearMeanwhile(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "one-drive")
+	files := makeDrive(t, fsFormat)
+	write(t, files, "plain/a", nil)
+	write(t, files, "plain/b", nil)
+	for _, folder := range []string{folders[0], files} {
+		s := open(t, folder)
+		var err error
+		var mount func()
+		for _, err = range s.List(t.Context(), &Listing{Bucket: "plain"}) {
+			if mount == nil {
+				mount = unmount(t, folder)
+			}
+		}
+		expect(t, err, ErrDrives)
+		for _, err = range s.Objects(t.Context(), "plain", "") {
+		}
+		expect(t, err, ErrDrives)
+		mount()
+	}
+}
+
+func TestDrivesThatDisappearDoNotVote(t *testing.T) {
+	folders, _ := miniotest.Unpack(t, "four-drives")
+	expect(t, os.RemoveAll(filepath.Join(folders[2], "plain/large")), nil)
+	s := open(t, folders...)
+	all := Listing{Bucket: "plain"}
+	want := listKeys(t, s, all)
+	defer unmount(t, folders[:2]...)()
+	same(t, want, listKeys(t, s, all))
+	expect(t, must(s.Object(t.Context(), "plain", "large")).Versions[0].Err, ErrDamaged)
 }
 
 func TestLargeFolderNeedsLittleMemory(t *testing.T) {

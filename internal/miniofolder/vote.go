@@ -26,6 +26,8 @@ type ballot struct {
 	// failures counts the drives whose xl.meta cannot be read. failure is the reason of one.
 	failures int
 	failure  error
+	// hasGone is set if a drive has disappeared.
+	hasGone bool
 }
 
 func (p *metaParser) read(folder string) ([]record, error) {
@@ -59,6 +61,10 @@ func collectVotes(drives set, path string, isBrief bool) *ballot {
 		records, err := parser.read(filepath.Join(d.folder, path))
 		if parser.forms != forms {
 			contents, signatures = signRecords(records)
+		}
+		if err != nil && d.isGone() {
+			b.hasGone = true
+			continue
 		}
 		if !isAbsent(err) {
 			b.files = append(b.files, filepath.Join(d.folder, path, metaFile))
@@ -110,6 +116,9 @@ func (b *ballot) isUnanimous() bool {
 // decide returns the versions that exist. One that too few drives have, but that is not outvoted, may be lost data, so it
 // is returned with an error.
 func (b *ballot) decide() (winners []*candidate, err error) {
+	if b.hasGone && !b.drives.isEnough(b.answers+b.failures) {
+		return nil, errGone
+	}
 	if b.failures > 0 && (!b.drives.isEnough(b.answers) || b.candidates == nil && !b.drives.outvotes(b.failures, b.answers)) {
 		return nil, b.failure
 	}

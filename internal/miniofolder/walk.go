@@ -68,11 +68,8 @@ func (l *Listing) SkipPrefix(prefix string) { l.After = max(l.After, prefix+afte
 // only as many drives as a vote needs, so its objects are only for their metadata: not for Read, Files or Outvoted.
 func (s *Store) List(ctx context.Context, l *Listing) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		err := s.checkEnoughDrives()
-		if err == nil {
-			w := walk{Listing: l, store: s, ctx: ctx, yield: yield, isBrief: true}
-			err = w.run()
-		}
+		w := walk{Listing: l, store: s, ctx: ctx, yield: yield, isBrief: true}
+		err := w.run()
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(Object{}, err)
 		}
@@ -248,6 +245,9 @@ func (w *walk) visit(name string, sets setMask) error {
 	if !isKnown {
 		o = w.lookUp(name, sets)
 	}
+	if errors.Is(o.Err, errGone) {
+		return o.Err
+	}
 	if !o.Exists() && !o.Outvoted {
 		return nil
 	}
@@ -265,6 +265,9 @@ func (w *walk) yieldUnlisted(folder string, cause error) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
+	if errors.Is(cause, errGone) {
+		return cause
+	}
 	if len(folder) < len(w.Prefix) {
 		folder = w.Prefix
 	}
@@ -278,12 +281,13 @@ func (w *walk) yieldUnlisted(folder string, cause error) error {
 // With isBrief it may stop at a majority, since that outvotes whatever only the others have.
 func (s set) list(ctx context.Context, path string, isBrief bool, use func(fs.DirEntry)) error {
 	var lastErr error
-	var complete, entries int
+	complete := 0
 drives:
 	for _, d := range s {
 		if d.folder == "" {
 			continue
 		}
+		isEmpty := true
 		for entry, err := range readFolder(filepath.Join(d.folder, path)) {
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -293,13 +297,16 @@ drives:
 				continue drives
 			}
 			use(entry)
-			entries++
+			isEmpty = false
+		}
+		if isEmpty && d.isGone() {
+			lastErr = errGone
+			continue
 		}
 		if d.isComplete() {
 			complete++
 		}
-		// The steps of a large folder are cached, also for walks that report what is outvoted.
-		if isBrief && s.isMajority(complete) && entries < minCachedSteps/2 {
+		if isBrief && s.isMajority(complete) {
 			break
 		}
 	}
