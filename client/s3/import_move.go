@@ -37,6 +37,10 @@ func (b *bucketImport) runMove(ctx context.Context, settings []importedSetting) 
 // moveName is bringListedName for a move. ours may be outdated by a client's take that has failed, which at worst makes the
 // cluster refuse a version that it has already.
 func (b *bucketImport) moveName(ctx context.Context, theirs []remote.Version, ours []ownVersion) error {
+	if errors.Is(theirs[0].Err, miniofolder.ErrUnlisted) { // It stands for the names in a folder, whoever owns the folder's name.
+		b.failWith(theirs[0], "", theirs[0].Err)
+		return nil
+	}
 	isAshlars, unlock, err := b.Move.Lock(ctx, b.place.Into, theirs[0].Name)
 	if err != nil {
 		return b.check(ctx, theirs[0], err)

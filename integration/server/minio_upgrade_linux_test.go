@@ -55,10 +55,11 @@ func TestFreeingOnTheWayEndsTheRollback(t *testing.T) {
 	m.Await()
 	m.Stop()
 
-	// Sparse files bring the offer, and a broken link blocks the move before its end.
+	// Sparse files bring the offer, and a damaged object blocks the move before its end.
 	write(".minio.sys/format.json", `{"version":"1","format":"fs","id":"a","fs":{"version":"2"}}`)
 	original := write("files/a", "content")
-	must(t, os.Symlink("missing", filepath.Join(m.Dir, "data", "files", "z")))
+	write("files/z", "content")
+	write(".minio.sys/buckets/files/z/fs.json", "")
 	for i := range 100 {
 		must(t, os.Truncate(write(fmt.Sprint("sparse/", i), ""), free/50))
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
@@ -35,7 +36,7 @@ type Config struct {
 // Move is safe for concurrent use. A nil Move has no moving bucket, and only Begin needs another.
 type Move struct {
 	client *client.Client
-	store  *miniofolder.Store
+	store  atomic.Pointer[miniofolder.Store]
 	// copying has an element for each name that is copied for a client.
 	copying chan struct{}
 	fence   fence
@@ -55,10 +56,11 @@ type Move struct {
 // Open loads which buckets are moving, and their marks.
 func Open(ctx context.Context, cfg Config) (*Move, error) {
 	m := &Move{
-		client: cfg.Client, store: cfg.Store, passed: cfg.Passed, copying: make(chan struct{}, maxTakes),
+		client: cfg.Client, passed: cfg.Passed, copying: make(chan struct{}, maxTakes),
 		buckets: map[string]*bucket{}, locks: map[Position]chan struct{}{}, holds: map[*hold]bool{},
 		fence: fence{client: cfg.Client, doubts: map[Position]bool{}},
 	}
+	m.store.Store(cfg.Store)
 	cursors, err := m.client.Cursors(ctx, "")
 	if err != nil {
 		return nil, err
@@ -91,8 +93,11 @@ func (m *Move) Store() *miniofolder.Store {
 	if m == nil {
 		return nil
 	}
-	return m.store
+	return m.store.Load()
 }
+
+// ReplaceStore takes the same folders, opened again after a drive has gone or come back.
+func (m *Move) ReplaceStore(store *miniofolder.Store) { m.store.Store(store) }
 
 // Client returns the connection of the move, which may import.
 func (m *Move) Client() *client.Client {
@@ -226,10 +231,10 @@ func (m *Move) checkPassed(ctx context.Context, bucket string) error {
 	v := m.View(bucket)
 	defer v.Close()
 	after, all := v.Passed()
-	if all || m.store == nil {
+	if all || m.Store() == nil {
 		return nil
 	}
-	for o, err := range m.store.ObjectsAfter(ctx, bucket, "", after) {
+	for o, err := range m.Store().ObjectsAfter(ctx, bucket, "", after) {
 		if errors.Is(err, miniofolder.ErrNotFound) {
 			return nil
 		}

@@ -118,7 +118,7 @@ func (m *Move) Find(ctx context.Context, bucket, name string) (*Original, error)
 	}
 	h := m.addHold(b, name)
 	m.mu.Unlock()
-	o, err := m.store.Object(ctx, bucket, name)
+	o, err := m.Store().Object(ctx, bucket, name)
 	if err == nil {
 		return &Original{o, h}, nil
 	}

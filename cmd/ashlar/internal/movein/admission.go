@@ -37,7 +37,7 @@ func (r *run) checkSpace(ctx context.Context) (err error) {
 	default:
 		return r.blockForSpace(v)
 	}
-	rec.Total = new(rec.Passed.Size.plus(c.rest))
+	rec.setTotal(rec.Passed.Size.plus(c.rest))
 	rec.Expansion = float64(c.whole) / max(c.rest.weight(), 1)
 	if err := rec.save(ctx, r.client); err != nil {
 		return err

@@ -42,9 +42,6 @@ func (n objectName) position() moving.Position {
 	return moving.Position{Bucket: n.Bucket, Name: string(n.Name)}
 }
 
-// mayBeFolder is true for the names under which a listing reports a folder that it cannot read.
-func mayBeFolder(name string) bool { return name == "" || strings.HasSuffix(name, "/") }
-
 // listPlaces returns what follows a name in these sorted buckets.
 func listPlaces(buckets []string, last objectName) (places []s3.ImportPlace) {
 	for _, bucket := range buckets {
@@ -93,6 +90,7 @@ func (b *batcher) importAll(ctx context.Context) error {
 	if err := b.begin(ctx); err != nil {
 		return err
 	}
+	b.noteBrokenLinks(ctx, b.record.Passed.Last.listParents())
 	importing, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m := minioimport.Move{Places: places}
@@ -119,7 +117,6 @@ func (b *batcher) noteProblem(p s3.ImportProblem) {
 	switch item := nameItem(p.Bucket, p.Name, ""); {
 	case p.Warning:
 	case p.LacksData && p.VersionID == "" && mayBeFolder(p.Name):
-		b.troubled[item] = true
 		b.unlisted.add(item, p.What)
 	case p.LacksData:
 		b.troubled[item] = true
@@ -218,15 +215,21 @@ func (b *batcher) admit(ctx context.Context, name objectName, bytes int64, await
 
 // end must be called when no name is being imported.
 func (b *batcher) end(ctx context.Context) (err error) {
-	if err := b.checkUnlisted(); err != nil {
+	if err := b.checkUnlisted(ctx); err != nil {
 		return err
 	}
 	rec := b.record
-	rec.HasGaps = rec.HasGaps || len(b.troubled) > 0
+	rec.HasGaps = rec.HasGaps || len(b.troubled) > 0 || b.unlisted.count > 0
+	rec.Problems += b.unlisted.count
 	if len(b.names) == 0 {
 		return b.commit(ctx)
 	}
-	last := b.names[len(b.names)-1]
+	last := rec.Passed.Last
+	for _, name := range b.names { // A folder that cannot be listed sorts before the names that are known of it.
+		if name.follows(last) {
+			last = name
+		}
+	}
 	if rec.FreesOnTheWay {
 		err = b.planDeletion(ctx, last)
 	} else if rec.DoubtsCopies {
@@ -263,21 +266,6 @@ func (b *batcher) keepFailed(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// checkUnlisted keeps the cursor before a folder that cannot be listed. Its objects would otherwise count as deleted.
-func (b *batcher) checkUnlisted() error {
-	skip := choiceFor("skip", b.client.Cluster(), "unlisted", b.unlisted.sum)
-	if b.unlisted.count == 0 || b.choice == skip {
-		return nil
-	}
-	return &blockage{needsOperator: true, Trouble: movestatus.Trouble{
-		Why: "a part of MinIO's files cannot be listed", Evidence: b.unlisted.examples,
-		Steps: []movestatus.Step{
-			{Text: "make it readable for the server's user, and try again", Choice: movestatus.Resume},
-			{Text: "go on without its objects, which stay in MinIO's files and are never served", Choice: skip, LosesData: true},
-		},
-	}}
 }
 
 // commit is the commit point of the cursor, and of the deletion.

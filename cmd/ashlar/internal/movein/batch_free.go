@@ -118,7 +118,7 @@ func (b *batcher) planDeletion(ctx context.Context, last objectName) error {
 	}
 	defer plan.discard()
 	// Programs other than MinIO can add files in FS mode, so there a name without a copy may never have had one.
-	b.verifier.wasAllCopied = !b.record.HasGaps && !b.store.Layout().FS
+	b.verifier.wasAllCopied = b.record.hasCopiedAllPassed() && !b.store.Layout().FS
 	isEmpty := true
 	group, working := errgroup.WithContext(ctx)
 	group.SetLimit(parallelVerifications)

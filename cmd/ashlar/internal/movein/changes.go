@@ -42,6 +42,7 @@ func (r *run) checkFinished(ctx context.Context) error {
 			return err
 		}
 	}
+	r.record.Problems++
 	r.record.end()
 	return r.record.save(ctx, r.client)
 }

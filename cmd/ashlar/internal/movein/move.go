@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/internal/miniofolder"
@@ -52,6 +53,10 @@ func (r *run) openSource(ctx context.Context) error {
 		return err
 	}
 	r.store = store
+	// The import reads the store that serves clients, whose cache of large folders is kept while its drives stay the same.
+	if served := r.move.Store(); served.CheckStopped() != nil || !slices.Equal(served.Layout().Folders, store.Layout().Folders) {
+		r.move.ReplaceStore(store)
+	}
 	r.redundancy = readRedundancy(status)
 	r.needsFinalization = status.GetFeatureLevel() < freeingLevel
 	seen := &r.record.Seen
@@ -122,21 +127,25 @@ func (r *run) finishBuckets(ctx context.Context, isPassed func(bucket string) bo
 // checkCount notices originals that are gone although the cursor has not passed them.
 func (r *run) checkCount(context.Context) error {
 	rec := r.record
-	missing := rec.Total.Versions - rec.Passed.Size.Versions
-	if !rec.IsFreed || rec.HasGaps || missing <= 0 {
+	missing := rec.countUnpassed()
+	if rec.HasGaps || missing <= 0 {
 		return nil
 	}
 	var lost losses
 	lost.add(text.Count(missing, "object version"), "neither in MinIO's folders nor recorded as copied")
 	skip := r.skipChoice(lost)
 	if r.choice == skip {
-		rec.Problems++
+		rec.Problems += int(missing)
 		return nil
+	}
+	mend := "if a part of MinIO's folders was not mounted, mount it, end the move, and copy that part with `ashlar import DIR BUCKET/PREFIX`"
+	if rec.IsFreed {
+		mend = "if older metadata was restored, restore the newest backup; " + mend
 	}
 	return &blockage{needsOperator: true, Trouble: movestatus.Trouble{
 		Why: fmt.Sprintf("%s that MinIO had cannot be found", text.Count(missing, "object version")), Evidence: lost.examples,
 		Steps: []movestatus.Step{
-			{Text: "if older metadata was restored, restore the newest backup"},
+			{Text: mend},
 			{Text: "end the move without them", Choice: skip, LosesData: true},
 		},
 	}}
@@ -162,7 +171,7 @@ func (r *run) end(ctx context.Context) error {
 		if err := r.renewFingerprint(ctx); err != nil {
 			return err
 		}
-	} else if rec.Passed.Size.Versions == rec.Total.Versions {
+	} else if rec.countUnpassed() == 0 {
 		rec.Complete = rec.Seen.Fingerprint
 	}
 	if err := r.store.CheckStopped(); err != nil {

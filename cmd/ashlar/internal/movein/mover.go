@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/minioimport"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/miniofolder"
@@ -160,6 +161,8 @@ func (m *Mover) Run(ctx context.Context, c *client.Client, log *slog.Logger) err
 	if rec.isUnfinished() {
 		m.unfinished = r
 		r.show(r.findState())
+	} else {
+		r.show(movestatus.Ended)
 	}
 	m.isStarted.Store(true)
 	return nil

@@ -42,6 +42,8 @@ type record struct {
 	// Total is what MinIO had when the move began, or when it was last restarted. It is nil until that is counted, and fits.
 	Total  *size  `json:"total,omitempty"`
 	Passed passed `json:"passed,omitzero"`
+	// Vanished counts the versions that an earlier Total had more than this one.
+	Vanished int64 `json:"vanished,omitempty"`
 	// Expansion is the space that the copies take for each byte of size.weight.
 	Expansion float64 `json:"expansion,omitempty"`
 	// HasGaps means that the copy may lack something. A version without a copy was then not necessarily deleted by a client.
@@ -86,11 +88,26 @@ type passed struct {
 
 func (r *record) isUnfinished() bool { return r.Phase != "" && r.Phase != serving }
 
+// hasCopiedAllPassed reports whether a passed version without a copy must have been deleted or replaced by a client.
+func (r *record) hasCopiedAllPassed() bool { return !r.HasGaps && r.Vanished == 0 }
+
+// countUnpassed returns how many versions were counted, and have not been seen by the cursor.
+func (r *record) countUnpassed() int64 { return r.Total.Versions + r.Vanished - r.Passed.Size.Versions }
+
+// setTotal keeps a later count from hiding what the cursor has missed.
+func (r *record) setTotal(total size) {
+	if r.Total != nil {
+		r.Vanished = max(r.Total.Versions+r.Vanished-total.Versions, 0)
+	}
+	r.Total = &total
+}
+
 // restart makes the move count and compare all that MinIO's folders have now. Once clients were served, it copies only what the
 // cursor has not passed.
 func (r *record) restart() {
 	r.Complete = ""
 	r.Total = nil
+	r.Vanished = 0
 	r.dropPlan()
 	if r.Phase == servingBoth {
 		r.HasGaps = true

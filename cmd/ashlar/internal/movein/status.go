@@ -92,7 +92,7 @@ func (r *run) publish(state movestatus.State, t movestatus.Trouble) {
 	}
 	s := movestatus.Status{
 		State: state, Versions: rec.Passed.Size.Versions, Bytes: rec.Passed.Size.Bytes, TotalVersions: total.Versions, TotalBytes: total.Bytes,
-		Freeing: rec.FreesOnTheWay, Trouble: t,
+		LeftOut: rec.Problems, Freeing: rec.FreesOnTheWay, Trouble: t,
 	}
 	if last := rec.Passed.Last; last.Bucket != "" {
 		s.Last = last.Bucket + "/" + string(last.Name)

@@ -53,6 +53,8 @@ type Status struct {
 	// Last is the BUCKET/NAME up to which all is copied, except the Failed names, which stay in MinIO's files.
 	Last   string `json:"last,omitempty"`
 	Failed int    `json:"failed"`
+	// LeftOut counts the objects, settings and rights that the move has gone on without. The log names them.
+	LeftOut int `json:"left_out"`
 	// Freeing means that originals are deleted once they are copied.
 	Freeing bool `json:"freeing"`
 	Trouble

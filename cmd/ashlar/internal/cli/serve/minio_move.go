@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/movestatus"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/control"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -84,6 +85,10 @@ func printMove(a *app.App, s movestatus.Status) error {
 		return a.Screen.PrintJSON(s)
 	case s.State == movestatus.Ended:
 		a.Screen.Printf("No move from MinIO is under way.\n")
+		if s.LeftOut > 0 {
+			a.Screen.Printf("The move has ended without %s, such as objects, settings or rights. The server's log says how to list them.\n",
+				text.Count(s.LeftOut, "item"))
+		}
 		return nil
 	}
 	for _, line := range report.FindingsOf([]*pb.Finding{a.Place().Complete(s.Finding())})[0].Lines() {
