@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/internal/load"
 	"github.com/ashlar/ashlar/internal/loglimit"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/internal/sigv4"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -84,6 +85,8 @@ type Config struct {
 	// CheckRedundancy and CheckMaintenance may be nil. They let storage servers in the same process fail two health checks:
 	// one with the header "X-Ashlar-Check: redundancy", and one with the query "maintenance=true".
 	CheckRedundancy, CheckMaintenance func(context.Context) error
+	// Move is set by `ashlar minio server`, whose gateway also serves what is still in MinIO's folders. Others leave it nil.
+	Move *moving.Move
 	// Now replaces the clock in tests.
 	Now func() time.Time
 }
@@ -225,6 +228,8 @@ type request struct {
 	// sourceRow is the metadata of a copy's source bucket, if that differs from the target bucket (rowOf).
 	sourceRow  *client.Bucket
 	encryption encryption
+	// held is zero unless the request reads an object (holdName).
+	held heldName
 	// visit is nil unless the request is for a website.
 	visit *visit
 	// hasImportedPolicy is set by findImportedPolicy.
@@ -263,7 +268,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, v *visit, refusa
 	q := &request{gateway: g, response: response, visit: v}
 	q.trace.Start(r.Context())
 	// Work on a copy, because an http.Handler must not modify its request.
-	own := r.WithContext(&q.trace)
+	own := r.WithContext(g.markForMove(&q.trace))
 	q.http, q.id = own, q.trace.ID()
 	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	response.limit, q.body.limit = &q.limit, &q.limit

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/internal/bwlimit"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/moving"
 	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
@@ -74,6 +75,9 @@ type Import struct {
 	// name waits for it. await returns when all earlier names are imported or reported as problems. Its result is false if
 	// the bucket's import has failed instead.
 	BeforeName func(bucket, name string, size int64, await func() bool)
+	// Move is set by `ashlar minio server`, and others leave it nil. With OnlySettings, the import then begins the move of each
+	// bucket. Otherwise it copies the names that MinIO still owns, and changes no setting.
+	Move *moving.Move
 }
 
 // ImportSource says how to reach the other store.
@@ -155,7 +159,10 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if m.Parallel = cmp.Or(m.Parallel, DefaultImportParallel); m.Parallel < 1 || m.Parallel > MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "an import must copy 1 to %d objects in parallel, not %d", MaxImportParallel, m.Parallel)
 	}
-	store, err := m.Source.open(ctx)
+	if m.Move != nil {
+		ctx = moving.Context(ctx)
+	}
+	store, err := m.open(ctx)
 	if err != nil {
 		return err
 	}
@@ -185,6 +192,9 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	limit := bwlimit.New(m.BytesPerSecond)
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
+		if m.Move != nil && !m.OnlySettings && !m.Move.IsMoving(place.Into) {
+			continue
+		}
 		b := &bucketImport{
 			Import: m, place: place, store: store, online: online, advice: advice, limit: limit, usage: usage, webhooks: webhooks,
 			progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{},
@@ -201,10 +211,17 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 		}
 		b.count(func(p *ImportProgress) { p.Done, p.FromMinIO = true, store.IsMinIO() })
 	}
-	if folders, ok := store.(remote.Folders); ok {
+	if folders, ok := store.(remote.Folders); ok && m.Move == nil { // A move checks before each step of its cursor.
 		return folders.Store.CheckStopped()
 	}
 	return nil
+}
+
+func (m Import) open(ctx context.Context) (remote.Source, error) {
+	if store := m.Move.Store(); store != nil {
+		return remote.Folders{Store: store}, nil
+	}
+	return m.Source.open(ctx)
 }
 
 // bucketImport is the state of importing one source bucket, or one prefix of it.
@@ -277,6 +294,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err := b.begin(ctx); err != nil {
 		return err
 	}
+	if b.Move != nil {
+		return b.runMove(ctx, settings)
+	}
 	// The bucket policy must be in force before the first object arrives.
 	if err := b.bringSettings(ctx, settings, false); err != nil {
 		return err
@@ -306,6 +326,10 @@ func (b *bucketImport) count(change func(*ImportProgress)) {
 	if change(&b.progress); b.Progress != nil {
 		b.Progress(b.progress)
 	}
+}
+
+func (b *bucketImport) countPresent(v remote.Version) {
+	b.count(func(p *ImportProgress) { p.Present, p.PresentBytes = p.Present+1, p.PresentBytes+v.Size })
 }
 
 // fail reports a problem of a version, or of the bucket if v is zero.

@@ -53,7 +53,7 @@ func parseTags(header string) (client.Tags, error) {
 }
 
 func (q *request) statTarget() (client.Object, error) {
-	o, err := q.gateway.client.Stat(q.ctx(), q.bucket, q.name, q.inVersion())
+	o, err := q.statHeld()
 	if err == nil {
 		q.describeVersion(o)
 		err = q.checkAllowed(o)
@@ -91,6 +91,9 @@ func (q *request) putTags() error {
 func (q *request) deleteTags() error { return q.replaceTags(nil, http.StatusNoContent) }
 
 func (q *request) replaceTags(tags client.Tags, status int) error {
+	if err := q.takeTarget(); err != nil {
+		return err
+	}
 	o, err := q.statTarget()
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func isBucketName(name string) bool { return name == systemFolder || bucketName.
 func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 	names := map[string]bool{}
 	for _, drives := range s.sets {
-		err := drives.list(ctx, "", func(entry fs.DirEntry) {
+		err := drives.list(ctx, "", false, func(entry fs.DirEntry) {
 			if !entry.Type().IsRegular() && bucketName.MatchString(entry.Name()) && len(names) <= maxBuckets {
 				names[entry.Name()] = true
 			}
@@ -46,7 +46,7 @@ func (s *Store) checkBucket(name string) error {
 func (s set) hasBucket(name string) bool {
 	var have, lack int
 	for _, d := range s {
-		if d.folder == "" {
+		if d.folder == "" || d.isGone() {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(d.folder, name))

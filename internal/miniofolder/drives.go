@@ -24,10 +24,18 @@ type drive struct {
 // isEnough reports whether so many drives include one of every write quorum, which is more than half of the set.
 func (s set) isEnough(drives int) bool { return 2*drives >= len(s) }
 
+func (s set) isMajority(drives int) bool { return 2*drives > len(s) }
+
 // outvotes reports whether something is a leftover of a failed write, or of a delete that some drives missed.
 func (s set) outvotes(have, lack int) bool { return lack > have && s.isEnough(lack) }
 
 func (d drive) isComplete() bool { return d.folder != "" && !d.healing }
+
+// errGone ends a lookup or a walk, since no single object or folder is at fault.
+var errGone = fail(ErrDrives, "too many of MinIO's drives have disappeared; mount them")
+
+// isGone reports whether a drive has disappeared or died since Open. It may then look empty, which must not count as a vote.
+func (d drive) isGone() bool { return !isFile(formatPath(d.folder)) }
 
 type driveFormat struct {
 	Version, Format, ID string

@@ -3,6 +3,7 @@ package miniofolder
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -106,10 +107,14 @@ func (s *Store) Object(ctx context.Context, bucket, name string) (Object, error)
 	if err := ctx.Err(); err != nil {
 		return Object{}, err
 	}
-	if !isBucketName(bucket) || !isPlainPath(bucket+"/"+strings.TrimSuffix(name, "/")) {
+	isOfMarker := !s.layout.FS && strings.HasSuffix(name, folderSuffix)
+	if !isBucketName(bucket) || !isPlainPath(bucket+"/"+strings.TrimSuffix(name, "/")) || isOfMarker {
 		return Object{}, ErrNotFound
 	}
-	o := s.lookUp(bucket, name, s.sets)
+	o := s.lookUp(bucket, name, s.sets, false)
+	if errors.Is(o.Err, errGone) {
+		return Object{}, o.Err
+	}
 	if !o.Exists() {
 		return Object{}, cmp.Or(s.checkParents(bucket+"/"+name), ErrNotFound)
 	}
@@ -128,7 +133,7 @@ func (s *Store) checkParents(path string) error {
 	return nil
 }
 
-func (s *Store) lookUp(bucket, name string, sets []set) Object {
+func (s *Store) lookUp(bucket, name string, sets []set, isBrief bool) Object {
 	if s.layout.FS {
 		return s.lookUpFile(bucket, name)
 	}
@@ -139,7 +144,7 @@ func (s *Store) lookUp(bucket, name string, sets []set) Object {
 	o := Object{Name: name}
 	var accepted []*candidate
 	for _, drives := range sets {
-		b := collectVotes(drives, path)
+		b := collectVotes(drives, path, isBrief)
 		winners, err := b.decide()
 		accepted = append(accepted, winners...)
 		o.Err = cmp.Or(o.Err, err)

@@ -53,17 +53,7 @@ func (f Folders) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, erro
 			if o.Outvoted && l.Outvoted != nil {
 				l.Outvoted(o.Name)
 			}
-			versions := versionsOf(o)
-			switch {
-			case o.Err != nil || l.Versions || len(versions) == 0:
-			case len(versions) > 1 || versions[0].ID != protocol.NullVersionID || versions[0].Marker:
-				o.Err = errors.New("it has versions, but its bucket has no versioning, so the bucket's settings may be lost; enable versioning in MinIO")
-			default:
-				versions[0].ID = ""
-			}
-			if o.Err != nil {
-				versions = []Version{{Bucket: l.Bucket, Name: o.Name, Err: markUnreadable(o.Err)}}
-			}
+			versions := ListVersions(o, l)
 			if len(versions) > 0 && !yield(versions, nil) {
 				return
 			}
@@ -71,16 +61,34 @@ func (f Folders) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, erro
 	}
 }
 
+// ListVersions returns what Folders.Names lists for an object.
+func ListVersions(o miniofolder.Object, l Listing) []Version {
+	versions := versionsOf(o)
+	switch {
+	case o.Err != nil || l.Versions || len(versions) == 0:
+	case len(versions) > 1 || versions[0].ID != protocol.NullVersionID || versions[0].Marker:
+		o.Err = errors.New("it has versions, but its bucket has no versioning, so the bucket's settings may be lost; enable versioning in MinIO")
+	default:
+		versions[0].ID = ""
+	}
+	if o.Err != nil {
+		versions = []Version{{Bucket: l.Bucket, Name: o.Name, Err: markUnreadable(o.Err)}}
+	}
+	return versions
+}
+
 func versionsOf(o miniofolder.Object) []Version {
 	versions := make([]Version, len(o.Versions))
 	for i := range o.Versions {
-		v := &o.Versions[i]
-		versions[i] = Version{
-			Bucket: v.Bucket, Name: v.Name, ID: v.ID, ETag: v.ETag, Size: v.Size, Modified: v.Modified,
-			Marker: v.Marker, Latest: i == len(versions)-1, stored: v,
-		}
+		versions[i] = VersionOf(&o.Versions[i])
+		versions[i].Latest = i == len(versions)-1
 	}
 	return versions
+}
+
+// VersionOf returns v as Folders lists it, without Latest. Its Document and Parts read no files, so they need no Store.
+func VersionOf(v *miniofolder.Version) Version {
+	return Version{Bucket: v.Bucket, Name: v.Name, ID: v.ID, ETag: v.ETag, Size: v.Size, Modified: v.Modified, Marker: v.Marker, stored: v}
 }
 
 // Document implements Source. A version must be from Names or Current.

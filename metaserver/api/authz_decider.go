@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/miniopolicy"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -43,6 +44,8 @@ type decider struct {
 	changesExportSnapshot bool
 	// holdsForRead is set if the request protects the blocks of a read from garbage collection.
 	holdsForRead bool
+	// unmoved stands for the stored object, if it is set (authz_unmoved.go).
+	unmoved *miniopolicy.Unmoved
 	// encryption holds the encryption condition values for the puts that are being authorized (authz_encryption.go).
 	encryption access.Facts
 	// check is attached to the request's Raft command, so that the state machine can verify that the authorization
@@ -102,7 +105,7 @@ func (d *decider) decideNow() error {
 	}
 	decide := d.pending
 	err := d.decideAt(pb.Level_LEVEL_STALE, decide)
-	if isRefusal(err) || err == nil && len(d.check.RefusedItems) > 0 {
+	if isRefusal(err) || movemark.IsRefusal(err) || err == nil && len(d.check.RefusedItems) > 0 {
 		err = d.decideAt(pb.Level_LEVEL_LINEARIZABLE, decide)
 	}
 	if err == nil {
@@ -146,7 +149,10 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 	switch {
 	case rules.isCreated && rules.Policy != nil:
 		var isExempt bool
-		if isExempt, err = d.isExemptExport(bucket); isExempt {
+		if isExempt, err = d.isExemptExport(bucket); !isExempt && err == nil {
+			isExempt, err = d.isExemptMove(bucket)
+		}
+		if isExempt {
 			rules.Bucket = new(*rules.Bucket) // The cache shares the original.
 			rules.Policy = nil
 		}
@@ -194,7 +200,7 @@ func (d *decider) decide(q access.Request, rules *access.Bucket) (decision acces
 	var object *access.Object
 	if access.NeedsObject(&d.caller.Principal, q, rules) {
 		checked := &record.CheckedObject{Bucket: q.Bucket, Name: q.Name, VersionId: q.VersionID}
-		if object, err = state.ObjectAccess(d.view, checked); err != nil {
+		if object, err = d.findObjectAccess(checked); err != nil {
 			return decision, err
 		}
 		if checked.Missing = object == nil; d.check != nil {

@@ -27,6 +27,7 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 		cmd.Request = "" // a client must not act in the leader's name
 	}
 	nameSender(ctx, cmd)
+	silenceMove(ctx, cmd)
 	if d := deciderOf(ctx); d != nil {
 		if d.effects.IsRead() {
 			return nil, protocol.Errorf(protocol.Internal, "the command %s comes from a route that is declared read-only", state.CommandName(cmd))
@@ -35,6 +36,9 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 			return nil, err
 		}
 		cmd.Access = d.check
+		if err := d.addFenceOfMove(cmd); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.markKeptRights(ctx, cmd); err != nil {
 		return nil, err
