@@ -244,7 +244,7 @@ operator: ## a scripted operator follows `ashlar doctor` after random accidents:
 		-operator.deployments $(DEPLOYMENTS) -partial.at-once $(SITES)
 
 slips: ## an operator mistypes each line of the deployment and recovery pages under systemd: STORIES (5) seeds from SEED on; CHAPTERS chooses some (root)
-	$(if $(filter-out 0,$(SEED)),ASHLAR_SEED=$(SEED)) $(FULL) -timeout 0 -run TestSlips ./integration/dist -slips.seeds $(STORIES) -slips.chapters '$(CHAPTERS)'
+	$(if $(filter-out 0,$(SEED)),ASHLAR_SEED=$(SEED)) $(RELEASE) -timeout 0 -run TestSlips ./integration/dist -slips.seeds $(STORIES) -slips.chapters '$(CHAPTERS)'
 
 kubernetes: ## the chart under a real kubelet: lost nodes, volumes and quorums, scaling, an upgrade and a rollback (root)
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(RELEASE) -timeout 2h ./integration/kubernetes

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var (
@@ -27,7 +28,11 @@ type chapter struct {
 	do   func(*operator)
 }
 
-func TestSlipsWithRoles(t *testing.T) { testSlips(t, roleChapters, func(uint64) bool { return false }) }
+// The full tier types the same lines with a root key, in TestSlipsWithEncryptedRoles.
+func TestSlipsWithRoles(t *testing.T) {
+	tier.Need(t, tier.Release)
+	testSlips(t, roleChapters, func(uint64) bool { return false })
+}
 
 func TestSlipsWithEncryptedRoles(t *testing.T) {
 	testSlips(t, roleChapters, func(uint64) bool { return true })
