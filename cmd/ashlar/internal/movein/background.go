@@ -118,6 +118,7 @@ func (r *run) explain(ctx context.Context, err error) *blockage {
 		return &blockage{Trouble: troubleWithMinIO, needsOperator: true}
 	case errors.Is(err, errNoGain):
 		r.record.stopFreeing()
+		r.record.DoubtsPassed = false // The last batch was verified and deleted, and most originals may remain.
 		if failure := r.record.save(ctx, r.client); failure != nil {
 			r.choice = r.keepOriginalsChoice()
 			b.Evidence = []string{"the end of the freeing is not recorded: " + failure.Error()}

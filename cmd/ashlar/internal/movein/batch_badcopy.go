@@ -29,7 +29,7 @@ func (b *batcher) checkCopies(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return b.checkTakenCopies(ctx)
 }
 
 // checkCopy returns errBadCopy if the name is still MinIO's, and Ashlar lacks a good copy of one of its versions.

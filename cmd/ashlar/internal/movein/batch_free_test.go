@@ -88,6 +88,37 @@ func TestMoveGoesOnWithoutFreeingAndHidesNoBadCopy(t *testing.T) {
 	}
 }
 
+func TestBadCopyThatClientsGetIsReportedAfterKeep(t *testing.T) {
+	for _, isPassed := range []bool{true, false} {
+		b := newBed(t, newFSDrive(t, "files/a", "files/b"))
+		b.copyUntil("files/a")
+		original := filepath.Join(b.drives[0], "files", "a")
+		before, err := os.Stat(original)
+		must(t, err)
+		must(t, os.Chtimes(write(t, original, "correct"), before.ModTime(), before.ModTime()))
+		b.change(func(rec *record) {
+			rec.IsFreed = true
+			rec.FreesOnTheWay = true
+			if !isPassed {
+				rec.Passed = passed{}
+			}
+		})
+		must(t, b.start(""))
+		must(t, b.mover.Move().Adopt(t.Context(), "files", "a"))
+		b.await(movestatus.Paused)
+		b.order(movestatus.Resume)
+		b.order(b.awaitOffer(errUnsafeToFree.Error(), "keep"))
+		if s := b.awaitRest(); s.State != movestatus.Blocked {
+			t.Errorf("passed: %t: the move takes the bad copy for a good one: %+v", isPassed, s)
+			continue
+		}
+		b.order(b.awaitOffer("files/a", "skip"))
+		if s := b.await(movestatus.Ended); s.LeftOut != 1 || isGone(original) {
+			t.Errorf("passed: %t: the loss must be counted, and the original stay: %+v", isPassed, s)
+		}
+	}
+}
+
 func TestFreeingStopsAfterTwoDeletionsWithoutAGain(t *testing.T) {
 	g := gain{isProven: true, deleted: trialBytes}
 	if err := g.noteVainDeletion(0); err != nil || g.isProven {

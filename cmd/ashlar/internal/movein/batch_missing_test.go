@@ -20,9 +20,12 @@ func takeAway(t *testing.T, path string) (putBack func()) {
 	}
 }
 
-// awaitRest returns the status once a resumed move no longer copies.
+// awaitRest returns the status once a resumed move no longer counts or copies.
 func (b *bed) awaitRest() (s movestatus.Status) {
-	wait.For(func() bool { s = b.mover.shown.read(); return s.State != movestatus.Copying })
+	wait.For(func() bool {
+		s = b.mover.shown.read()
+		return s.State != movestatus.Copying && s.State != movestatus.Counting
+	})
 	return s
 }
 

@@ -98,6 +98,9 @@ func (r *run) copyRest(ctx context.Context) error {
 		return err
 	}
 	r.show(movestatus.Copying)
+	if err := r.checkPassedCopies(ctx); err != nil {
+		return err
+	}
 	if err := b.resumeFreeing(ctx); err != nil {
 		return err
 	}

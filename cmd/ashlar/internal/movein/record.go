@@ -72,6 +72,8 @@ type record struct {
 	Deletions int64 `json:"deletions,omitempty"`
 	// DoubtsCopies means that a copy has failed its verification, or may have, so copies are verified even if nothing more is freed.
 	DoubtsCopies bool `json:"doubts_copies,omitempty"`
+	// DoubtsPassed means that the passed names whose originals remain must be verified again.
+	DoubtsPassed bool `json:"doubts_passed,omitempty"`
 	// CodeAfterMs is the cluster's own delay of background coding, while the move has replaced it.
 	CodeAfterMs *uint64 `json:"code_after_ms,omitempty"`
 
@@ -132,6 +134,7 @@ func (r *record) stopFreeing() {
 	r.FreesOnTheWay = false
 	r.FreeingStops++
 	r.DoubtsCopies = true
+	r.DoubtsPassed = true
 	r.dropPlan()
 }
 
