@@ -230,6 +230,9 @@ func (o *operator) enter(remark string, l line) outcome {
 		}
 	}
 	o.lastEntry = entry
+	if strings.Contains(got.text, "%!") {
+		o.t.Errorf("%s has printed a garbled message: %s", l, got.text)
+	}
 	return got
 }
 

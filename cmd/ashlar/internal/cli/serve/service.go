@@ -139,16 +139,21 @@ func (s *roleService) setUp(ctx context.Context) error {
 	if err != nil && !keepsWaiting {
 		return s.undo(context.WithoutCancel(ctx), err)
 	}
-	if err = s.store(s.settings); err == nil {
-		err = s.unit.enable(context.WithoutCancel(ctx))
-	}
-	if err != nil {
+	if err := s.keep(context.WithoutCancel(ctx)); err != nil {
 		return app.WithHint(err, "the server runs with this line, but its next start may not; remove the cause, and run the line again")
 	}
 	if keepsWaiting {
 		return protocol.Errorf(protocol.Unavailable, "%s has its settings, starts at boot, and keeps trying, but %w", s.unit, err)
 	}
 	return s.report(ctx)
+}
+
+// keep makes the running settings those of every later start.
+func (s *roleService) keep(ctx context.Context) error {
+	if err := s.store(s.settings); err != nil {
+		return err
+	}
+	return s.unit.enable(ctx)
 }
 
 // inspect reads the state of the service.
