@@ -24,6 +24,7 @@ func (s *Server) findMetaservers(ctx context.Context) {
 	}
 	// The responding metaserver may have a stale list, so keep the known addresses too until the leader is asked again.
 	s.known.CompareAndSwap(known, &join.Servers{Client: union(found.Servers.Client, known.Client), Admin: union(found.Servers.Admin, known.Admin)})
+	s.noteMovedMetaservers()
 }
 
 func union(first, second []string) (all []string) {

@@ -364,11 +364,15 @@ func (s *Server) AddMetaservers(more join.Servers) {
 func (s *Server) followMetaservers() {
 	for sleep.For(s.life, s.known.Load().FollowEvery()) {
 		if s.learnMetaservers(s.life) {
-			select {
-			case s.moved <- struct{}{}:
-			default:
-			}
+			s.noteMovedMetaservers()
 		}
+	}
+}
+
+func (s *Server) noteMovedMetaservers() {
+	select {
+	case s.moved <- struct{}{}:
+	default:
 	}
 }
 

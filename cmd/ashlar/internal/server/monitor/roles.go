@@ -363,5 +363,6 @@ func (r Record) readFromFolders(ctx context.Context, m diagnosis.Machine) readin
 // ConfigureClient is for a blockserver, or the folder of a stopped single role. It blocks while that disk hangs.
 func (r Record) ConfigureClient(files trust.Files) client.Config {
 	saved, _ := join.Load(files.Cert) // only a certificate from the cluster's CA comes with addresses
-	return client.Config{Endpoints: slices.Concat(r.Peers, r.Endpoints, saved.Servers.Client), Cluster: r.Cluster, TLS: files}
+	// The server's own list is the newest. After a move, dead addresses in front of it would use up the time of a reading.
+	return client.Config{Endpoints: slices.Concat(saved.Servers.Client, r.Peers, r.Endpoints), Cluster: r.Cluster, TLS: files}
 }
