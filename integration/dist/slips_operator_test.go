@@ -135,7 +135,11 @@ func (o *operator) slip(kind string, wrong, right line) {
 		o.words["FOREIGN-TOKEN"] = o.foundForeignCluster(wrong.tokenRole())
 	}
 	if wrong.startedRole() == "" {
-		o.enter("wrong "+kind, wrong)
+		got := o.enter("wrong "+kind, wrong)
+		// The right line cannot correct a login on another machine, which goes stale when the CA is replaced.
+		if got.code == 0 && strings.HasPrefix(wrong.command, "ashlar login ") && wrong.prompt != right.prompt {
+			o.enter("", line{prompt: wrong.prompt, command: "ashlar logout"})
+		}
 		return
 	}
 	h := o.hostOf(wrong)
