@@ -7,9 +7,11 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -19,6 +21,8 @@ const (
 	// An unfinished move has movingFormat, which release 0.7 refuses. That release would copy again what clients have deleted.
 	recordFormat, movingFormat = 1, 2
 	maxRecordSize              = 64 << 10
+	// maxSaveDelay is how long an order or a stop waits for a write of the record that is under way.
+	maxSaveDelay = 5 * time.Second
 )
 
 // phase is empty if the store has no record.
@@ -203,12 +207,22 @@ func isAbsent(err error) bool {
 
 // save fails if another process has changed the record since it was loaded.
 func (r *record) save(ctx context.Context, c *client.Client) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// An order cancels ctx, and then reads the record. A write that was given up could be applied after that reading.
+	saving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		sleep.For(saving, maxSaveDelay)
+		cancel()
+	})()
 	content, _ := json.Marshal(r) // It has only numbers and text.
 	condition := client.IfAbsent()
 	if !r.version.IsZero() {
 		condition = client.IfVersion(r.version)
 	}
-	o, err := c.Put(ctx, protocol.GatewayBucket, recordName, bytes.NewReader(content), condition)
+	o, err := c.Put(saving, protocol.GatewayBucket, recordName, bytes.NewReader(content), condition)
 	if err == nil {
 		r.version = o.Version
 	}
