@@ -245,9 +245,9 @@ func TestMoveInWithoutDamagedObjects(t *testing.T) {
 	})
 	must(t, os.Truncate(w.find("files/bad-metadata/xl.meta")[0], 20))
 	w.Env = append(w.Env, "ASHLAR_MINIO_MOVE=skip-00000000")
-	p := w.startBlocked("files/bad-content", "files/bad-metadata")
+	w.startBlocked("files/bad-content", "files/bad-metadata")
 	w.expectStatus(http.StatusOK, "GET /files/sound", "PUT /files/new")
-	w.order("skip", p)
+	w.followStepThatLosesData()
 	w.awaitState(ended)
 	w.expect(exitPartial, "stays: files/bad-content", w.freeLine("--yes")...)
 	if left := w.find("files/*/*/part.1"); len(left) != 2 || len(w.find("files/bad-*/xl.meta")) != 2 || len(w.find("files/sound")) > 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/advice"
 )
 
 // The states of a move.
@@ -104,6 +105,28 @@ func (w *world) order(verb string, p progress) {
 		w.t.Fatalf("%s is not offered: %s", verb, p.text)
 	}
 	w.Run("minio", "move", choice)
+}
+
+// followStepThatLosesData runs the command that `ashlar doctor` offers as the last resort for a blocked move.
+func (w *world) followStepThatLosesData() {
+	w.t.Helper()
+	var doctor struct {
+		Findings []struct {
+			Code  string
+			Steps []advice.Step
+		}
+	}
+	out, _ := w.Command("doctor", "-o", "json").Output() // The exit code says that the store is not well.
+	must(w.t, json.Unmarshal(out, &doctor))
+	for _, f := range doctor.Findings {
+		for _, step := range f.Steps {
+			if f.Code == advice.MoveBlocked.Code() && step.LosesData {
+				w.Run(strings.Fields(step.Command)[1:]...)
+				return
+			}
+		}
+	}
+	w.t.Fatalf("doctor offers no way on that is marked as losing data: %s", out)
 }
 
 // startPaused begins a move that copies nothing until it is resumed. A lack of space blocks it first.

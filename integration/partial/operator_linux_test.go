@@ -172,6 +172,9 @@ func drawRolesIncident(r *rand.Rand) incident {
 
 func TestEachFindingThatCanLoseDataHasAnIncident(t *testing.T) {
 	for _, kind := range advice.Kinds() {
+		if kind == advice.MoveBlocked {
+			continue // It needs MinIO, so TestMoveInWithoutDamagedObjects in miniomove follows its step.
+		}
 		if kind.LosesData() && !slices.ContainsFunc(someIncidents, func(in incident) bool { return in.finding == kind }) {
 			t.Errorf("a step of %s can lose data, but none of someIncidents leads to it", kind.Code())
 		}
