@@ -1,5 +1,7 @@
 package s3_test
 
+//lint:file-ignore SA1019 Only WrapConn lets a test delay a request.
+
 import (
 	"bufio"
 	"bytes"
@@ -71,7 +73,7 @@ func (b *moveBed) openDelayed() (ctx context.Context, c *client.Client, deliver 
 	ctx, giveUp := context.WithCancel(b.t.Context())
 	d := &delayer{giveUp: giveUp}
 	wrap := func(conn net.Conn) net.Conn { return &delayedConn{Conn: conn, delayer: d} }
-	c = b.cluster.Open(client.Config{WrapConn: wrap, CloseTimeout: time.Millisecond}) //nolint:staticcheck // Nothing else can delay a request.
+	c = b.cluster.Open(client.Config{WrapConn: wrap, CloseTimeout: time.Millisecond})
 	return ctx, c, func() {
 		held := d.conn.Load()
 		if held == nil {
