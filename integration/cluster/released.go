@@ -20,8 +20,7 @@ const (
 	ThirdRelease = "206c23f9"
 	// FifthRelease, 0.5, is the oldest that a cluster can go back to. It has no checksums in its log, and only flat exports.
 	FifthRelease = "a44fbc3a"
-	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays. It is the newest
-	// release with a lower feature level, so tests that finalize an upgrade begin on it.
+	// SixthRelease, 0.6, keeps the flags that decide access in each process, and has no relays.
 	SixthRelease = "514f19ef"
 )
 

@@ -3,7 +3,7 @@
 //
 // Three `ashlar server` machines and a second site serve backups, a build cache, a coded archive and documents with
 // snapshots and a webhook, all at once. Every period is short, and the amount of live data is steady. A ledger verifies
-// every read. The cluster begins on release 0.6. Under load it is upgraded, finalized and encrypted. Then a disk
+// every read. The cluster begins on release 0.7. Under load it is upgraded, finalized and encrypted. Then a disk
 // is lost and replaced, and a machine fails.
 //
 // Four partial faults strike the leader: it cannot be called, and its disk hangs, is filled and turns read-only. During

@@ -104,7 +104,7 @@ type site struct {
 
 func startSite(t *testing.T) *site {
 	if *released == "" {
-		*released = cluster.BuildReleased(t, t.Context(), cluster.SixthRelease)
+		*released = cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	}
 	network, err := machines.New()
 	must(t, err)

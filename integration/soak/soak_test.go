@@ -16,7 +16,7 @@ import (
 var (
 	length   = flag.Duration("soak.for", 0, "how long the load runs; without it there is no soak")
 	pageFile = flag.String("soak.page", "soak.html", "the file for the page of charts")
-	released = flag.String("soak.released", "", "the command of "+cluster.SixthRelease+" (default: built from the history)")
+	released = flag.String("soak.released", "", "the command of "+cluster.LastRelease+" (default: built from the history)")
 
 	// ashlar is the path of the binary.
 	ashlar string

@@ -17,7 +17,7 @@ func Previous(level uint32) string {
 }
 
 // FeatureLevel is state.FeatureLevel for blockservers, which must not import that package.
-const FeatureLevel = 7
+const FeatureLevel = 8
 
 var commit atomic.Pointer[string]
 

@@ -81,15 +81,16 @@ import (
 //	   the content of a small object has a row of its own (object_inline.go)
 //	   a partition that has run out of spares gets other target nodes (layout_fallback.go)
 //	   a lost block that is found outside its target nodes is marked for rebalancing (block_draft.go)
-const FeatureLevel = 7
+//	8  a member that does not support it is refused, as at every level
+const FeatureLevel = 8
 
 // Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the current feature level. A command that changed with level 7 has this
+// level returns the current feature level. A command that changed with level 8 has this
 // form:
 //
-//	if a.level() >= 7 { ... }
+//	if a.level() >= 8 { ... }
 //
 // Below the new feature level, a command must behave exactly as in older builds. decodeCommands hides newer message
 // fields at lower levels, so such a field needs no level check. A new field of Command itself, a new enum value and a
