@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/internal/livecluster"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -202,9 +203,9 @@ func (l *loss) refuseRecovery(accepted bool) error {
 			"nothing was done: the metaserver at %s has acknowledged writes that this one lacks; run the recovery there", l.ahead)
 	case v.Reason == verdict.BackupIsNewer:
 		return protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was done: this metaserver is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
+			"nothing was done: this metaserver is at version %s, and the blockservers have a newer backup, of version %s from %s. "+
 				"If no other metaserver can be brought back, restore that with `ashlar rebuild` (docs/recover/restore.md)",
-			l.survivor.Version, l.backup.Version, l.backup.Time.UTC().Format(time.DateTime))
+			l.survivor.Version, l.backup.Version, text.Time(l.backup.Time.UTC()))
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --accept-loss, because %s.\n\n%s", l.explainGap(v.Gap), l)
 }
@@ -284,7 +285,7 @@ func (l *loss) left() string { return strings.Join(slices.Sorted(maps.Values(l.r
 // String says what is kept, what may be lost, and what happens next.
 func (l *loss) String() string {
 	s, b := l.survivor, &strings.Builder{}
-	when := func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+	when := func(t time.Time) string { return text.Time(t.UTC()) }
 	fmt.Fprintf(b, "Kept: all that this metaserver holds, up to version %s (entry %d of term %d, written %s).\n", s.Version, s.Index, s.Term, when(s.Written))
 	from := s.Version
 	from.Counter++

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -78,9 +79,9 @@ func (s *Server) refuseNewerBackup(ctx context.Context) (unchecked []uint32, err
 	newest, unchecked, err := s.FindNewestBackup(ctx, func(uint32, string) bool { return false })
 	if own := s.replica.Version(); own.Less(newest.Version) {
 		return nil, protocol.Errorf(protocol.PreconditionFailed,
-			"nothing was changed: this metadata is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
+			"nothing was changed: this metadata is at version %s, and the blockservers have a newer backup, of version %s from %s. "+
 				"Restore that with `ashlar rebuild` (docs/recover/restore.md). To lose what only the backup has, add --accept-loss",
-			own, newest.Version, newest.Time.UTC().Format(time.DateTime))
+			own, newest.Version, text.Time(newest.Time.UTC()))
 	}
 	return unchecked, err
 }

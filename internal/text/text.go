@@ -1,4 +1,4 @@
-// Package text prints sizes, durations, counts and names for people, and reads sizes and durations as people write them.
+// Package text prints sizes, times, durations, counts and names for people, and reads the first three as people write them.
 //
 // It is pure: it does no I/O and reads no clock, so the state machine may use it.
 package text

@@ -26,7 +26,7 @@ func (j *judge) noteRepairs() {
 				continue
 			}
 			folders = union.Of(folders, []string{text.SafeName(r.GetFolder())})
-			evidence = append(evidence, at.UTC().Format(time.DateTime)+" UTC: "+text.SafeName(r.GetDamage()))
+			evidence = append(evidence, text.Time(at.UTC())+": "+text.SafeName(r.GetDamage()))
 		}
 		if len(evidence) > 0 {
 			f := j.add(advice.MetadataRepaired, memberSubject(m), next,

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -78,7 +79,7 @@ func (v *Verbs) findAt(
 }
 
 func stamp(unixMs int64) string {
-	return time.UnixMilli(unixMs).UTC().Format("2006-01-02 15:04:05 UTC")
+	return text.Time(time.UnixMilli(unixMs).UTC())
 }
 
 const (

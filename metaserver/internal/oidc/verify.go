@@ -14,6 +14,7 @@ import (
 	"github.com/go-jose/go-jose/v4/json"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -149,7 +150,7 @@ func (ps *Providers) verify(ctx context.Context, p *pb.Provider, token string, a
 	return &Identity{Subject: claims.Subject, Audience: audiences[listed], Claims: all}, nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+func stamp(t time.Time) string { return text.Time(t.UTC()) }
 
 // checkSignature returns the payload. A signature that no known key has made may mean that the provider has a new one.
 func (r *remote) checkSignature(ctx context.Context, signed *jose.JSONWebSignature) ([]byte, error) {

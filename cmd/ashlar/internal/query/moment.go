@@ -2,16 +2,13 @@ package query
 
 import (
 	"context"
-	"strings"
+	"errors"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
-
-// dateLayouts are the forms of a date. Without a zone, it is in local time.
-var dateLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
 
 // Moment is a point in time in a bucket's history. One field is set, or none for the current state.
 type Moment struct {
@@ -28,16 +25,14 @@ func ParseMoment(input string, now time.Time) (Moment, error) {
 	if v, err := protocol.ParseVersion(input); err == nil && !v.IsZero() {
 		return Moment{Version: v}, nil
 	}
-	for _, layout := range dateLayouts {
-		if date, err := time.ParseInLocation(layout, strings.Replace(input, " ", "T", 1), now.Location()); err == nil && !date.IsZero() {
-			return Moment{Date: date}, nil
-		}
-	}
-	if ago, err := text.ParseDuration(strings.TrimSuffix(input, " ago")); err == nil && ago > 0 {
-		return Moment{Date: now.Add(-ago)}, nil
+	switch date, err := text.ParsePast(input, now); {
+	case err == nil && !date.IsZero():
+		return Moment{Date: date}, nil
+	case err != nil && !errors.Is(err, text.ErrNotTime):
+		return Moment{}, protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
 	return Moment{}, protocol.Errorf(protocol.InvalidArgument,
-		"%s is not a point in time; give the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m, or a log version",
+		"%s is not a point in time; give the name of a snapshot, a time such as \"2026-01-31 14:00\" or \"2026-01-31 14:00-05:00\", a time ago such as 90m or 6mo, or a log version",
 		protocol.Quote(input))
 }
 
@@ -50,6 +45,22 @@ func (m Moment) Resolve(ctx context.Context, c *client.Client, bucket string) (c
 		return client.Moment{Version: s.At}, err
 	case m.Date.IsZero():
 		return client.Moment{Version: m.Version}, nil
+	case m.Date.After(time.Now()):
+		return m.resolveAhead(ctx, c, bucket)
 	}
 	return c.VersionAt(ctx, bucket, m.Date)
+}
+
+// resolveAhead resolves a date that is a little ahead of this machine's clock. It has passed if the cluster knows a later change.
+func (m Moment) resolveAhead(ctx context.Context, c *client.Client, bucket string) (client.Moment, error) {
+	present, err := c.VersionAt(ctx, bucket, m.Date.AddDate(1, 0, 0))
+	if err != nil {
+		return present, err
+	}
+	found, err := c.VersionAt(ctx, bucket, m.Date)
+	if err == nil && !found.Version.Less(present.Version) {
+		err = protocol.Errorf(protocol.InvalidArgument, "%s is in the future, because now it is %s; give an earlier time",
+			text.Time(m.Date), text.Time(time.Now().In(m.Date.Location())))
+	}
+	return found, err
 }

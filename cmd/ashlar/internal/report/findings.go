@@ -128,7 +128,7 @@ func SinceText(unixMs int64) string {
 	if unixMs == 0 {
 		return ""
 	}
-	return " since " + time.UnixMilli(unixMs).Local().Format(time.DateTime)
+	return " since " + text.Time(time.UnixMilli(unixMs))
 }
 
 // ShortID returns the beginning of an id, which is enough to recognize it.

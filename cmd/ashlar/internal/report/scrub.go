@@ -70,27 +70,27 @@ func (s *Scrub) passPeriod() time.Duration { return time.Duration(s.WithinSecond
 
 // Summary describes the progress in one sentence.
 func (s *Scrub) Summary(now time.Time) string {
-	var text string
-	switch oldest := time.UnixMilli(s.OldestUnixMs).Local().Format(time.DateTime); {
+	var line string
+	switch oldest := text.Time(time.UnixMilli(s.OldestUnixMs)); {
 	case s.Problem != "":
-		text = "NOT everything can be verified: " + s.Problem
+		line = "NOT everything can be verified: " + s.Problem
 	case s.OldestUnixMs == 0:
-		text = fmt.Sprintf("%d.%d%% of the first check of everything is done", s.PassPermille/10, s.PassPermille%10)
+		line = fmt.Sprintf("%d.%d%% of the first check of everything is done", s.PassPermille/10, s.PassPermille%10)
 		if s.IsLate(now) {
-			text += ", which should have taken " + daysText(s.passPeriod())
+			line += ", which should have taken " + daysText(s.passPeriod())
 		}
 	case s.IsLate(now):
-		text = fmt.Sprintf("NOT everything was verified within %s; the oldest check is of %s", daysText(s.passPeriod()), oldest)
+		line = fmt.Sprintf("NOT everything was verified within %s; the oldest check is of %s", daysText(s.passPeriod()), oldest)
 	default:
-		text = fmt.Sprintf("everything verified within %s; the oldest check is of %s", daysText(s.passPeriod()), oldest)
+		line = fmt.Sprintf("everything verified within %s; the oldest check is of %s", daysText(s.passPeriod()), oldest)
 	}
 	if s.Bad > 0 {
-		text += fmt.Sprintf("; %d bad copies found, %d repaired, %d not yet", s.Bad, s.Repaired, s.Waiting)
+		line += fmt.Sprintf("; %d bad copies found, %d repaired, %d not yet", s.Bad, s.Repaired, s.Waiting)
 	}
 	if s.Paused {
-		text += "; paused"
+		line += "; paused"
 	}
-	return text
+	return line
 }
 
 func daysText(d time.Duration) string {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // firstYear is when the CA of every cluster becomes valid. Before it, no server can verify even its own certificate.
@@ -23,7 +24,7 @@ func (s *runningServer) awaitClock(ctx context.Context, address string) error {
 			if time.Since(said) >= remindEvery {
 				said = time.Now()
 				s.logger.Warn("waits until the clock is set, because no certificate is valid at this time; check NTP, or set the date",
-					"clock", said.UTC().Format(time.DateTime))
+					"clock", text.Time(said.UTC()))
 			}
 			if !sleep.For(ctx, retryPause) {
 				return ctx.Err()

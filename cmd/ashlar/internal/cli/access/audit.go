@@ -117,7 +117,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 		if rows == nil {
 			rows = newAuditTable(a.Screen)
 		}
-		at := time.UnixMilli(r.AtUnixMs).UTC().Format(time.DateTime)
+		at := text.Time(time.UnixMilli(r.AtUnixMs))
 		rows.Print(r.Version, at, r.Kind, text.SafeName(r.Request), r.Subject())
 	}
 	if rows == nil && !a.Screen.JSON {
@@ -132,7 +132,7 @@ func newAuditTable(s *terminal.Screen) *terminal.Rows {
 	for _, kind := range report.AuditKinds() {
 		longest = max(longest, len(kind))
 	}
-	rows := s.NewRows(len("1.12345678"), len(time.DateTime), longest, len("0123456789abcdef-1"))
+	rows := s.NewRows(len("1.12345678"), text.TimeWidth, longest, len("0123456789abcdef-1"))
 	rows.Print("VERSION", "TIME", "KIND", "REQUEST", "ABOUT")
 	return rows
 }

@@ -375,10 +375,10 @@ func keyExpiry(k report.Key) string {
 	return dateText(k.EndsUnixMs)
 }
 
-// dateText returns a time in UTC; "never" for 0.
+// dateText returns a local time; "never" for 0.
 func dateText(unixMs int64) string {
 	if unixMs == 0 {
 		return "never"
 	}
-	return time.UnixMilli(unixMs).UTC().Format(time.DateTime)
+	return text.Time(time.UnixMilli(unixMs))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -103,7 +104,7 @@ func tokenListCommand(a *app.App) *cobra.Command {
 				rows := [][]string{{"ID", "ROLE", "USED", "VALID UNTIL"}}
 				for _, one := range t.Tokens {
 					used := strconv.Itoa(one.Used) + " of " + strconv.Itoa(int(one.Uses))
-					rows = append(rows, []string{one.ID, one.Role, used, one.Until.Format("2006-01-02 15:04 UTC")})
+					rows = append(rows, []string{one.ID, one.Role, used, text.Time(one.Until.Local())})
 				}
 				return a.Screen.PrintTable(rows)
 			})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -292,5 +291,5 @@ func createdText(b client.Bucket) string {
 	if b.CreatedAt.IsZero() {
 		return "-"
 	}
-	return b.CreatedAt.Local().Format(time.DateTime)
+	return text.Time(b.CreatedAt.Local())
 }

@@ -115,6 +115,6 @@ func printExportedVersion(a *app.App, e export.Entry) error {
 	if isMissing {
 		name += "  (content is missing)"
 	}
-	a.Screen.Printf("%s  %10s  run %-4d  %s\n", e.Modified.Local().Format(time.DateTime), size, e.From, name)
+	a.Screen.Printf("%s  %10s  run %-4d  %s\n", text.Time(e.Modified.Local()), size, e.From, name)
 	return a.Screen.WriteError()
 }

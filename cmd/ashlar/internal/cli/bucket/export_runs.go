@@ -120,7 +120,7 @@ func printRuns(a *app.App, r *export.Reader, runs []keptRun) error {
 			state += "; " + nameBuckets(run.Inexact) + " changed during the copy"
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(run.Number), run.Finished.Local().Format(time.DateTime), fmt.Sprint(len(run.Buckets)), fmt.Sprint(run.Versions),
+			fmt.Sprint(run.Number), text.Time(run.Finished.Local()), fmt.Sprint(len(run.Buckets)), fmt.Sprint(run.Versions),
 			text.Size(uint64(run.Bytes)), keys, state,
 		})
 	}

@@ -128,5 +128,5 @@ func describeLack(r report.FeedReader) string {
 		return "nothing"
 	}
 	return fmt.Sprintf("%s with %s of objects, since %s",
-		text.Count(uint64(r.BehindEvents), "event"), text.Size(uint64(r.BehindBytes)), cmdutil.LocalTime(r.BehindSince))
+		text.Count(uint64(r.BehindEvents), "event"), text.Size(uint64(r.BehindBytes)), text.Time(r.BehindSince.Local()))
 }

@@ -81,7 +81,7 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 		return err
 	}
 	if !a.Screen.JSON {
-		a.Screen.Notef("importing run %d of %s", cfg.Run.Number, cfg.Run.Time.Local().Format(time.DateTime))
+		a.Screen.Notef("importing run %d of %s", cfg.Run.Number, text.Time(cfg.Run.Time.Local()))
 	}
 	view := &restoreView{app: a, dryRun: cfg.DryRun, sizes: map[string]int64{}}
 	if !slices.ContainsFunc(cfg.Places, func(p s3.ImportPlace) bool { return p.Prefix != "" || p.Into != "" }) {
@@ -100,7 +100,7 @@ func runRestore(ctx context.Context, a *app.App, cfg restore.Config) error {
 	case cfg.Keys && cfg.DryRun:
 		a.Screen.Notef("a dry run does not compare keys and identities")
 	case len(keys) > 0:
-		a.Screen.Notef("the keys and identities are those of %s; revoke again those that were revoked since", cfg.Run.Time.Local().Format(time.DateTime))
+		a.Screen.Notef("the keys and identities are those of %s; revoke again those that were revoked since", text.Time(cfg.Run.Time.Local()))
 	case !cfg.Keys && len(cfg.Places) == 0:
 		a.Screen.Notef("the export also has keys and identities; --keys imports them")
 	}

@@ -51,7 +51,7 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 }
 
 func printExpiries(a *app.App, expiries iter.Seq2[client.Expiry, error], onlyTotals bool) error {
-	rows, totals := a.Screen.NewRows(len("noncurrent"), len("1023 KiB"), len("2006-01-02 15:04:05"), len("rule-100")), report.ExpiryTotals{}
+	rows, totals := a.Screen.NewRows(len("noncurrent"), len("1023 KiB"), text.TimeWidth, len("rule-100")), report.ExpiryTotals{}
 	for e, err := range expiries {
 		if err != nil {
 			return err
@@ -70,7 +70,7 @@ func printExpiries(a *app.App, expiries iter.Seq2[client.Expiry, error], onlyTot
 			if e.ID != "" {
 				name += " (" + text.SafeName(e.ID) + ")"
 			}
-			rows.Print(report.ExpiryAction(e), text.Size(uint64(e.Size)), cmdutil.LocalTime(e.Modified), text.SafeName(e.Rule), name)
+			rows.Print(report.ExpiryAction(e), text.Size(uint64(e.Size)), text.Time(e.Modified.Local()), text.SafeName(e.Rule), name)
 		}
 		totals.Add(e)
 	}

@@ -70,7 +70,7 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 	rows := [][]string{{"BUCKET", "STATE", "LAG", "PENDING", "SIZE", "LEFT OUT", "REPORTED"}}
 	for _, s := range all {
 		if s.Missing {
-			rows = append(rows, []string{text.SafeName(s.Bucket), "missing", "-", "-", "-", "all", cmdutil.LocalTime(s.Reported)})
+			rows = append(rows, []string{text.SafeName(s.Bucket), "missing", "-", "-", "-", "all", text.Time(s.Reported.Local())})
 			continue
 		}
 		lag, about := "-", ""
@@ -82,7 +82,7 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 		}
 		rows = append(rows, []string{
 			s.Bucket, s.Phase, lag, about + fmt.Sprint(s.PendingChanges), about + text.Size(s.PendingBytes),
-			fmt.Sprint(s.Conflicts + s.Failures), cmdutil.LocalTime(s.Reported),
+			fmt.Sprint(s.Conflicts + s.Failures), text.Time(s.Reported.Local()),
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {

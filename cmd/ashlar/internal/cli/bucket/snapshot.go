@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -123,7 +124,7 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 		if s.IsWebsite {
 			as = strings.TrimPrefix(as+", the website", ", ")
 		}
-		rows = append(rows, []string{s.Name, s.At.String(), s.Created.Local().Format(time.DateTime), by, cmp.Or(as, "-")})
+		rows = append(rows, []string{s.Name, s.At.String(), text.Time(s.Created.Local()), by, cmp.Or(as, "-")})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
@@ -134,7 +135,7 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 		a.Screen.Printf("schedule: %s\n", bucketsetting.ScheduleText(b.SnapshotSchedule))
 	}
 	if !past.HorizonTime.IsZero() {
-		a.Screen.Printf("the trash covers every moment since %s (version %s)\n", past.HorizonTime.Local().Format(time.DateTime), past.Horizon)
+		a.Screen.Printf("the trash covers every moment since %s (version %s)\n", text.Time(past.HorizonTime.Local()), past.Horizon)
 	}
 	return nil
 }

@@ -216,7 +216,7 @@ func describeDelivery(d report.Delivery) string {
 	if d.BehindEvents == 0 {
 		return "up to date"
 	}
-	line := fmt.Sprintf("%s behind, since %s", text.Count(d.BehindEvents, "event"), cmdutil.LocalTime(d.BehindSince))
+	line := fmt.Sprintf("%s behind, since %s", text.Count(d.BehindEvents, "event"), text.Time(d.BehindSince.Local()))
 	if d.Failure != "" {
 		line += ": " + d.Failure
 	}

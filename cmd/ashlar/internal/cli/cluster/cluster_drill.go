@@ -155,7 +155,7 @@ func printDrill(a *app.App, r *drill.Result) error {
 		return a.Screen.PrintJSON(r)
 	}
 	l := r.Loss
-	origin, secrets := "made "+r.Made.Local().Format(time.DateTime), "none, because the cluster has no TLS"
+	origin, secrets := "made "+text.Time(r.Made.Local()), "none, because the cluster has no TLS"
 	if r.File != "" {
 		origin = "from " + text.SafeName(r.File)
 	}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -273,7 +272,7 @@ func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, 
 func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 	l := r.Loss
 	rows := [][]string{
-		{"found", fmt.Sprintf("metadata of version %s, made %s", l.Version, r.Made.Local().Format(time.DateTime))},
+		{"found", fmt.Sprintf("metadata of version %s, made %s", l.Version, text.Time(r.Made.Local()))},
 		{"written", r.File},
 		{"readable", fmt.Sprintf("%d of %d blocks that it refers to", l.Blocks-l.Missing, l.Blocks)},
 		{"lost", fmt.Sprintf("%d blocks; %d objects cannot be read", l.Missing, l.Unreadable)},

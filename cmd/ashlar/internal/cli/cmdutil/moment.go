@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -53,7 +54,7 @@ func (m *Moment) Bind(cmd *cobra.Command, verb string, others ...string) {
 func (m *Moment) ResolveVersion(ctx context.Context, a *app.App, c *client.Client, bucket string) (client.Version, error) {
 	found, err := m.Resolve(ctx, c, bucket)
 	if err == nil && !m.Date.IsZero() && !a.Screen.JSON {
-		a.Screen.Notef("ashlar: %s as of %s, version %s", bucket, found.Time.Local().Format(time.DateTime), found.Version)
+		a.Screen.Notef("ashlar: %s as of %s, version %s", bucket, text.Time(found.Time.Local()), found.Version)
 	}
 	return found.Version, err
 }

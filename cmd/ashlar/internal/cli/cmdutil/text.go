@@ -35,9 +35,6 @@ func TimeText(unixMs int64) string {
 	return time.UnixMilli(unixMs).UTC().Format(time.RFC3339)
 }
 
-// LocalTime formats t in the local time zone.
-func LocalTime(t time.Time) string { return t.Local().Format(time.DateTime) }
-
 // NumberText formats n in decimal.
 func NumberText(n uint64) string { return strconv.FormatUint(n, 10) }
 

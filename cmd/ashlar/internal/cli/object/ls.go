@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -184,7 +183,7 @@ func (f *lsFlags) entryRow(e client.Entry) []string {
 	case e.IsPrefix():
 		return []string{"-", "-", "-", name}
 	}
-	return []string{text.Size(uint64(e.Size)), e.Modified.Local().Format(time.DateTime), e.Version.String(), name}
+	return []string{text.Size(uint64(e.Size)), text.Time(e.Modified.Local()), e.Version.String(), name}
 }
 
 // printDeleted prints a bucket as {"prefix": ...} and an object as itself.
@@ -200,10 +199,10 @@ func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
 	case d.Prefix != "":
 		return []string{text.SafeName(d.Prefix)}
 	case !f.long:
-		return []string{text.SafeName(d.Name), d.Version.String() + report.IDText(d.VersionID), d.Cause, "until " + cmdutil.LocalTime(d.Due)}
+		return []string{text.SafeName(d.Name), d.Version.String() + report.IDText(d.VersionID), d.Cause, "until " + text.Time(d.Due.Local())}
 	}
 	return []string{
 		text.Size(uint64(d.Size)), d.Version.String() + report.IDText(d.VersionID), d.Cause,
-		cmdutil.LocalTime(d.Deleted), "until " + cmdutil.LocalTime(d.Due), text.SafeName(d.Name),
+		text.Time(d.Deleted.Local()), "until " + text.Time(d.Due.Local()), text.SafeName(d.Name),
 	}
 }

@@ -133,7 +133,7 @@ func (r *removal) print(a *app.App) error {
 		if r.InTrash < r.Deleted {
 			which = strconv.Itoa(r.InTrash) + " of them "
 		}
-		a.Screen.Printf("%sin the trash until %s; `ashlar undelete` brings back what is there\n", which, r.TrashUntil.Local().Format(time.DateTime))
+		a.Screen.Printf("%sin the trash until %s; `ashlar undelete` brings back what is there\n", which, text.Time(r.TrashUntil.Local()))
 	}
 	return nil
 }

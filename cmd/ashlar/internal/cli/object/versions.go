@@ -9,7 +9,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
@@ -36,7 +35,7 @@ func versionRow(e client.VersionEntry) []string {
 	if e.Latest {
 		age = "latest"
 	}
-	return []string{e.VersionID, age, size, cmdutil.LocalTime(e.Modified), text.SafeName(e.Name)}
+	return []string{e.VersionID, age, size, text.Time(e.Modified.Local()), text.SafeName(e.Name)}
 }
 
 // removeVersions deletes versions and markers by their ids. The newest of each name goes last, so that readers

@@ -97,7 +97,7 @@ func readToEnd(ctx context.Context, c *client.Client, bucket string, q client.Fe
 }
 
 func printEvents(a *app.App, events iter.Seq2[client.Event, error]) error {
-	rows := a.Screen.NewRows(len("1.1000000"), len("2006-01-02 15:04:05"), len("delete-version"), len("1023 KiB"))
+	rows := a.Screen.NewRows(len("1.1000000"), text.TimeWidth, len("delete-version"), len("1023 KiB"))
 	for e, err := range events {
 		switch {
 		case err != nil:
@@ -108,7 +108,7 @@ func printEvents(a *app.App, events iter.Seq2[client.Event, error]) error {
 			if e.ETag != "" {
 				size = text.Size(uint64(e.Size))
 			}
-			rows.Print(e.Version.String(), cmdutil.LocalTime(e.At), e.Kind.String(), size, describeEvent(report.EventOf(e)))
+			rows.Print(e.Version.String(), text.Time(e.At.Local()), e.Kind.String(), size, describeEvent(report.EventOf(e)))
 			err = a.Screen.WriteError()
 		}
 		if err != nil {

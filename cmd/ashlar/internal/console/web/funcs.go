@@ -115,7 +115,7 @@ func formatTime(value any, now time.Time) template.HTML {
 	default:
 		shown = text.Age(age) + " ago"
 	}
-	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s UTC">%s</time>`, t.UTC().Format(time.RFC3339), t.UTC().Format(time.DateTime), shown))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s">%s</time>`, t.UTC().Format(time.RFC3339), text.Time(t.UTC()), shown))
 }
 
 // formatName isolates user-supplied text, so that it cannot change the direction of the surrounding text.

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -78,7 +77,7 @@ func (b *bucket) readSource(ctx context.Context) error {
 	}
 	if b.source = client.BucketFromWire(info); b.exported.Run < b.Run.Number {
 		b.warn(export.Entry{}, "run %d has not copied this bucket, so it is restored as of run %d, %s",
-			b.Run.Number, b.exported.Run, b.exported.Time.Local().Format(time.DateTime))
+			b.Run.Number, b.exported.Run, text.Time(b.exported.Time.Local()))
 	}
 	for _, prefix := range b.prefixes {
 		if prefix != "" && isEmpty(b.versions(ctx, prefix)) {

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
@@ -95,7 +94,7 @@ func (h *history) previewReplacement(e export.Entry) {
 	if !h.DryRun || !e.Latest || h.newest == nil || h.newest.DeleteMarker {
 		return
 	}
-	here := text.Size(uint64(h.newest.Size)) + ", of " + h.newest.Modified.Local().Format(time.DateTime)
+	here := text.Size(uint64(h.newest.Size)) + ", of " + text.Time(h.newest.Modified.Local())
 	if e.DeleteMarker {
 		h.warn(export.Entry{Name: e.Name}, "would replace the current object (%s) with a delete marker", here)
 	} else {

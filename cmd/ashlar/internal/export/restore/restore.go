@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -211,7 +211,7 @@ func (cfg Config) readIdentities(ctx context.Context) ([]byte, error) {
 			cfg.Run = run
 		}
 	}
-	switch earlier := fmt.Sprintf("run %d of %s", cfg.Run.Number, cfg.Run.Finished.Local().Format(time.DateTime)); {
+	switch earlier := fmt.Sprintf("run %d of %s", cfg.Run.Number, text.Time(cfg.Run.Finished.Local())); {
 	case cfg.Run.Identities == nil:
 		return nil, protocol.Errorf(protocol.NotFound, "run %d was exported without --keys; leave out --keys", chosen)
 	case cfg.Run.Number < chosen && !cfg.AcceptOldKeys:

@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/resolve"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -271,8 +272,8 @@ func (m *Machine) openClientWithNewLogin(ctx context.Context) (*client.Client, e
 	}
 	sleep.For(ctx, askTimeout) // each attempt makes the cluster issue a certificate
 	return nil, protocol.Errorf(protocol.Unavailable,
-		"the new login of this machine is not valid, and its clock says %s UTC; set the clock that is wrong, and this server continues",
-		time.Now().UTC().Format(time.DateTime))
+		"the new login of this machine is not valid, and its clock says %s; set the clock that is wrong, and this server continues",
+		text.Time(time.Now().UTC()))
 }
 
 // needsLogin reports whether a request failed with err because the machine needs a new client certificate.

@@ -130,7 +130,7 @@ func (m message) render(limit int, escape func(string) string, hasSteps bool) st
 	var b strings.Builder
 	omitted := m.Omitted
 	for _, f := range m.Findings {
-		lines := []string{fmt.Sprintf("%s %s (%s, since %s)", strings.ToUpper(f.Event), f.Code, f.Severity, f.Since.Format("2006-01-02 15:04 MST")), f.What}
+		lines := []string{fmt.Sprintf("%s %s (%s, since %s)", strings.ToUpper(f.Event), f.Code, f.Severity, text.Time(f.Since)), f.What}
 		lines = append(lines, f.Evidence...)
 		if hasSteps && f.Next != "" {
 			lines = append(lines, "-> "+f.Next)

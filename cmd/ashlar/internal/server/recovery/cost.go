@@ -3,12 +3,12 @@ package recovery
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/giveup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -121,9 +121,9 @@ func (s Site) listOtherMachines(c cost, gone []string) []string {
 
 func refuseNewerBackup(own protocol.Version, backup protocol.Manifest) error {
 	return protocol.Errorf(protocol.PreconditionFailed,
-		"nothing was done: the metadata on this machine is at version %s, and the blockservers have a newer backup, of version %s from %s UTC. "+
+		"nothing was done: the metadata on this machine is at version %s, and the blockservers have a newer backup, of version %s from %s. "+
 			"If no other metaserver can be brought back, restore that with `ashlar rebuild` (docs/recover/quorum.md)",
-		own, backup.Version, backup.Time.UTC().Format(time.DateTime))
+		own, backup.Version, text.Time(backup.Time.UTC()))
 }
 
 // refuseDamagedSource returns the refusal for verdict.SourceIsDamaged.

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/lossreport"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/union"
 	"github.com/ashlar/ashlar/internal/verdict"
 	"github.com/ashlar/ashlar/metaserver"
@@ -187,7 +187,7 @@ func (rp *repairer) compareBackups(ctx context.Context, draft *metaserver.Draft,
 func (x *examined) describeLoss(chosen *replica.Source, isBehind bool, unread []string) []string {
 	changes := "all changes after version " + chosen.Version.String()
 	if !chosen.Written.IsZero() {
-		changes += " of " + chosen.Written.Local().Format(time.DateTime)
+		changes += " of " + text.Time(chosen.Written.Local())
 	}
 	if !isBehind {
 		changes += ", if there were any: the end of the log is not certain"
