@@ -39,6 +39,9 @@ func TestFleetScripts(t *testing.T) {
 	runScripts(t, "fleet", embedded.Config{Blockservers: 4, Timing: dispatch.Timing{PingEvery: 100 * time.Millisecond, WriterWait: 50 * time.Millisecond}})
 }
 
+// TestTimeScripts runs the scripts that read every time in the output, which must not come from other scripts.
+func TestTimeScripts(t *testing.T) { runScripts(t, "time", embedded.Config{}) }
+
 func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 	t.Parallel()
 	cfg.Dir, cfg.Logger = t.TempDir(), slog.New(slog.DiscardHandler)
@@ -76,6 +79,8 @@ func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 			"waitfor":  waitFor,
 			"sametree": sameTree,
 			"fifo":     makeFIFO,
+			"feedback": feedTimesBack,
+			"ahead":    setTimeAhead,
 		},
 	})
 }

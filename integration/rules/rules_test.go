@@ -193,6 +193,11 @@ func TestExitsReportsBadSource(t *testing.T) {
 	checkReports(t, CheckExits(loadBad(t, "exits")), "bad.go:15: os.Exit", "log.Fatalf")
 }
 
+func TestTimes(t *testing.T) {
+	checkClean(t, CheckTimes(loadTree(t, root)))
+	checkReports(t, CheckTimes(loadBad(t, "times")), "bad.go:5: time.DateTime")
+}
+
 func TestDocumentation(t *testing.T) {
 	tree := loadTree(t, root)
 	checkClean(t, CheckPackageComments(tree))

@@ -56,6 +56,9 @@ func ParseDuration(text string) (time.Duration, error) {
 		if unit == "" {
 			return wrong("has no unit")
 		}
+		if unit == "M" {
+			return wrong("could mean minutes (m) or months (mo)")
+		}
 		unit = cmp.Or(unitWords[strings.TrimSuffix(strings.TrimSpace(unit), "s")], unit)
 		times := int64(1)
 		if n := days[unit]; n > 0 {
@@ -82,6 +85,17 @@ func ParseDuration(text string) (time.Duration, error) {
 		total = -total
 	}
 	return total, nil
+}
+
+// ParseWithin is ParseDuration for a value whose limit is a number of years of 365 days. The same number of years, which
+// has leap days, is read as that limit. The caller checks the range.
+func ParseWithin(text string, limit time.Duration) (time.Duration, error) {
+	d, err := ParseDuration(text)
+	isInYears := strings.Contains(text, "mo") || strings.Contains(text, "y") && !strings.Contains(text, "day")
+	if isInYears && d == limit/(daysInYear-1)*daysInYear {
+		return limit, err
+	}
+	return d, err
 }
 
 // ParseDays is ParseDuration for a number of whole days that is not negative. ok is false for any other text.

@@ -72,7 +72,7 @@ func TestDurations(t *testing.T) {
 		}
 	}
 	for in, want := range map[string]string{
-		"": "not a duration", "-": "not a duration", "5": "no unit", "d": "not a duration", "1d5": "no unit", "1M": "unknown unit", "7 d": "unknown unit", "--1s": "not a duration",
+		"": "not a duration", "-": "not a duration", "5": "no unit", "d": "not a duration", "1d5": "no unit", "1M": "minutes (m) or months (mo)", "7 d": "unknown unit", "--1s": "not a duration",
 		"106752d": "too long", "292y": "too long", "99999999999mo": "too long", "0.5y": "fraction", "99999999999999999999h": "too long", "100000d100000d": "too long", "1.2.3h": "not a duration", ".d": "fraction of a day", "1.5d": "fraction of a day",
 	} {
 		if got, err := ParseDuration(in); err == nil || !strings.Contains(err.Error(), want) {
@@ -104,6 +104,14 @@ func TestLoneMinutes(t *testing.T) {
 	for in, want := range map[string]int{"12m": 12, "1y6m": 6, "6m15d": 6, "1440m": 1440, "0h6m": 0, "6m0s": 0, "6mo": 0, "6ms": 0, "1y2mo3d": 0, "-6m": 0, "": 0} {
 		if got := LoneMinutes(in); got != want {
 			t.Errorf("%q: got %d, want %d", in, got, want)
+		}
+	}
+}
+
+func TestParseWithin(t *testing.T) {
+	for in, days := range map[string]time.Duration{"10y": 3650, "120mo": 3650, "10 years": 3650, "9y": 3294, "11y": 4026, "3660d": 3660, "3660 days": 3660, "87840h": 3660} {
+		if got, err := ParseWithin(in, 3650*day); err != nil || got != days*day {
+			t.Errorf("%q is %s: %v", in, Duration(got), err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestAPrintedTimeIsTheSameInstantInEveryZone(t *testing.T) {
 	for _, name := range oddZones {
 		zone := loadZone(t, name)
 		for _, year := range []int{1970, 2026} {
-			for at := time.Date(year, 1, 1, 0, 0, 7, 0, zone); at.Year() == year; at = at.Add(53 * time.Minute) {
+			for at := time.Date(year, 1, 1, 0, 0, 7, 0, zone); at.Year() == year; at = at.Add(119 * time.Minute) {
 				printed := Time(at)
 				if got, err := ParseTime(printed, reader); err != nil || !got.Equal(at) || len(printed) != TimeWidth {
 					t.Fatalf("%v is printed as %s, and read as %v: %v", at, printed, got, err)

@@ -243,6 +243,35 @@ async function lookAtThePast({ tab }) {
   await inspectState(tab);
 }
 
+async function pasteATime({ browser, tab: { page }, origin }) {
+  const tab = await Tab.open(browser, origin, { timezoneId: "America/New_York", storageState: await page.context().storageState() });
+  await tab.go("/buckets/media/snapshots");
+  const date = tab.page.locator("[data-date]").first();
+  const shown = await date.textContent();
+  assert.match(shown, /-0[45]:00$/);
+  assert.equal(Date.parse(shown), Math.floor((await date.getAttribute("data-date")) / 1000) * 1000);
+
+  const field = tab.page.getByLabel("Date and time");
+  const type = async (text) => {
+    await field.fill(text);
+    await field.blur();
+    return field.evaluate((input) => input.validationMessage || input.value);
+  };
+  assert.match(await type("2025-11-02 01:30"), /2025-11-02 01:30:00-04:00 or 2025-11-02 01:30:00-05:00/);
+  assert.match(await type("2025-03-09 02:30"), /clocks were changed/);
+  assert.equal(await type("2025-07-01"), "2025-07-01 00:00:00-04:00");
+
+  await tab.go("/buckets/media", { at: "1s" });
+  const [, wall, offset] = (await tab.page.locator("[data-date]").first().textContent()).match(/^(.*)(-\d\d:00)$/);
+  for (const pasted of [wall + offset, wall]) {
+    await tab.go("/buckets/media/snapshots");
+    await field.fill(pasted);
+    await Promise.all([tab.page.waitForEvent("load"), field.press("Enter")]);
+    await tab.see(wall + offset);
+  }
+  await tab.page.context().close();
+}
+
 // inspectOnPhone also checks the page at the width of a phone, where the chapter then continues.
 async function inspectOnPhone(tab, name) {
   await tab.page.setViewportSize(desktop);
@@ -389,7 +418,7 @@ async function inspectOtherPages({ tab }) {
 
 const objectChapters = [
   upload, overwrite, restoreOldVersion, share, limitAClient, useOddNames, openStoredPages, sortAndDownloadZip, lookAtThePast,
-  findWhatTakesTheSpace, openToTheWeb,
+  pasteATime, findWhatTakesTheSpace, openToTheWeb,
 ];
 // The short way writes while it has one machine, so that no write depends on a second process that stands still.
 const chapters = isFull

@@ -36,6 +36,7 @@ type wantedKey struct {
 	grants        []*pb.Grant
 	owner, policy *string
 	keepMs        uint64
+	warnings      []string
 	// user is the user to whom the access key belongs. It is empty for a standalone key.
 	user string
 	// onlyNew applies the name and the grants only when the key is created; an existing key keeps its own.
@@ -94,6 +95,7 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 		if k.keepMs, err = expect(ParseKeyTime)(n); err != nil {
 			return k, err
 		}
+		k.warnings = n.warnOfPeriod()
 	}
 	found, err := around.readKey(fields)
 	switch k.id, k.secret = found.ID, access.ImportedSecret(found.Secret); {
@@ -231,6 +233,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 			p.Warnings = append(p.Warnings, "the policy of key "+k.name+": "+warning)
 		}
 	}
+	p.Warnings = append(p.Warnings, k.warnings...)
 	for _, warning := range literal.WarnOfGrants(report.DescribeGrants(k.grants)...) {
 		p.Warnings = append(p.Warnings, "the permissions of key "+k.name+": "+warning)
 	}

@@ -132,12 +132,12 @@ func parseKept(text string) (int64, error) {
 	return n, nil
 }
 
-func parseDate(text string) (time.Time, error) {
-	date, err := time.Parse(time.DateOnly, text)
+func parseDate(input string) (time.Time, error) {
+	date, err := text.ParseTime(input, time.UTC)
 	if err != nil || !lifecycle.IsDate(date) {
-		return date, fmt.Errorf("a date such as 2030-01-31, not %s", protocol.Quote(text))
+		return date, fmt.Errorf("a date such as 2030-01-31, or a midnight in UTC; not %s", protocol.Quote(input))
 	}
-	return date, nil
+	return date.UTC(), nil
 }
 
 func parseRuleTags(n node, r *lifecycle.Rule) error {

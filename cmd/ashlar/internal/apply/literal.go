@@ -24,6 +24,14 @@ func WarnOfNotifications(rules []client.NotificationRule) (warnings []string) {
 	return warnings
 }
 
+// warnOfPeriod cites the line of a value whose minutes may be meant as months.
+func (n node) warnOfPeriod() (warnings []string) {
+	for _, warning := range literal.WarnOfPeriod(n.name, n.Value) {
+		warnings = append(warnings, n.errorf("%s", warning).Error())
+	}
+	return warnings
+}
+
 // rulesRow is a bucket setting that consists of rules. Warnings about the rules cite the setting's line in the setup
 // file.
 type rulesRow[T any] struct {

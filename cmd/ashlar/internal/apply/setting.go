@@ -74,6 +74,7 @@ func parseSettings[S any](n node, table []row[S]) (list []wanted[S], err error) 
 			if err != nil {
 				return nil, err
 			}
+			w.warnings = append(w.warnings, value.warnOfPeriod()...)
 			list = append(list, w)
 		}
 	}

@@ -29,7 +29,7 @@ func ParseNumberOrAuto(text string) (uint32, error) {
 
 // ParseKeyTime reads for how long a key or a secret is valid, in milliseconds.
 func ParseKeyTime(input string) (uint64, error) {
-	d, err := text.ParseDuration(input)
+	d, err := text.ParseWithin(input, protocol.MaxKeyKeepMs*time.Millisecond)
 	if err != nil || d < time.Millisecond || d.Milliseconds() > protocol.MaxKeyKeepMs {
 		return 0, fmt.Errorf("a time of at most %s, as in 30d or 12h, not %s", text.Duration(protocol.MaxKeyKeepMs*time.Millisecond), protocol.Quote(input))
 	}

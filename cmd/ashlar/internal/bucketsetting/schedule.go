@@ -42,7 +42,7 @@ func parseSchedule(input string) (s client.SnapshotSchedule, err error) {
 		case slices.Contains(seen, name):
 			return wrong(name + " appears twice")
 		case name == "every":
-			if s.Every, err = text.ParseDuration(value); err != nil || s.Every <= 0 || s.Every%time.Second != 0 {
+			if s.Every, err = text.ParseWithin(value, protocol.MaxSnapshotEvery); err != nil || s.Every <= 0 || s.Every%time.Second != 0 {
 				return wrong("every needs a time such as 15m or 1d, not " + protocol.Quote(value))
 			}
 		case i < 0:

@@ -44,7 +44,7 @@ func parseKeep(input string, mostMs int64) (time.Duration, error) {
 	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
-	d, err := text.ParseDuration(input)
+	d, err := text.ParseWithin(input, time.Duration(mostMs)*time.Millisecond)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("a time or off: %w", err)

@@ -50,6 +50,7 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	a := app.New(cfg)
 	defer a.FlushOutput()
 	root := Root(a)
+	args = joinPastedTimes(args)
 	root.SetArgs(args)
 	prepare := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, words []string) error {

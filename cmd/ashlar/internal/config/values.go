@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -167,21 +168,19 @@ func checkListenAddress(input string) error {
 	return nil
 }
 
-// WarnOfMinutes warns if a flag that protects data for some time has minutes that were probably meant as months.
+// WarnOfMinutes warns if a flag or an argument has minutes that may be meant as months.
 func WarnOfMinutes(cmd *cobra.Command, warn func(text string)) {
-	const mostMonths = 12
-	for _, name := range []string{"trash", "retention", "feed"} {
-		f := cmd.Flags().Lookup(name)
-		if f == nil {
-			continue
-		}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		value := f.Value.String()
 		if v, ok := f.Value.(*timeValue); ok {
 			value = v.typed
 		}
-		if n := text.LoneMinutes(value[strings.LastIndex(value, ":")+1:]); n > 0 && n <= mostMonths {
-			warn(fmt.Sprintf("--%s: %dm means minutes; write %[2]dmo for months, or 0h%[2]dm to avoid this warning", name, n))
+		for _, warning := range literal.WarnOfPeriod(f.Name, value) {
+			warn("--" + f.Name + ": " + warning)
 		}
+	})
+	for _, warning := range literal.WarnOfPeriod(cmd.Name(), strings.Join(cmd.Flags().Args(), " ")) {
+		warn(warning)
 	}
 }
 

@@ -67,7 +67,7 @@ func TestSnapshots(t *testing.T) {
 	folder := s.Get(s.link(s.Get(s.url("", "at", "monday")), "prefix=f")).Expect(200, "as of the snapshot monday", "gone").ExpectNo("f%2Fnew", "Upload", "/delete")
 	gone := s.Get(s.link(folder, "f%2Fgone")).Expect(200, "then")
 	s.Get(s.link(gone, "/content")).Expect(200, "then")
-	s.Get(s.url("", "prefix", "f/", "at", time.Now().Add(time.Hour).Format(time.RFC3339))).Expect(200, "You see the bucket as of", "new")
+	s.Get(s.url("", "prefix", "f/", "at", time.Now().Add(time.Hour).Format(time.RFC3339))).Expect(400, "in the future")
 	s.Get(s.url("", "at", "tuesday")).Expect(404)
 
 	review := s.Get(s.url("/restore", "at", "monday")).Expect(200, "2 to restore 1 to delete 1 unchanged", "delete f/new")

@@ -1,6 +1,6 @@
-// Package literal finds typed values that are taken literally, but look like a pattern or a list. Its functions return
-// warnings, and change no value: an object's name may have any of these characters, and a setup file must give the
-// same rights and delete the same objects after an upgrade.
+// Package literal finds typed values that are taken literally, but look like a pattern, a list or months. Its functions
+// return warnings, and change no value: an object's name may have any of these characters, and a setup file must give
+// the same rights and delete the same objects after an upgrade.
 package literal
 
 import (

@@ -58,15 +58,18 @@ func addTag(q *client.Query, text string) error {
 	return nil
 }
 
-// parseAge sets date to now minus the age in input.
+// parseAge sets date to the time in input, or to now minus the age in it.
 func parseAge(input string, now time.Time, date *time.Time) error {
 	age, err := text.ParseDuration(input)
 	switch {
 	case err != nil:
-		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
+		if *date, err = text.ParsePast(input, now); err != nil {
+			return protocol.Errorf(protocol.InvalidArgument, "%w", err)
+		}
 	case age < 0:
 		return protocol.Errorf(protocol.InvalidArgument, "an age must not be negative; write it as in 30d")
+	default:
+		*date = now.Add(-age)
 	}
-	*date = now.Add(-age)
 	return nil
 }

@@ -95,7 +95,7 @@ type keyRights struct {
 func (r *keyRights) bind(cmd *cobra.Command) {
 	r.bindChangeable(cmd)
 	cmd.Flags().StringVar(&r.user, "user", "", "the key belongs to the user with this `name`, and has its rights")
-	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after this `time`, as in 30d (default: never)")
+	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after or at this `time`, as in 30d or 2030-01-31 (default: never)")
 }
 
 func (r *keyRights) bindChangeable(cmd *cobra.Command) {
@@ -142,8 +142,23 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 			return nil, err
 		}
 	}
-	q.KeepMs, err = parseKeyTime("--expires", r.expires)
+	q.KeepMs, err = parseExpiry(r.expires, time.Now())
 	return q, err
+}
+
+// parseExpiry reads a period, or the time at which it ends, as milliseconds from now.
+func parseExpiry(input string, now time.Time) (ms uint64, err error) {
+	end, err := text.ParseTime(input, now.Location())
+	switch left := end.Sub(now).Milliseconds(); {
+	case errors.Is(err, text.ErrNotTime):
+		return parseKeyTime("--expires", input)
+	case err != nil:
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--expires: %w", err)
+	case left <= 0 || left > protocol.MaxKeyKeepMs:
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--expires must be within the next ten years, not %s", text.Time(end))
+	default:
+		return uint64(left), nil
+	}
 }
 
 // parseKeyTime reads a duration; an empty text is 0.

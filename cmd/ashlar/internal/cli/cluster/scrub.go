@@ -101,7 +101,7 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := &pb.ScrubRequest{Action: pb.ScrubRequest_PACE}
 			if !strings.EqualFold(args[0], "default") {
-				within, err := text.ParseDuration(args[0])
+				within, err := text.ParseWithin(args[0], scrub.MaxWithin)
 				if err != nil {
 					return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 				}

@@ -108,7 +108,7 @@ func printEscapedJSON(a *app.App, v any) error {
 
 func printLoad(a *app.App, l report.Load, by string) error {
 	reporting := slices.DeleteFunc(slices.Clone(l.Gateways), func(g report.GatewayLoad) bool { return g.State != "reporting" })
-	a.Screen.Printf("%s  %s, last %.0f seconds\n", time.Now().Format(time.TimeOnly), text.Count(len(reporting), "gateway"), l.WindowSeconds)
+	a.Screen.Printf("%s  %s, last %.0f seconds\n", time.Now().Format(time.RFC3339), text.Count(len(reporting), "gateway"), l.WindowSeconds)
 	a.Screen.Printf("not counted: %s\n", l.NotCounted)
 	for _, warning := range l.Warnings {
 		a.Screen.Printf("warning: %s\n", warning)

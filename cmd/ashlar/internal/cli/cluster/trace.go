@@ -142,12 +142,15 @@ func (t *tracer) noteSources(s *pb.LoadSources) {
 	}
 }
 
+// traceTime is RFC 3339 with milliseconds. It has no space, because scripts expect one column.
+const traceTime = "2006-01-02T15:04:05.000Z07:00"
+
 func (t *tracer) print(l report.TraceLine) error {
 	if t.a.Screen.JSON {
 		return printEscapedJSON(t.a, l)
 	}
 	isSlow := t.request.Filter.SlowerThanUs > 0 || l.Seconds >= phasesFrom.Seconds()
-	t.rows.Print(l.Time.Local().Format("15:04:05.000"), strconv.Itoa(l.Status), report.FormatLatency(l.Seconds), text.Size(l.Received+l.Sent),
+	t.rows.Print(l.Time.Local().Format(traceTime), strconv.Itoa(l.Status), report.FormatLatency(l.Seconds), text.Size(l.Received+l.Sent),
 		l.Address, l.Client(), cmp.Or(l.Operation, l.Method), l.Describe(isSlow))
 	return t.a.Screen.WriteError()
 }

@@ -53,8 +53,8 @@ func SearchCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.name, "name", "", "only objects whose names match this `pattern`, such as '*.jpg'")
 	cmd.Flags().String("larger", "", "only objects above this `size`, such as 10MiB")
 	cmd.Flags().String("smaller", "", "only objects below this `size`")
-	cmd.Flags().String("older-than", "", "only objects that were stored longer ago than this `time`, such as 30d")
-	cmd.Flags().String("newer-than", "", "only objects that were stored within this `time`")
+	cmd.Flags().String("older-than", "", "only objects that were stored before this `time`, such as 30d or 2026-01-31")
+	cmd.Flags().String("newer-than", "", "only objects that were stored at or after this `time`")
 	cmd.Flags().BoolVarP(&f.long, "long", "l", false, "show size, time and version")
 	return cmd
 }

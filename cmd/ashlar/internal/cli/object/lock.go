@@ -82,8 +82,8 @@ func parseLockChange(retention, hold string, now time.Time) (change client.LockC
 	return change, err
 }
 
-// parseRetention parses an object lock retention, MODE:END. END is a date, a number of years, or another duration from
-// now.
+// parseRetention parses an object lock retention, MODE:END. END is a time, which is in UTC unless it has a zone,
+// a number of years, or another duration from now.
 func parseRetention(input string, now time.Time) (*client.Retention, error) {
 	mode, end, _ := strings.Cut(input, ":")
 	r := &client.Retention{Asked: now}
@@ -91,9 +91,7 @@ func parseRetention(input string, now time.Time) (*client.Retention, error) {
 		r.Until = now.AddDate(period.Years, 0, 0)
 	} else if d, err := text.ParseDuration(end); err == nil {
 		r.Until = now.Add(d)
-	} else if date, err := time.Parse(time.DateOnly, end); err == nil {
-		r.Until = date
-	} else if date, err := time.Parse(time.RFC3339, end); err == nil {
+	} else if date, err := text.ParseTime(end, time.UTC); err == nil {
 		r.Until = date
 	}
 	if r.Mode.UnmarshalText([]byte(strings.ToLower(mode))) != nil || r.Mode == client.NoRetention || r.Until.IsZero() {

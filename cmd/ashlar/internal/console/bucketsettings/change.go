@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -30,6 +31,9 @@ func (s plainSetting) save(r *web.Request) error {
 		return err
 	}
 	toast := "Changed " + s.Label
+	for _, warning := range literal.WarnOfPeriod(s.Name, s.readValue(r)) {
+		toast += ". " + web.Sentence(warning)
+	}
 	if change.Redundancy != nil {
 		if warning := report.WarnOfFewNodes(r.DirectContext(), r.Direct, *change.Redundancy); warning != "" {
 			toast += ". " + web.Sentence(warning)

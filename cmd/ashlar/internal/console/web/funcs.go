@@ -29,6 +29,7 @@ func (s *Server) templateFuncs() template.FuncMap {
 		"plural":  formatPlural,
 		"percent": func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },
 		"when":    func(t any) template.HTML { return formatTime(t, s.cfg.Now()) },
+		"time":    func(t time.Time) string { return text.Time(t.UTC()) },
 		"url":     func(path string, pairs ...any) string { return URL(path, toStrings(pairs)...) },
 		"bucketURL": func(bucket, suffix string, pairs ...any) string {
 			return BucketURL(bucket, suffix, toStrings(pairs)...)
@@ -107,7 +108,7 @@ func formatTime(value any, now time.Time) template.HTML {
 	case t.IsZero():
 		return "never"
 	case age.Abs() > 30*24*time.Hour:
-		shown = t.UTC().Format("2 Jan 2006")
+		shown = t.UTC().Format(time.DateOnly) + " UTC"
 	case age.Abs() < 5*time.Second:
 		shown = "just now"
 	case age < 0:

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"html/template"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -118,6 +120,11 @@ func (r *Request) render(status int, t *template.Template, p Page) error {
 	if r.signIn != nil && !r.IsRefresh() {
 		if toast := r.signIn.toast.Swap(nil); toast != nil {
 			l.Toast = *toast
+		}
+		for name, values := range r.URL.Query() {
+			for _, warning := range literal.WarnOfPeriod(name, values[0]) {
+				l.Toast = cmp.Or(l.Toast, Sentence(warning))
+			}
 		}
 	}
 	var text bytes.Buffer

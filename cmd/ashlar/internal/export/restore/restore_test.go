@@ -203,7 +203,10 @@ func testEarlierRunIntoAnotherBucket(b *bed) {
 	b.export()
 	b.put(b.from, "in/a", "second")
 	b.export()
-	for at, kind := range map[string]protocol.Kind{"3": protocol.NotFound, "1h": protocol.NotFound, "soon": protocol.InvalidArgument, "2999-01-01": 0} {
+	for at, kind := range map[string]protocol.Kind{
+		"3": protocol.NotFound, "1h": protocol.NotFound, "soon": protocol.InvalidArgument, "2999-01-01": protocol.InvalidArgument,
+		time.Now().Format(time.DateOnly): 0,
+	} {
 		if _, err := ChooseRun(b.open(), at, time.Now()); protocol.KindOf(err) != kind {
 			b.Errorf("--at %s: %v", at, err)
 		}

@@ -3,10 +3,11 @@ package restore
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -21,15 +22,14 @@ func ChooseRun(r *export.Reader, at string, now time.Time) (export.Run, error) {
 	if number, err := strconv.ParseInt(at, 10, 64); err == nil {
 		fits = func(run export.Run) bool { return run.Number == number }
 	} else if at != "" {
-		moment, err := query.ParseMoment(at, now)
-		if err != nil || moment.Date.IsZero() {
-			return export.Run{}, protocol.Errorf(protocol.InvalidArgument,
-				"--at must be the number of a run, a time such as \"2026-01-31 14:00\", or a time ago such as 2d, not %s", protocol.Quote(at))
+		date, err := text.ParsePast(at, now)
+		if err != nil {
+			return export.Run{}, protocol.Errorf(protocol.InvalidArgument, "--at must be the number of a run, or a time in the past: %w", err)
 		}
-		if _, err := time.Parse(time.DateOnly, at); err == nil {
-			moment.Date = moment.Date.AddDate(0, 0, 1).Add(-time.Second)
+		if len(at) == len(time.DateOnly) && strings.Count(at, "-") == 2 {
+			date = time.Date(date.Year(), date.Month(), date.Day(), 23, 59, 59, 0, date.Location())
 		}
-		fits = func(run export.Run) bool { return !run.Finished.Truncate(time.Second).After(moment.Date) }
+		fits = func(run export.Run) bool { return !run.Finished.Truncate(time.Second).After(date) }
 	}
 	for _, run := range slices.Backward(runs) {
 		if fits(run) {

@@ -1,4 +1,5 @@
 // What the pages of a bucket do in the browser: selections, the filter, renaming, and dates in the reader's time zone.
+import { formatTime } from "./time.js";
 
 const on = (type, selector, handle) =>
   document.addEventListener(type, (event) => {
@@ -45,24 +46,21 @@ on("click", "[data-rename]", (button) => {
   input.setSelectionRange(start, dot > start ? dot : name.length);
 });
 
-// A search builds its address here. The browser's own way changes line breaks in a prefix, and sends a time without its zone.
+// A search builds its address here. The browser's own way changes line breaks in a prefix.
 on("submit", "main form:not([method=post], [method=dialog])", (form, event) => {
   event.preventDefault();
   const query = new URLSearchParams();
   for (const input of form.querySelectorAll("input[name]")) {
     let value = input.value;
     if (input.dataset.escaped) value = decodeURIComponent(input.dataset.escaped.replaceAll("+", " "));
-    if (input.type === "datetime-local") value = new Date(value).toISOString();
     if (value) query.append(input.name, value);
   }
   location.assign(`${form.getAttribute("action")}?${query}`);
 });
 
-const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
-
 function showDates() {
   for (const element of document.querySelectorAll("[data-date]")) {
-    const text = dates.format(Number(element.dataset.date));
+    const text = formatTime(Number(element.dataset.date));
     if (element.textContent !== text) element.textContent = text;
   }
 }

@@ -1,5 +1,6 @@
 // What all pages share: requests, toasts, forms, dialogs, menus and the theme.
 import { patch } from "./patch.js";
+import "./time.js";
 
 const toastTime = 6000;
 const refreshSeconds = 2;
@@ -209,11 +210,6 @@ document.addEventListener("keydown", (event) => {
     event.preventDefault();
     search.select();
   }
-});
-
-// The server writes times in UTC.
-document.addEventListener("pointerover", ({ target }) => {
-  if (target instanceof HTMLTimeElement) target.title = new Date(target.dateTime).toLocaleString(undefined, { timeZoneName: "short" });
 });
 
 const toasts = document.getElementById("toasts");

@@ -1,0 +1,5 @@
+package client
+
+import "time"
+
+func describe(t time.Time) string { return t.Format(time.DateTime) }
