@@ -27,9 +27,16 @@ func ID(address string, hosts ...string) string {
 // IsID reports whether id has the form that [ID] returns. Such an id is safe to print, and is never taken for a flag.
 func IsID(id string) bool { return validID.MatchString(id) }
 
-// Host returns the IP address in an id if other machines can use it, and otherwise the host name.
-func Host(id string) string {
+// Host returns the machine of a gateway: the host name in its id if that is among known, because a cluster may know
+// a machine by its name while the gateway listens at its address. Otherwise it returns the IP address if other machines
+// can use it, and else the host name.
+func Host(id string, known ...string) string {
 	hostname, address, _ := strings.Cut(id, "/")
+	for _, host := range known {
+		if strings.EqualFold(host, hostname) {
+			return host
+		}
+	}
 	if at, err := netip.ParseAddrPort(address); err == nil && at.Addr().IsGlobalUnicast() {
 		return at.Addr().String()
 	}

@@ -14,3 +14,11 @@ func TestID(t *testing.T) {
 		}
 	}
 }
+
+func TestHostPrefersAKnownName(t *testing.T) {
+	for id, want := range map[string]string{"Host2.test/10.0.0.2:7480": "host2.test", "edge/10.0.0.7:7480": "10.0.0.7"} {
+		if got := Host(id, "host1.test", "host2.test"); got != want {
+			t.Errorf("%s is on %s, not on %s", id, got, want)
+		}
+	}
+}

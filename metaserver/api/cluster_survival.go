@@ -78,6 +78,10 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			Down: !seen.Reachable, Doubtful: n.GetSuspect(),
 		})
 	}
+	var hosts []string
+	for _, n := range c.Nodes {
+		hosts = append(hosts, n.Host)
+	}
 	gateways, err := a.listGatewayFacts(r, group)
 	for _, g := range gateways {
 		var misses []uint32
@@ -87,7 +91,7 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			}
 		}
 		if len(misses) > 0 {
-			c.Gateways = append(c.Gateways, survival.Gateway{Host: gatewayrecord.Host(g.ID), Misses: misses})
+			c.Gateways = append(c.Gateways, survival.Gateway{Host: gatewayrecord.Host(g.ID, hosts...), Misses: misses})
 		}
 	}
 	return c, err

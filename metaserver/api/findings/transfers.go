@@ -85,8 +85,12 @@ func (j *judge) judgeTransfers() {
 	failsRepairs := len(broken) > 0
 	var cutOff []string
 	var ofCutOff []badLink
+	var hosts []string
+	for _, n := range j.nodes {
+		hosts = append(hosts, j.hostOf(n.GetNode()))
+	}
 	for _, g := range j.Gateways {
-		name, host := "gateway "+g.ID, gatewayrecord.Host(g.ID)
+		name, host := "gateway "+g.ID, gatewayrecord.Host(g.ID, hosts...)
 		slow = append(slow, j.resolve(name, host, g.BadLinks, pb.Link_SLOW)...)
 		own := j.resolve(name, host, g.BadLinks, pb.Link_BROKEN)
 		if len(own) > 0 && j.canStoreWithout(nil) && !j.canStoreWithout(own) {
