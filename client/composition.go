@@ -191,6 +191,9 @@ func (m *composition) takeAll(ctx context.Context, sources []Source) error {
 // lookupSource looks up the first blocks of a source. If the source requires a specific version and the object no
 // longer exists, the error is Changed.
 func (c *Client) lookupSource(ctx context.Context, s Source, statOnly bool) (*pb.LookupAnswer, error) {
+	if err := c.checkDated(ctx, s.At); err != nil {
+		return nil, err
+	}
 	q := &pb.LookupRequest{
 		Bucket: s.Bucket, Name: s.Name, Offset: uint64(s.Offset), Length: uint64(s.Length), StatOnly: statOnly, VersionId: s.VersionID, At: atToWire(s.At),
 	}

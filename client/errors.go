@@ -71,8 +71,8 @@ var (
 	ErrFull = errorOfKind(protocol.Full)
 	// ErrQuotaExceeded: the object does not fit into the quota of its bucket or of that bucket's owner.
 	ErrQuotaExceeded = errorOfKind(protocol.QuotaExceeded)
-	// ErrBeyondHorizon: the requested point in time cannot be read, because no snapshot has it and the bucket's trash
-	// does not go back that far.
+	// ErrBeyondHorizon: the requested point in time cannot be read, because no snapshot has it, the bucket's trash
+	// does not go back that far, and object versions of that time are missing.
 	ErrBeyondHorizon = errorOfKind(protocol.BeyondHorizon)
 	// ErrLayoutUnready: fewer blockservers are known than a write needs.
 	ErrLayoutUnready = errorOfKind(protocol.LayoutUnready)

@@ -58,6 +58,7 @@ const (
 	verbSnapshot
 	verbFS
 	verbPages
+	verbVersionAt
 )
 
 // Option changes one call. Calls fail with ErrInvalidArgument for an option that does not
@@ -121,6 +122,8 @@ type options struct {
 	due     *time.Time
 	// final returns more metadata when the whole content has been read.
 	final func() (map[string]string, error)
+	// acceptsIncomplete lets VersionAt return a time of which object versions may be missing.
+	acceptsIncomplete bool
 	// ciphertext lets the call take the bytes of an encrypted object.
 	ciphertext bool
 	trailer    []byte

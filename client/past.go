@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/featurelevel"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -12,9 +14,8 @@ import (
 // At makes Get, Stat, List or FS show a bucket as it was at a version of the log, and CreateSnapshot keep that
 // version. The zero version is the present. Snapshot.At and VersionAt give such versions.
 //
-// The call fails with ErrBeyondHorizon unless a snapshot preserves version v, or the bucket's trash reaches back that
-// far. Names, bytes and metadata are exact. Tags have no history, and locks are not shown. It needs feature level 3 and
-// the "history" permission.
+// The call fails with ErrBeyondHorizon unless a snapshot, the bucket's trash or its object versions preserve v. Names, bytes
+// and metadata are exact. Tags have no history, and locks are not shown. It needs feature level 3 and the "history" permission.
 func At(v Version) Option {
 	set := func(o *options) { o.at = nil } // It captures nothing, so plain reads allocate nothing for it.
 	if !v.IsZero() {
@@ -54,23 +55,59 @@ func checkRespondedAt(asked, responded *pb.Version) error {
 type Moment struct {
 	Version Version   `json:"version"`
 	Time    time.Time `json:"time"`
+	// Incomplete says why object versions of that time may be missing. It is empty without AcceptIncomplete.
+	Incomplete string `json:"incomplete,omitempty"`
+	// Imported means that the bucket is read from its object versions, and that some come from another store. Whatever that
+	// store had deleted permanently before is unknown.
+	Imported bool `json:"imported,omitempty"`
+	// Now is the clock of the metaserver that has responded. It is zero if that runs release 0.7 or an earlier one.
+	Now time.Time `json:"-"`
+}
+
+// AcceptIncomplete makes VersionAt succeed for a time of which object versions may be missing. Reads and restores at the
+// returned version treat the versions that are left as the whole history.
+func AcceptIncomplete() Option {
+	return Option{"AcceptIncomplete", verbVersionAt, func(o *options) { o.acceptsIncomplete = true }}
+}
+
+// checkDated refuses a change that reads object versions at a time, until the upgrade is finalized.
+func (c *Client) checkDated(ctx context.Context, at Version) error {
+	if !dated.Is(at) {
+		return nil
+	}
+	err := c.requireLevel(ctx, dated.Level, "")
+	if protocol.KindOf(err) == protocol.Unsupported {
+		return featurelevel.Check("a restore or a copy from the object versions of a time", dated.Level, c.level.Load())
+	}
+	return err
 }
 
 // VersionAt returns the log version to pass to At to read a bucket as it was at t, by the metaservers' clocks. It
 // rounds t down to a second. If buckets with a trash change constantly, times older than a day are rounded to a minute,
 // and those older than 60 days to an hour. A time after the last change gives the current version. The result applies
-// only to this bucket. It takes WithLevel, and fails with ErrBeyondHorizon unless the bucket's trash covers t.
+// only to this bucket.
+//
+// If the trash does not cover t, a bucket with versioning is read from its object versions. The result then has generation 0,
+// and stands for the time itself. It serves reads, copies and restores, but no snapshot or fork.
+//
+// VersionAt takes WithLevel and AcceptIncomplete. It fails with ErrBeyondHorizon unless the trash or the versions cover t.
 func (c *Client) VersionAt(ctx context.Context, bucket string, t time.Time, opts ...Option) (Moment, error) {
-	q := &pb.PastVersionRequest{Bucket: bucket, UnixMs: t.UnixMilli()}
-	var err error
-	if q.Level, q.MinVersion, err = c.beginPastRead(ctx, bucket, opts); err != nil {
+	o, err := applyOptions(verbVersionAt|verbBucket, opts)
+	if err != nil {
+		return Moment{}, err
+	}
+	q := &pb.PastVersionRequest{Bucket: bucket, UnixMs: t.UnixMilli(), AcceptsIncomplete: o.acceptsIncomplete}
+	if q.Level, q.MinVersion, err = c.beginPastRead(ctx, bucket, []Option{WithLevel(o.level)}); err != nil {
 		return Moment{}, err
 	}
 	var ans pb.PastVersionAnswer
 	if err := c.Ask(ctx, protocol.PathPastVersion, q, &ans); err != nil {
 		return Moment{}, err
 	}
-	return Moment{pbversion.From(ans.GetAt()), time.UnixMilli(ans.GetUnixMs())}, nil
+	return Moment{
+		Version: pbversion.From(ans.GetAt()), Time: time.UnixMilli(ans.GetUnixMs()),
+		Incomplete: ans.GetIncomplete(), Imported: ans.GetImported(), Now: timeFromWire(ans.GetNowUnixMs()),
+	}, nil
 }
 
 // Past describes a bucket's history: the versions at which the bucket can be read.
@@ -82,6 +119,8 @@ type Past struct {
 	Horizon     Version   `json:"horizon"`
 	HorizonTime time.Time `json:"horizon_time,omitzero"`
 	Present     Version   `json:"present"`
+	// VersionsSince is the time from which the object versions are complete. It is zero if there is no such time.
+	VersionsSince time.Time `json:"versions_since,omitzero"`
 }
 
 // Past returns the snapshots and the point-in-time window of a bucket, which need not exist. It takes WithLevel.
@@ -98,6 +137,7 @@ func (c *Client) listSnapshots(ctx context.Context, q *pb.SnapshotListRequest, o
 		return Past{}, err
 	}
 	past = Past{Horizon: pbversion.From(ans.GetHorizon()), HorizonTime: timeFromWire(ans.GetHorizonUnixMs()), Present: pbversion.From(ans.GetVersion())}
+	past.VersionsSince = timeFromWire(ans.GetVersionsSinceUnixMs())
 	for _, s := range ans.GetSnapshots() {
 		past.Snapshots = append(past.Snapshots, snapshotFromWire(s))
 	}

@@ -48,7 +48,8 @@ func bucketReturnFromWire(r *pb.BucketReturn) *BucketReturn {
 
 // RestorePrefix starts a job that restores the objects of bucket whose names begin with prefix to their state at a
 // version, such as that of a snapshot. Each object that differs is written anew, without moving bytes, and not all at
-// the same moment. Objects that are written after the call stay.
+// the same moment. Objects that are written after the call stay. In a bucket with versioning, the job only adds versions and
+// delete markers.
 //
 // It fails as CopyPast does, and with ErrPreconditionFailed while another job changes these objects.
 //
@@ -70,6 +71,9 @@ func (c *Client) CopyPast(ctx context.Context, bucket, prefix string, at Version
 func (c *Client) copyPast(ctx context.Context, bucket, prefix string, at Version, toBucket, toPrefix string, restore *pb.Restore) (Version, error) {
 	if err := errors.Join(protocol.CheckBucket(bucket), protocol.CheckPrefix(prefix),
 		protocol.CheckBucket(toBucket), protocol.CheckPrefix(toPrefix)); err != nil {
+		return Version{}, err
+	}
+	if err := c.checkDated(ctx, at); err != nil {
 		return Version{}, err
 	}
 	var ans pb.CopyPrefixAnswer

@@ -18,7 +18,7 @@ func ruleMutants() (out []Mutant) {
 		// access control, with its authorization decisions. The rules of imports and of restores, CountIndexesTags and
 		// CopyOwnsInline need no faults, and have scenarios in package state.
 		isOfLocks := r >= state.LockHolds && r <= state.NodesRememberLocks
-		isOfOtherTests := r >= state.SnapshotPins && r <= state.CursorMovesOnce || r == state.CopyOwnsInline
+		isOfOtherTests := r >= state.SnapshotPins && r <= state.CursorMovesOnce || r == state.CopyOwnsInline || r == state.LossLeavesGap
 		if !isOfLocks && !isOfOtherTests {
 			out = append(out, Mutant{Rule: r})
 		}

@@ -72,6 +72,8 @@ func (d *decider) guardMove(request any) error {
 		return d.refuseIfMoving("a fork would lack objects", q.GetBucket())
 	case *pb.SnapshotCreateRequest:
 		return d.refuseIfMoving("a snapshot or an export would lack objects", q.GetBucket())
+	case *pb.PastVersionRequest:
+		return d.refuseIfMoving("its history lacks objects", q.GetBucket())
 	case *pb.CopyPrefixRequest:
 		return d.refuseIfMoving("a job would miss objects", q.GetBucket(), q.GetToBucket())
 	case *pb.CopyPastRequest:

@@ -42,7 +42,11 @@ func (a *API) pastVersion(ctx context.Context, q *pb.PastVersionRequest) (*pb.Pa
 	if err := checkLevel(q.GetLevel()); err != nil {
 		return nil, err
 	}
-	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.PastVersion)
+	answer, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.PastVersion)
+	if err == nil {
+		answer.NowUnixMs = a.cfg.Now().UnixMilli()
+	}
+	return answer, err
 }
 
 // requirePastObject authorizes a point-in-time read of an object. Such reads have their own action, so no older grant,

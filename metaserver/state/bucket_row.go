@@ -63,6 +63,7 @@ func (a *applier) storeBucket(bucket string, row *record.Bucket) {
 	a.countLockBucket(bucket, row)
 	a.followFeedSetting(bucket, row)
 	a.followSnapshotSettings(bucket, row)
+	a.followVersioning(bucket, row)
 	a.countUnfinishedFork(bucket, row)
 	if !needsRow(row) {
 		a.cluster.BucketsCleared = row.Version

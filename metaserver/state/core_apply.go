@@ -33,6 +33,8 @@ type applier struct {
 	// needsDate is set if the running command has changed a bucket with a trash, so the date-to-version index for
 	// point-in-time reads needs an update (snapshot_dates.go).
 	needsDate bool
+	// keepsNullVersions is set during a step of a restore, which only adds versions even while versioning is suspended.
+	keepsNullVersions bool
 	// usageChanges has each bucket whose usage the entry has changed.
 	usageChanges []usageChange
 	// charges has the buckets that may have changed since storeOwnerUsage last ran, as they were then.

@@ -82,6 +82,8 @@ import (
 //	   a partition that has run out of spares gets other target nodes (layout_fallback.go)
 //	   a lost block that is found outside its target nodes is marked for rebalancing (block_draft.go)
 //	8  a member that does not support it is refused, as at every level
+//	   buckets record the gaps in their versions (version_gaps.go), and commands can read a time from versions (version_readpast.go)
+//	   a restore replaces no null version (prefix_copy.go)
 const FeatureLevel = 8
 
 // Level returns the current feature level; 0 before Bootstrap.

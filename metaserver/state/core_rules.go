@@ -316,6 +316,8 @@ const (
 	DropNeedsSealed
 	// CopyOwnsInline: the copy of a small object gets its own row of content, which outlives the source.
 	CopyOwnsInline
+	// LossLeavesGap: a time is not read from object versions if one of that time was removed, or was put back later.
+	LossLeavesGap
 
 	ruleEnd
 )

@@ -68,7 +68,7 @@ var ruleNames = [ruleEnd]string{
 	FloorForParity: "FloorForParity", BornIsNew: "BornIsNew", ClaimSealsForm: "ClaimSealsForm",
 	BornIsPrivate: "BornIsPrivate", SharedKeepsCopies: "SharedKeepsCopies", UncheckedIsPrivate: "UncheckedIsPrivate",
 	BornParityTwice: "BornParityTwice", DropNeedsSealed: "DropNeedsSealed",
-	CopyOwnsInline: "CopyOwnsInline",
+	CopyOwnsInline: "CopyOwnsInline", LossLeavesGap: "LossLeavesGap",
 }
 
 // String returns the rule's name.

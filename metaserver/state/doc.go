@@ -34,7 +34,7 @@
 //   - session: client sessions, which make retried requests idempotent.
 //   - object: commit, delete, lookup, listing, inline content, tags, ACLs and holds.
 //   - upload: long block lists, and multipart uploads.
-//   - version: bucket versioning and delete markers.
+//   - version: bucket versioning, delete markers, and what they tell of a past time.
 //   - trash: deleted objects, undelete, and emptying the trash.
 //   - snapshot: snapshots, their schedules, point-in-time reads and restores.
 //   - bucket: creating, changing, deleting and adopting buckets.

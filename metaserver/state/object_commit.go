@@ -228,6 +228,7 @@ func (a *applier) placeObject(bucket, name string, object, old *record.Object, d
 	versioning := versioningFor(object, a.versioningOf(bucket))
 	a.avoidImportedID(bucket, name, object, versioning)
 	a.beginVersion(object, versioning)
+	a.dateVersion(bucket, name, object)
 	a.storeInline(object)
 	a.lockNewVersion(bucket, object)
 	a.makeWay(bucket, name, old, versioning, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)

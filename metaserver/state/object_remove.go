@@ -28,6 +28,7 @@ func (a *applier) placeMarker(bucket, name string, marker, current *record.Objec
 	versioning = versioningFor(marker, versioning)
 	a.avoidImportedID(bucket, name, marker, versioning)
 	a.beginVersion(marker, versioning)
+	a.dateVersion(bucket, name, marker)
 	a.makeWay(bucket, name, current, versioning, cause)
 	marked := &Stored{Bucket: bucket, Name: name, Area: AreaHistory, Object: marker}
 	if versioning != pb.Versioning_VERSIONING_OFF {
@@ -56,6 +57,7 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 		lock = v.Lock
 		a.askForDate(v.Bucket)
 	}
+	a.noteRelease(v, why.cause)
 	v.Lock = nil
 	a.leave(v)
 	if v.DeleteMarker {

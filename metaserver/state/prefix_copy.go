@@ -3,6 +3,7 @@ package state
 import (
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -114,7 +115,9 @@ func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 	out := &record.PrefixStepResult{Stale: true}
 	if job := a.admitStep(VersionFromPB(q.Job)); job.GetCopy() != nil {
 		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
+		a.keepsNullVersions = a.level() >= dated.Level && job.Copy.Restore != nil && job.Copy.BucketReturn == nil
 		out = s.run()
+		a.keepsNullVersions = false
 	}
 	return &record.Result{Version: VersionToPB(a.version()), Body: &record.Result_PrefixStep{PrefixStep: out}}
 }

@@ -169,7 +169,7 @@ func (a *applier) guardLatePart(q *pb.CommitRequest) error {
 // tryWrite simulates a write on a scratch overlay of the state, and returns that overlay for its usageChanges.
 // This avoids duplicating the trash and versioning rules that decide what a write keeps or frees.
 func (a *applier) tryWrite(w write) *applier {
-	trial := &applier{tx: tx{base: &a.tx}, m: a.m, cluster: &record.Cluster{}, nowUnixMs: a.nowUnixMs}
+	trial := &applier{tx: tx{base: &a.tx}, m: a.m, cluster: &record.Cluster{}, nowUnixMs: a.nowUnixMs, keepsNullVersions: a.keepsNullVersions}
 	cluster, err := a.cluster.MarshalVT()
 	if a.noteError(cmp.Or(err, trial.cluster.UnmarshalVT(cluster))); a.err != nil {
 		return trial

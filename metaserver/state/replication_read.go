@@ -68,3 +68,10 @@ func describeReplica(r Reader, bucket string, resp *pb.BucketGetAnswer) error {
 	resp.Replica, err = (&pb.Replica{Source: head.Source, Promoted: head.Promoted, Filter: head.Filter, Complete: head.Complete}).MarshalVT()
 	return err
 }
+
+// isUnfinishedReplica reports whether a bucket is replicated to this cluster, and has never had all that its source has.
+func isUnfinishedReplica(r Reader, bucket string) (bool, error) {
+	cursor, head := &pb.ImportCursor{}, &pb.Replica{}
+	isCopy, err := load(r, keyCursor(bucket, protocol.ReplicaCursor), cursor)
+	return isCopy && head.UnmarshalVT(cursor.Value) == nil && VersionFromPB(head.Complete).IsZero(), err
+}

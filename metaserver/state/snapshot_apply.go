@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/exportaccess"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -100,7 +101,7 @@ func (a *applier) takeSnapshot(bucket string, s *pb.Snapshot) error {
 			bucket, t.Snapshots)
 	}
 	if s.At != nil {
-		if !a.readOwnVersions(bucket).contains(s.At) {
+		if !a.readOwnVersions(bucket).contains(s.At) && !dated.Is(VersionFromPB(s.At)) {
 			return FormerPastError(bucket)
 		}
 		if err := CheckReadable(a, a.cluster, bucket, VersionFromPB(s.At)); err != nil && a.m.enforces(SnapshotIsReadable) {

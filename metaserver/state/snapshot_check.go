@@ -56,7 +56,8 @@ func checkSnapshots(w *world) error {
 		counted += int(t.row.Snapshots)
 		count := p.snapshots.countPrefix(keySnapshot(string(t.key), "")[1:])
 		horizon := laterMoment(t.row.Horizon, &record.Moment{Version: t.row.VersionsHorizon})
-		if count != int(t.row.Snapshots) || horizon == nil && count == 0 ||
+		if count != int(t.row.Snapshots) || horizon == nil && count == 0 && t.row.Versions == nil ||
+			t.row.Versions != nil && !HasVersioning(row) ||
 			horizon != nil && row.GetTrashKeepMs() == 0 || present.Less(VersionFromPB(horizon.GetVersion())) {
 			return brokenInvariant("snapshots", "bucket %s has %d snapshots and the timeline %v", t.key, count, t.row)
 		}

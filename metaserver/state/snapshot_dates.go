@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -66,8 +65,8 @@ func (a *applier) noteDate(before protocol.Version) {
 	past.DatedUnixMs = a.nowUnixMs
 }
 
-// PastVersion returns the log version of a bucket's state at a date, if its trash covers that date. It rounds the date
-// down to the finest resolution that reaches back so far.
+// PastVersion returns the version at which a bucket can be read as it was at a date: a log version if its trash covers the
+// date, and otherwise one that makes reads use its object versions (version_readpast.go).
 func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, error) {
 	if err := validateCreatable(q.Bucket); err != nil {
 		return nil, err
@@ -79,11 +78,34 @@ func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, err
 	if err := readingApplier(r, cluster).guardLevel(3); err != nil {
 		return nil, err
 	}
-	if row, err := BucketRow(r, q.Bucket); err != nil || row.TrashKeepMs == 0 {
-		return nil, cmp.Or(err,
-			error(protocol.Errorf(protocol.BeyondHorizon,
-				"bucket %s has no trash, so it keeps no history except its snapshots; `ashlar snapshot list %[1]s` shows them, and `ashlar bucket set %[1]s --trash 7d` keeps every moment from now on", q.Bucket)))
+	row, err := BucketRow(r, q.Bucket)
+	if err != nil {
+		return nil, err
 	}
+	if row.TrashKeepMs > 0 {
+		if answer, err := resolveByTrash(r, cluster, q); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+	if HasVersioning(row) {
+		return resolveByVersions(r, cluster, q)
+	}
+	snapshots, err := describeNearSnapshots(r, q.Bucket, q.UnixMs)
+	switch {
+	case err != nil:
+		return nil, err
+	case row.TrashKeepMs > 0:
+		return nil, protocol.Errorf(protocol.BeyondHorizon,
+			"the trash of bucket %s does not go back to that time.%s `ashlar snapshot list %[1]s` shows how far it does", q.Bucket, snapshots)
+	}
+	return nil, protocol.Errorf(protocol.BeyondHorizon,
+		"bucket %s has neither versioning nor a trash, so it keeps no history except its snapshots.%s `ashlar bucket set %[1]s --trash 7d` keeps every moment from now on",
+		q.Bucket, snapshots)
+}
+
+// resolveByTrash returns nil unless the trash covers the date. It rounds the date down to the finest resolution that reaches
+// back so far.
+func resolveByTrash(r Reader, cluster *record.Cluster, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, error) {
 	horizon, err := readHorizon(r, cluster, q.Bucket)
 	if err != nil {
 		return nil, err
@@ -105,8 +127,7 @@ func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, err
 		}
 		return &pb.PastVersionAnswer{At: at, UnixMs: date, Version: present}, nil
 	}
-	return nil, protocol.Errorf(protocol.BeyondHorizon,
-		"the trash of bucket %s does not go back to that time; `ashlar snapshot list %[1]s` shows how far it does, and the snapshots", q.Bucket)
+	return nil, nil
 }
 
 // findVersionAt returns the log version just before the first indexed change at or after a date, or nil if the index at

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -29,7 +30,7 @@ func (a *applier) timelineOf(bucket string) *record.Timeline {
 }
 
 func (a *applier) storeTimeline(bucket string, t *record.Timeline) {
-	if t.Horizon == nil && t.VersionsHorizon == nil && t.Snapshots == 0 {
+	if t.Horizon == nil && t.VersionsHorizon == nil && t.Snapshots == 0 && t.Versions == nil {
 		a.delete(keyTimeline(bucket))
 	} else {
 		a.store(keyTimeline(bucket), t)
@@ -163,9 +164,17 @@ func CheckReadable(r Reader, c *record.Cluster, bucket string, at protocol.Versi
 			"bucket %s is a published snapshot, and has no history of its own; read that of bucket %s", bucket, ref.GetBucket())))
 	}
 	horizon, err := readHorizon(r, c, bucket)
+	row, errRow := BucketRow(r, bucket)
 	switch from, end := VersionFromPB(horizon.GetVersion()), VersionFromPB(c.Past.GetPreviousEnd()); {
-	case err != nil:
-		return err
+	case err != nil || errRow != nil:
+		return cmp.Or(err, errRow)
+	case at.Less(from) && dated.Is(at):
+		return protocol.Errorf(protocol.BeyondHorizon,
+			"only its object versions have bucket %s as of %s, and a snapshot or a fork needs the trash or another snapshot; copy that state with `ashlar cp -r --at`, or restore it",
+			bucket, dated.Describe(at))
+	case at.Less(from) && HasVersioning(row):
+		return protocol.Errorf(protocol.BeyondHorizon,
+			"neither a snapshot nor the trash of bucket %s has log version %s; give a time instead, which its object versions can serve", bucket, at)
 	case at.Less(from) && from == PresentVersion(c):
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"bucket %s keeps no history except its snapshots, and none has version %s; `ashlar snapshot list %s` shows them, and `ashlar bucket set %s --trash 7d` keeps every moment from now on",

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -53,6 +55,9 @@ func ListSnapshots(r Reader, q *pb.SnapshotListRequest) (*pb.SnapshotListAnswer,
 	}
 	answer := &pb.SnapshotListAnswer{Horizon: horizon.GetVersion(), HorizonUnixMs: horizon.GetUnixMs(), Version: VersionToPB(PresentVersion(cluster))}
 	if q.Name == "" {
+		if answer.VersionsSinceUnixMs, err = readVersionsSince(r, cluster, q.Bucket); err != nil {
+			return nil, err
+		}
 		answer.Snapshots, err = Snapshots(r, q.Bucket)
 		return answer, cmp.Or(err, markWebsite(r, q.Bucket, answer.Snapshots))
 	}
@@ -62,6 +67,22 @@ func ListSnapshots(r Reader, q *pb.SnapshotListRequest) (*pb.SnapshotListAnswer,
 	}
 	answer.Snapshots = []*pb.Snapshot{s}
 	return answer, markWebsite(r, q.Bucket, answer.Snapshots)
+}
+
+// describeNearSnapshots returns a sentence, with a leading space, that names the snapshots taken last before a time and first
+// after it. It is empty if the bucket has none.
+func describeNearSnapshots(r Reader, bucket string, unixMs int64) (string, error) {
+	all, err := Snapshots(r, bucket)
+	if len(all) == 0 {
+		return "", err
+	}
+	slices.SortStableFunc(all, func(x, y *pb.Snapshot) int { return cmp.Compare(x.CreatedUnixMs, y.CreatedUnixMs) })
+	next, _ := slices.BinarySearchFunc(all, unixMs, func(s *pb.Snapshot, t int64) int { return cmp.Compare(s.CreatedUnixMs, t) })
+	var near []string
+	for _, s := range all[max(next-1, 0):min(next+1, len(all))] {
+		near = append(near, s.Name+", taken at "+dated.Describe(dated.At(s.CreatedUnixMs).Version()))
+	}
+	return " You can name the nearest snapshot instead: " + strings.Join(near, ", or ") + ".", err
 }
 
 // DueSpans returns the next TrimPast command, which discards object history entries (spans) that are no longer needed,

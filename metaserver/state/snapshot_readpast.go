@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -42,14 +43,17 @@ func judgeSpan(key, value []byte, at protocol.Version) (o *record.Object, isLast
 }
 
 // FindAt returns the object that was current at a version, or nil if there was none. The result is valid only if
-// CheckReadable accepts the version.
+// checkPast accepts the version, which may stand for a time.
 func FindAt(r Reader, bucket, name string, at protocol.Version) (found *record.Object, err error) {
 	current, err := FindVersion(r, bucket, name, "")
 	if err != nil {
 		return nil, err
 	}
-	if current != nil && !at.Less(VersionFromPB(current.Version)) {
+	if current != nil && isBefore(current.Object, at) {
 		return current.Object, nil
+	}
+	if dated.Is(at) {
+		return findDated(r, bucket, name, at)
 	}
 	for _, table := range []byte(endedTables) {
 		var failed error
@@ -73,13 +77,13 @@ func keyAfterName(table byte, bucket, name string) []byte {
 // findReadableAt is FindAt, after checking that the point in time is still readable. The result has no object lock
 // settings, because their history is not kept.
 func findReadableAt(r Reader, c *record.Cluster, bucket, name string, at *pb.Version) (*Stored, error) {
-	if err := CheckReadable(r, c, bucket, VersionFromPB(at)); err != nil {
+	if err := checkPast(r, c, bucket, VersionFromPB(at)); err != nil {
 		return nil, err
 	}
 	o, err := FindAt(r, bucket, name, VersionFromPB(at))
 	if o == nil {
 		return nil, cmp.Or(err,
-			error(protocol.Errorf(protocol.NotFound, "bucket %s had no object %s at version %s", bucket, protocol.Quote(name), VersionFromPB(at))))
+			error(protocol.Errorf(protocol.NotFound, "bucket %s had no object %s at %s", bucket, protocol.Quote(name), dated.Describe(VersionFromPB(at)))))
 	}
 	o.Lock = nil
 	return &Stored{Bucket: bucket, Name: name, Area: AreaSnapshot, Object: o}, nil
@@ -100,7 +104,7 @@ func (a *applier) findSource(bucket, name, id string, at *pb.Version) *Stored {
 // listPast is listObjects as of the earlier log version l.q.At.
 func (l *lister) listPast(cluster *record.Cluster) error {
 	at := VersionFromPB(l.q.At)
-	if err := CheckReadable(l.r, cluster, l.q.Bucket, at); err != nil {
+	if err := checkPast(l.r, cluster, l.q.Bucket, at); err != nil {
 		return err
 	}
 	l.answer.At = VersionToPB(at)
@@ -164,7 +168,11 @@ type pastWalk struct {
 
 func newPastWalk(r Reader, bucket, prefix string, at protocol.Version) *pastWalk {
 	w := &pastWalk{bucket: bucket, at: at}
-	for _, table := range append([]byte{tableObjects}, endedTables...) {
+	tables := append([]byte{tableObjects}, endedTables...)
+	if dated.Is(at) {
+		tables = []byte{tableObjects, tableHistory}
+	}
+	for _, table := range tables {
 		lower := keyOfName(table, bucket, prefix)
 		w.cursors = append(w.cursors, &nameCursor{r: r, table: table, lower: lower, upper: prefixEnd(lower)})
 	}
@@ -198,7 +206,7 @@ func (w *pastWalk) next() (name string, past, current *record.Object, err error)
 			if c.table == tableObjects {
 				current = &record.Object{}
 				c.err = decode(c.peek().key, c.peek().value, current)
-				if !w.at.Less(VersionFromPB(current.Version)) {
+				if isBefore(current, w.at) {
 					past = current
 				}
 			} else if past == nil {
@@ -214,6 +222,10 @@ func (w *pastWalk) next() (name string, past, current *record.Object, err error)
 }
 
 func (w *pastWalk) findEnded(c *nameCursor, name string) (found *record.Object) {
+	if c.table == tableHistory {
+		found, c.err = findDated(c.r, w.bucket, name, w.at)
+		return found
+	}
 	c.skipTo(keyOfVersion(c.table, w.bucket, name, w.at))
 	for isLast := false; !isLast && c.peek().name == name; c.ahead = c.ahead[1:] {
 		found, isLast, c.err = judgeSpan(c.peek().key, c.peek().value, w.at)

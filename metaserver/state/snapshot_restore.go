@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -37,7 +38,7 @@ func (f *request) addCopyPast(q *pb.CopyPastRequest) {
 // write falls between the snapshot and the start of the job.
 func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 	at := VersionFromPB(q.At)
-	if err := cmp.Or(CheckReadable(a, a.cluster, q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
+	if err := cmp.Or(checkPast(a, a.cluster, q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
 		return a.refuseWith(err)
 	}
 	job := &record.PrefixJob{
@@ -114,7 +115,7 @@ func (a *applier) hasLostItsPast(job *record.PrefixJob) bool {
 		row := a.bucketRow(job.Bucket)
 		return row.Shows == nil || VersionFromPB(job.Upto).Less(VersionFromPB(row.Created))
 	}
-	err := CheckReadable(a, a.cluster, c.PastBucket, VersionFromPB(c.At))
+	err := checkPast(a, a.cluster, c.PastBucket, VersionFromPB(c.At))
 	if err != nil && protocol.KindOf(err) != protocol.BeyondHorizon {
 		a.noteError(err)
 	}
@@ -174,7 +175,8 @@ func (s *copyStep) attributesOfTarget(source *record.Object) *pb.Attributes {
 	}
 	row := s.bucketRow(c.PastBucket)
 	at := AttributesOf(row, source)
-	if c.Restore == nil || VersionFromPB(c.At).Less(VersionFromPB(row.Adopted)) {
+	predates := VersionFromPB(c.At).Less(VersionFromPB(row.Adopted)) && !dated.Is(VersionFromPB(c.At))
+	if c.Restore == nil || predates {
 		at = onlyTags(at)
 	}
 	return cmp.Or(at, &pb.Attributes{}) // or an owner would come along in the metadata

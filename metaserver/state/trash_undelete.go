@@ -128,6 +128,7 @@ func (a *applier) guardKeptID(q *pb.UndeleteRequest, object *record.Object, dele
 func (a *applier) putBack(v *Stored) (isCurrent bool) {
 	newest, err := FindNewest(a, v.Bucket, v.Name)
 	a.noteError(err)
+	a.noteGap(v.Bucket, record.VersionGap_REORDERED, dateOf(v.Object), a.dateChange(v.Bucket))
 	first := FirstVersion(v.Object)
 	v.First, v.Version, v.Replaced, v.StoredElapsedMs = VersionToPB(first), VersionToPB(a.takeVersion()), nil, a.cluster.ElapsedMs
 	switch {
@@ -135,7 +136,7 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 	case FirstVersion(newest.Object).Less(first):
 		a.makeNoncurrent(newest)
 	default:
-		v.Area, v.Replaced = AreaHistory, a.replacedNow()
+		v.Area, v.Replaced = AreaHistory, a.replacedNow(v.Bucket)
 	}
 	a.enter(v)
 	kind := pb.FeedKind_FEED_KIND_RESTORE

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -29,6 +30,9 @@ func (a *applier) rowsOfVersions() (rows int) {
 	}
 	if a.level() >= 7 {
 		rows += rowsOfInline
+	}
+	if a.level() >= dated.Level && a.cluster.VersioningUsed {
+		rows += rowsOfGaps
 	}
 	if a.cluster.Feeds > 0 {
 		rows += rowsOfEvents
@@ -74,7 +78,11 @@ func (a *applier) versioningOf(bucket string) pb.Versioning {
 	if !a.cluster.VersioningUsed {
 		return pb.Versioning_VERSIONING_OFF
 	}
-	return a.peekBucketRow(bucket).Versioning
+	versioning := a.peekBucketRow(bucket).Versioning
+	if versioning == pb.Versioning_VERSIONING_SUSPENDED && a.keepsNullVersions {
+		return pb.Versioning_VERSIONING_ENABLED
+	}
+	return versioning
 }
 
 // staysAsVersion reports whether the current object o stays in its bucket when it is overwritten or deleted.
@@ -123,7 +131,7 @@ func (a *applier) makeWay(bucket, name string, current *record.Object, versionin
 // makeNoncurrent makes the newest object version or delete marker noncurrent, because a newer one supersedes it.
 func (a *applier) makeNoncurrent(v *Stored) {
 	a.leave(v)
-	v.Area, v.Replaced = AreaHistory, a.replacedNow()
+	v.Area, v.Replaced = AreaHistory, a.replacedNow(v.Bucket)
 	a.enter(v)
 	if a.cluster.Past != nil && !v.DeleteMarker {
 		a.keepShadow(v.Bucket, v.Name, lastSpanOf(v.Object, nil, 0))
@@ -133,8 +141,8 @@ func (a *applier) makeNoncurrent(v *Stored) {
 	}
 }
 
-func (a *applier) replacedNow() *record.Replacement {
-	return &record.Replacement{Version: VersionToPB(a.version()), UnixMs: a.nowUnixMs, ElapsedMs: a.cluster.ElapsedMs}
+func (a *applier) replacedNow(bucket string) *record.Replacement {
+	return &record.Replacement{Version: VersionToPB(a.version()), UnixMs: a.dateChange(bucket), ElapsedMs: a.cluster.ElapsedMs}
 }
 
 // removeVersion deletes one object version or marker, at a new log version. If it was the newest, the next one takes

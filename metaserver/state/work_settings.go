@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -106,6 +107,9 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	}
 	if a.level() >= 4 && before.FeatureLevel < 4 {
 		a.beginPastOfVersions()
+	}
+	if a.level() >= dated.Level && before.FeatureLevel < dated.Level {
+		a.beginGaps()
 	}
 	if wider {
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)

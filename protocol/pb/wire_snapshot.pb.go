@@ -661,8 +661,10 @@ type SnapshotListAnswer struct {
 	// By a metaserver's clock; 0 if the bucket has no trash.
 	HorizonUnixMs int64    `protobuf:"varint,3,opt,name=horizon_unix_ms,json=horizonUnixMs,proto3" json:"horizon_unix_ms,omitempty"`
 	Version       *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The object versions are complete for every time from this one on; 0 if there is no such time.
+	VersionsSinceUnixMs int64 `protobuf:"varint,1100,opt,name=versions_since_unix_ms,json=versionsSinceUnixMs,proto3" json:"versions_since_unix_ms,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *SnapshotListAnswer) Reset() {
@@ -723,15 +725,24 @@ func (x *SnapshotListAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *SnapshotListAnswer) GetVersionsSinceUnixMs() int64 {
+	if x != nil {
+		return x.VersionsSinceUnixMs
+	}
+	return 0
+}
+
 // PastVersionRequest asks for the log version that was the current one at a date.
 type PastVersionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	UnixMs        int64                  `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
-	Level         Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
-	MinVersion    *Version               `protobuf:"bytes,4,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Bucket     string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	UnixMs     int64                  `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	Level      Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	MinVersion *Version               `protobuf:"bytes,4,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
+	// Respond even if object versions of that time may be missing.
+	AcceptsIncomplete bool `protobuf:"varint,1100,opt,name=accepts_incomplete,json=acceptsIncomplete,proto3" json:"accepts_incomplete,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *PastVersionRequest) Reset() {
@@ -792,13 +803,26 @@ func (x *PastVersionRequest) GetMinVersion() *Version {
 	return nil
 }
 
+func (x *PastVersionRequest) GetAcceptsIncomplete() bool {
+	if x != nil {
+		return x.AcceptsIncomplete
+	}
+	return false
+}
+
 type PastVersionAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The bucket can be read at this version.
+	// The bucket can be read at this version. In generation 0, it stands for a time (package internal/dated).
 	At *Version `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
 	// The date that it belongs to: that of the request, rounded down to a second, a minute or an hour.
-	UnixMs        int64    `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
-	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	UnixMs  int64    `protobuf:"varint,2,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Why object versions may be missing; empty if none are.
+	Incomplete string `protobuf:"bytes,1100,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The object versions are read, and some come from another store.
+	Imported bool `protobuf:"varint,1101,opt,name=imported,proto3" json:"imported,omitempty"`
+	// The clock of the metaserver.
+	NowUnixMs     int64 `protobuf:"varint,1102,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -854,6 +878,27 @@ func (x *PastVersionAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *PastVersionAnswer) GetIncomplete() string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return ""
+}
+
+func (x *PastVersionAnswer) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
+func (x *PastVersionAnswer) GetNowUnixMs() int64 {
+	if x != nil {
+		return x.NowUnixMs
+	}
+	return 0
+}
+
 var File_wire_snapshot_proto protoreflect.FileDescriptor
 
 const file_wire_snapshot_proto_rawDesc = "" +
@@ -907,22 +952,29 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
 	"\x05level\x18\x03 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\n" +
-	"minVersion\"\xcb\x01\n" +
+	"minVersion\"\x81\x02\n" +
 	"\x12SnapshotListAnswer\x121\n" +
 	"\tsnapshots\x18\x01 \x03(\v2\x13.ashlar.v1.SnapshotR\tsnapshots\x12,\n" +
 	"\ahorizon\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\ahorizon\x12&\n" +
 	"\x0fhorizon_unix_ms\x18\x03 \x01(\x03R\rhorizonUnixMs\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa2\x01\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x124\n" +
+	"\x16versions_since_unix_ms\x18\xcc\b \x01(\x03R\x13versionsSinceUnixMs\"\xd2\x01\n" +
 	"\x12PastVersionRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12&\n" +
 	"\x05level\x18\x03 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\n" +
-	"minVersion\"~\n" +
+	"minVersion\x12.\n" +
+	"\x12accepts_incomplete\x18\xcc\b \x01(\bR\x11acceptsIncomplete\"\xdd\x01\n" +
 	"\x11PastVersionAnswer\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversionB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1f\n" +
+	"\n" +
+	"incomplete\x18\xcc\b \x01(\tR\n" +
+	"incomplete\x12\x1b\n" +
+	"\bimported\x18\xcd\b \x01(\bR\bimported\x12\x1f\n" +
+	"\vnow_unix_ms\x18\xce\b \x01(\x03R\tnowUnixMsB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_snapshot_proto_rawDescOnce sync.Once

@@ -223,7 +223,9 @@ type Object struct {
 	// From feature level 3 on. A row of the trash has none.
 	Lock *Lock `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// From feature level 3 on: it came from another store.
-	Imported      *Imported `protobuf:"bytes,70,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported *Imported `protobuf:"bytes,70,opt,name=imported,proto3" json:"imported,omitempty"`
+	// From feature level 8 on: the time from which it counts as a version, if that is not the second of modified_unix_ms.
+	DatedUnixMs   int64 `protobuf:"varint,1100,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +419,13 @@ func (x *Object) GetImported() *Imported {
 		return x.Imported
 	}
 	return nil
+}
+
+func (x *Object) GetDatedUnixMs() int64 {
+	if x != nil {
+		return x.DatedUnixMs
+	}
+	return 0
 }
 
 type Imported struct {
@@ -804,7 +813,7 @@ const file_record_object_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\rR\x05count\"C\n" +
 	"\x11UnreferenceResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xb9\a\n" +
+	"\x05stale\x18\x02 \x01(\rR\x05stale\"\xde\a\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12!\n" +
@@ -835,7 +844,8 @@ const file_record_object_proto_rawDesc = "" +
 	"\breplaced\x18  \x01(\v2\x1d.ashlar.record.v1.ReplacementR\breplaced\x12&\n" +
 	"\x04born\x18P \x01(\v2\x12.ashlar.v1.VersionR\x04born\x12*\n" +
 	"\x04lock\x182 \x01(\v2\x16.ashlar.record.v1.LockR\x04lock\x126\n" +
-	"\bimported\x18F \x01(\v2\x1a.ashlar.record.v1.ImportedR\bimported\"\x1a\n" +
+	"\bimported\x18F \x01(\v2\x1a.ashlar.record.v1.ImportedR\bimported\x12#\n" +
+	"\rdated_unix_ms\x18\xcc\b \x01(\x03R\vdatedUnixMs\"\x1a\n" +
 	"\bImported\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"s\n" +
 	"\vReplacement\x12,\n" +

@@ -203,6 +203,13 @@ func (m *Object) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DatedUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DatedUnixMs))
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.Born != nil {
 		if vtmsg, ok := interface{}(m.Born).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -1097,6 +1104,9 @@ func (m *Object) SizeVT() (n int) {
 			l = proto.Size(m.Born)
 		}
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.DatedUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DatedUnixMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2359,6 +2369,25 @@ func (m *Object) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 1100:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DatedUnixMs", wireType)
+			}
+			m.DatedUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DatedUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -24,6 +24,77 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type VersionGap_Cause int32
+
+const (
+	VersionGap_PURGED      VersionGap_Cause = 0
+	VersionGap_EXPIRED     VersionGap_Cause = 1
+	VersionGap_REPLACED    VersionGap_Cause = 2
+	VersionGap_UNVERSIONED VersionGap_Cause = 3
+	VersionGap_REORDERED   VersionGap_Cause = 4
+	VersionGap_CLOCK       VersionGap_Cause = 5
+	VersionGap_UNRECORDED  VersionGap_Cause = 6
+	// The rest is never stored.
+	VersionGap_BEFORE        VersionGap_Cause = 7
+	VersionGap_NOT_FINALIZED VersionGap_Cause = 8
+	VersionGap_IMPORTING     VersionGap_Cause = 9
+)
+
+// Enum value maps for VersionGap_Cause.
+var (
+	VersionGap_Cause_name = map[int32]string{
+		0: "PURGED",
+		1: "EXPIRED",
+		2: "REPLACED",
+		3: "UNVERSIONED",
+		4: "REORDERED",
+		5: "CLOCK",
+		6: "UNRECORDED",
+		7: "BEFORE",
+		8: "NOT_FINALIZED",
+		9: "IMPORTING",
+	}
+	VersionGap_Cause_value = map[string]int32{
+		"PURGED":        0,
+		"EXPIRED":       1,
+		"REPLACED":      2,
+		"UNVERSIONED":   3,
+		"REORDERED":     4,
+		"CLOCK":         5,
+		"UNRECORDED":    6,
+		"BEFORE":        7,
+		"NOT_FINALIZED": 8,
+		"IMPORTING":     9,
+	}
+)
+
+func (x VersionGap_Cause) Enum() *VersionGap_Cause {
+	p := new(VersionGap_Cause)
+	*p = x
+	return p
+}
+
+func (x VersionGap_Cause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VersionGap_Cause) Descriptor() protoreflect.EnumDescriptor {
+	return file_record_snapshot_proto_enumTypes[0].Descriptor()
+}
+
+func (VersionGap_Cause) Type() protoreflect.EnumType {
+	return &file_record_snapshot_proto_enumTypes[0]
+}
+
+func (x VersionGap_Cause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VersionGap_Cause.Descriptor instead.
+func (VersionGap_Cause) EnumDescriptor() ([]byte, []int) {
+	return file_record_snapshot_proto_rawDescGZIP(), []int{10, 0}
+}
+
 // RunSchedule names a bucket whose snapshot schedule has something to do. Apply decides what.
 type RunSchedule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -384,8 +455,10 @@ type Timeline struct {
 	Snapshots uint32  `protobuf:"varint,2,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// From feature level 4 on: from this version on, the trash also has all noncurrent versions and delete markers.
 	VersionsHorizon *pb.Version `protobuf:"bytes,220,opt,name=versions_horizon,json=versionsHorizon,proto3" json:"versions_horizon,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// From feature level 8 on, while the bucket has versioning.
+	Versions      *VersionsPast `protobuf:"bytes,1100,opt,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Timeline) Reset() {
@@ -435,6 +508,13 @@ func (x *Timeline) GetSnapshots() uint32 {
 func (x *Timeline) GetVersionsHorizon() *pb.Version {
 	if x != nil {
 		return x.VersionsHorizon
+	}
+	return nil
+}
+
+func (x *Timeline) GetVersions() *VersionsPast {
+	if x != nil {
+		return x.Versions
 	}
 	return nil
 }
@@ -505,8 +585,10 @@ type Past struct {
 	DatedUnixMs int64    `protobuf:"varint,5,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
 	// From feature level 4 on: no versions_horizon is earlier.
 	VersionsSince *pb.Version `protobuf:"bytes,220,opt,name=versions_since,json=versionsSince,proto3" json:"versions_since,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// When feature level 8 began, if a bucket had versioning by then.
+	GapsSinceUnixMs int64 `protobuf:"varint,1100,opt,name=gaps_since_unix_ms,json=gapsSinceUnixMs,proto3" json:"gaps_since_unix_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Past) Reset() {
@@ -581,6 +663,146 @@ func (x *Past) GetVersionsSince() *pb.Version {
 	return nil
 }
 
+func (x *Past) GetGapsSinceUnixMs() int64 {
+	if x != nil {
+		return x.GapsSinceUnixMs
+	}
+	return 0
+}
+
+// VersionsPast says for which times the versions of a bucket are complete (state/version_gaps.go). Seconds are Unix time.
+type VersionsPast struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The second after versioning began, or after the oldest imported version.
+	FirstSecond int64 `protobuf:"varint,1,opt,name=first_second,json=firstSecond,proto3" json:"first_second,omitempty"`
+	// The second of the last change.
+	LatestSecond int64         `protobuf:"varint,2,opt,name=latest_second,json=latestSecond,proto3" json:"latest_second,omitempty"`
+	Gaps         []*VersionGap `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Some versions come from another store.
+	Imported      bool `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionsPast) Reset() {
+	*x = VersionsPast{}
+	mi := &file_record_snapshot_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionsPast) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionsPast) ProtoMessage() {}
+
+func (x *VersionsPast) ProtoReflect() protoreflect.Message {
+	mi := &file_record_snapshot_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionsPast.ProtoReflect.Descriptor instead.
+func (*VersionsPast) Descriptor() ([]byte, []int) {
+	return file_record_snapshot_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VersionsPast) GetFirstSecond() int64 {
+	if x != nil {
+		return x.FirstSecond
+	}
+	return 0
+}
+
+func (x *VersionsPast) GetLatestSecond() int64 {
+	if x != nil {
+		return x.LatestSecond
+	}
+	return 0
+}
+
+func (x *VersionsPast) GetGaps() []*VersionGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *VersionsPast) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
+// VersionGap is a range of seconds, with both ends, at whose start a bucket's versions may not show what it held.
+type VersionGap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cause         VersionGap_Cause       `protobuf:"varint,1,opt,name=cause,proto3,enum=ashlar.record.v1.VersionGap_Cause" json:"cause,omitempty"`
+	First         int64                  `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
+	Last          int64                  `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionGap) Reset() {
+	*x = VersionGap{}
+	mi := &file_record_snapshot_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionGap) ProtoMessage() {}
+
+func (x *VersionGap) ProtoReflect() protoreflect.Message {
+	mi := &file_record_snapshot_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionGap.ProtoReflect.Descriptor instead.
+func (*VersionGap) Descriptor() ([]byte, []int) {
+	return file_record_snapshot_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *VersionGap) GetCause() VersionGap_Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return VersionGap_PURGED
+}
+
+func (x *VersionGap) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *VersionGap) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 var File_record_snapshot_proto protoreflect.FileDescriptor
 
 const file_record_snapshot_proto_rawDesc = "" +
@@ -608,21 +830,47 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\rended_unix_ms\x18\x03 \x01(\x03R\vendedUnixMs\x12\x12\n" +
 	"\x04owns\x18\x04 \x01(\bR\x04owns\x12$\n" +
 	"\x0edue_elapsed_ms\x18\x05 \x01(\x03R\fdueElapsedMs\x12$\n" +
-	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\"\x9c\x01\n" +
+	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\"\xd9\x01\n" +
 	"\bTimeline\x122\n" +
 	"\ahorizon\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\ahorizon\x12\x1c\n" +
 	"\tsnapshots\x18\x02 \x01(\rR\tsnapshots\x12>\n" +
-	"\x10versions_horizon\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\x0fversionsHorizon\"O\n" +
+	"\x10versions_horizon\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\x0fversionsHorizon\x12;\n" +
+	"\bversions\x18\xcc\b \x01(\v2\x1e.ashlar.record.v1.VersionsPastR\bversions\"O\n" +
 	"\x06Moment\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
-	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\x81\x02\n" +
+	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xaf\x02\n" +
 	"\x04Past\x12.\n" +
 	"\x05since\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\x05since\x125\n" +
 	"\fprevious_end\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\vpreviousEnd\x12\x1c\n" +
 	"\tsnapshots\x18\x03 \x01(\rR\tsnapshots\x12\x14\n" +
 	"\x05dates\x18\x04 \x03(\x04R\x05dates\x12\"\n" +
 	"\rdated_unix_ms\x18\x05 \x01(\x03R\vdatedUnixMs\x12:\n" +
-	"\x0eversions_since\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\rversionsSinceB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x0eversions_since\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\rversionsSince\x12,\n" +
+	"\x12gaps_since_unix_ms\x18\xcc\b \x01(\x03R\x0fgapsSinceUnixMs\"\xa4\x01\n" +
+	"\fVersionsPast\x12!\n" +
+	"\ffirst_second\x18\x01 \x01(\x03R\vfirstSecond\x12#\n" +
+	"\rlatest_second\x18\x02 \x01(\x03R\flatestSecond\x120\n" +
+	"\x04gaps\x18\x03 \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04gaps\x12\x1a\n" +
+	"\bimported\x18\x04 \x01(\bR\bimported\"\x8a\x02\n" +
+	"\n" +
+	"VersionGap\x128\n" +
+	"\x05cause\x18\x01 \x01(\x0e2\".ashlar.record.v1.VersionGap.CauseR\x05cause\x12\x14\n" +
+	"\x05first\x18\x02 \x01(\x03R\x05first\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x03R\x04last\"\x97\x01\n" +
+	"\x05Cause\x12\n" +
+	"\n" +
+	"\x06PURGED\x10\x00\x12\v\n" +
+	"\aEXPIRED\x10\x01\x12\f\n" +
+	"\bREPLACED\x10\x02\x12\x0f\n" +
+	"\vUNVERSIONED\x10\x03\x12\r\n" +
+	"\tREORDERED\x10\x04\x12\t\n" +
+	"\x05CLOCK\x10\x05\x12\x0e\n" +
+	"\n" +
+	"UNRECORDED\x10\x06\x12\n" +
+	"\n" +
+	"\x06BEFORE\x10\a\x12\x11\n" +
+	"\rNOT_FINALIZED\x10\b\x12\r\n" +
+	"\tIMPORTING\x10\tB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_snapshot_proto_rawDescOnce sync.Once
@@ -636,39 +884,46 @@ func file_record_snapshot_proto_rawDescGZIP() []byte {
 	return file_record_snapshot_proto_rawDescData
 }
 
-var file_record_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_record_snapshot_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_record_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_record_snapshot_proto_goTypes = []any{
-	(*RunSchedule)(nil),    // 0: ashlar.record.v1.RunSchedule
-	(*ScheduleResult)(nil), // 1: ashlar.record.v1.ScheduleResult
-	(*TrimPast)(nil),       // 2: ashlar.record.v1.TrimPast
-	(*SpanItem)(nil),       // 3: ashlar.record.v1.SpanItem
-	(*ReleasedPin)(nil),    // 4: ashlar.record.v1.ReleasedPin
-	(*Span)(nil),           // 5: ashlar.record.v1.Span
-	(*Timeline)(nil),       // 6: ashlar.record.v1.Timeline
-	(*Moment)(nil),         // 7: ashlar.record.v1.Moment
-	(*Past)(nil),           // 8: ashlar.record.v1.Past
-	(*pb.Version)(nil),     // 9: ashlar.v1.Version
-	(*Object)(nil),         // 10: ashlar.record.v1.Object
+	(VersionGap_Cause)(0),  // 0: ashlar.record.v1.VersionGap.Cause
+	(*RunSchedule)(nil),    // 1: ashlar.record.v1.RunSchedule
+	(*ScheduleResult)(nil), // 2: ashlar.record.v1.ScheduleResult
+	(*TrimPast)(nil),       // 3: ashlar.record.v1.TrimPast
+	(*SpanItem)(nil),       // 4: ashlar.record.v1.SpanItem
+	(*ReleasedPin)(nil),    // 5: ashlar.record.v1.ReleasedPin
+	(*Span)(nil),           // 6: ashlar.record.v1.Span
+	(*Timeline)(nil),       // 7: ashlar.record.v1.Timeline
+	(*Moment)(nil),         // 8: ashlar.record.v1.Moment
+	(*Past)(nil),           // 9: ashlar.record.v1.Past
+	(*VersionsPast)(nil),   // 10: ashlar.record.v1.VersionsPast
+	(*VersionGap)(nil),     // 11: ashlar.record.v1.VersionGap
+	(*pb.Version)(nil),     // 12: ashlar.v1.Version
+	(*Object)(nil),         // 13: ashlar.record.v1.Object
 }
 var file_record_snapshot_proto_depIdxs = []int32{
-	3,  // 0: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
-	4,  // 1: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	9,  // 2: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	9,  // 3: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	10, // 4: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	9,  // 5: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	9,  // 6: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	7,  // 7: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	9,  // 8: ashlar.record.v1.Timeline.versions_horizon:type_name -> ashlar.v1.Version
-	9,  // 9: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	7,  // 10: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	9,  // 11: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	9,  // 12: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 0: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
+	5,  // 1: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
+	12, // 2: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	12, // 3: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	13, // 4: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	12, // 5: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	12, // 6: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	8,  // 7: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	12, // 8: ashlar.record.v1.Timeline.versions_horizon:type_name -> ashlar.v1.Version
+	10, // 9: ashlar.record.v1.Timeline.versions:type_name -> ashlar.record.v1.VersionsPast
+	12, // 10: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	8,  // 11: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	12, // 12: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	12, // 13: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
+	11, // 14: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
+	0,  // 15: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_record_snapshot_proto_init() }
@@ -682,13 +937,14 @@ func file_record_snapshot_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_snapshot_proto_rawDesc), len(file_record_snapshot_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   9,
+			NumEnums:      1,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_record_snapshot_proto_goTypes,
 		DependencyIndexes: file_record_snapshot_proto_depIdxs,
+		EnumInfos:         file_record_snapshot_proto_enumTypes,
 		MessageInfos:      file_record_snapshot_proto_msgTypes,
 	}.Build()
 	File_record_snapshot_proto = out.File

@@ -46,10 +46,17 @@ const (
 // Partial is the error of a command that handled many items, if some of them failed.
 type Partial struct {
 	Failed, All int
+	// Reason takes the place of the numbers if it is unknown how many items are missing.
+	Reason string
 }
 
 // Error counts the failures.
-func (p *Partial) Error() string { return fmt.Sprintf("%d of %d failed", p.Failed, p.All) }
+func (p *Partial) Error() string {
+	if p.Reason != "" {
+		return p.Reason
+	}
+	return fmt.Sprintf("%d of %d failed", p.Failed, p.All)
+}
 
 // Unhealthy is the error of a command that found something wrong with the cluster.
 type Unhealthy struct {

@@ -1,11 +1,14 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -15,6 +18,8 @@ type Moment struct {
 	Snapshot string
 	Version  client.Version
 	Date     time.Time
+	// AcceptsIncomplete goes with Date. It allows a time of which object versions may be missing.
+	AcceptsIncomplete bool
 }
 
 // ParseMoment reads the name of a snapshot, a log version, a date, or a time before now.
@@ -23,11 +28,15 @@ func ParseMoment(input string, now time.Time) (Moment, error) {
 		return Moment{Snapshot: input}, nil
 	}
 	if v, err := protocol.ParseVersion(input); err == nil && !v.IsZero() {
+		if t, ok := dated.Parse(v); ok {
+			return Moment{Date: time.Unix(t.Second, 0), AcceptsIncomplete: t.AcceptsIncomplete}, nil
+		}
 		return Moment{Version: v}, nil
 	}
-	switch date, err := text.ParsePast(input, now); {
+	when, acceptsIncomplete := strings.CutPrefix(input, dated.IncompletePrefix)
+	switch date, err := text.ParsePast(when, now); {
 	case err == nil && !date.IsZero():
-		return Moment{Date: date}, nil
+		return Moment{Date: date, AcceptsIncomplete: acceptsIncomplete}, nil
 	case err != nil && !errors.Is(err, text.ErrNotTime):
 		return Moment{}, protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
@@ -45,22 +54,19 @@ func (m Moment) Resolve(ctx context.Context, c *client.Client, bucket string) (c
 		return client.Moment{Version: s.At}, err
 	case m.Date.IsZero():
 		return client.Moment{Version: m.Version}, nil
-	case m.Date.After(time.Now()):
-		return m.resolveAhead(ctx, c, bucket)
 	}
-	return c.VersionAt(ctx, bucket, m.Date)
-}
-
-// resolveAhead resolves a date that is a little ahead of this machine's clock. It has passed if the cluster knows a later change.
-func (m Moment) resolveAhead(ctx context.Context, c *client.Client, bucket string) (client.Moment, error) {
-	present, err := c.VersionAt(ctx, bucket, m.Date.AddDate(1, 0, 0))
-	if err != nil {
-		return present, err
+	var opts []client.Option
+	if m.AcceptsIncomplete {
+		opts = append(opts, client.AcceptIncomplete())
 	}
-	found, err := c.VersionAt(ctx, bucket, m.Date)
-	if err == nil && !found.Version.Less(present.Version) {
-		err = protocol.Errorf(protocol.InvalidArgument, "%s is in the future, because now it is %s; give an earlier time",
-			text.Time(m.Date), text.Time(time.Now().In(m.Date.Location())))
+	found, err := c.VersionAt(ctx, bucket, m.Date, opts...)
+	// Dates come from the metaservers, so their clock decides what is past.
+	if now := cmp.Or(found.Now, time.Now()); err == nil && m.Date.Truncate(time.Second).After(now) {
+		return client.Moment{}, protocol.Errorf(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
+			text.Time(m.Date), text.Time(now.In(m.Date.Location())))
 	}
 	return found, err
 }
+
+// ImportedNote is what commands and pages say about a client.Moment with Imported.
+const ImportedNote = "imported versions count from their dates in the source; versions that the source had deleted before the import are unknown"

@@ -10,12 +10,17 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // KeepVersion creates a snapshot at a version, unless an earlier call has, and returns its name. The name is empty if
-// the bucket does not exist: a deleted bucket has no snapshots until the restore has recreated it.
+// the bucket does not exist: a deleted bucket has no snapshots until the restore has recreated it. It is also
+// empty for a time that object versions serve, which no snapshot can keep.
 func KeepVersion(ctx context.Context, c *client.Client, bucket string, at client.Version) (name string, isNew bool, err error) {
+	if dated.Is(at) {
+		return "", false, nil
+	}
 	name = "at-" + at.String()
 	if s, err := c.Snapshot(ctx, bucket, name); err == nil && s.At == at {
 		return name, false, nil

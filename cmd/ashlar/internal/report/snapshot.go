@@ -28,6 +28,8 @@ type Past struct {
 	// Horizon is the oldest log version at which the bucket can be read without a snapshot.
 	Horizon       string `json:"horizon"`
 	HorizonUnixMs int64  `json:"horizon_unix_ms,omitempty"`
+	// VersionsSinceUnixMs is the time from which the object versions are complete.
+	VersionsSinceUnixMs int64 `json:"versions_since_unix_ms,omitempty"`
 }
 
 // PastOf converts the snapshots and history range of a bucket.
@@ -38,6 +40,9 @@ func PastOf(bucket string, p client.Past) Past {
 	}
 	if !p.HorizonTime.IsZero() {
 		out.HorizonUnixMs = p.HorizonTime.UnixMilli()
+	}
+	if !p.VersionsSince.IsZero() {
+		out.VersionsSinceUnixMs = p.VersionsSince.UnixMilli()
 	}
 	return out
 }
@@ -60,7 +65,12 @@ type Restored struct {
 	Bucket   string `json:"bucket"`
 	Prefix   string `json:"prefix"`
 	Snapshot string `json:"snapshot,omitempty"`
-	Version  string `json:"version"`
+	// Version has generation 0 if the bucket is restored from its object versions. Commands accept it as a moment too.
+	Version string `json:"version"`
+	// UnixMs is set if the moment was given as a time.
+	UnixMs int64 `json:"unix_ms,omitempty"`
+	// Incomplete says why object versions of that time may be missing.
+	Incomplete string `json:"incomplete,omitempty"`
 	// Undo names the snapshot taken just before the restore, with which the restore can be undone.
 	Undo      string `json:"undo,omitempty"`
 	Restored  uint64 `json:"restored"`

@@ -88,8 +88,8 @@ func snapshotListCommand(a *app.App) *cobra.Command {
 		Use:   "list BUCKET",
 		Short: "List the snapshots of a bucket",
 		Long: "list shows the snapshots, the oldest first. Below them it shows the schedule, and how far back the\n" +
-			"trash lets --at read any moment. `ashlar du` shows the space that only snapshots use, and\n" +
-			"`ashlar du --unique BUCKET --snapshot NAME` what deleting one would free.",
+			"trash and the object versions let --at read any time. `ashlar du` shows the space that only snapshots\n" +
+			"use, and `ashlar du --unique BUCKET --snapshot NAME` what deleting one would free.",
 		Example: "  ashlar snapshot list docs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -136,6 +136,9 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 	}
 	if !past.HorizonTime.IsZero() {
 		a.Screen.Printf("the trash covers every moment since %s (version %s)\n", text.Time(past.HorizonTime.Local()), past.Horizon)
+	}
+	if !past.VersionsSince.IsZero() {
+		a.Screen.Printf("the object versions cover every second since %s\n", text.Time(past.VersionsSince.Local()))
 	}
 	return nil
 }

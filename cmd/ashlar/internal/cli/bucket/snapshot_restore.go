@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -34,13 +36,13 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 		Short: "Restore a bucket or a folder to a snapshot or a point in time",
 		Long: "restore brings back the objects that were changed or deleted since MOMENT, and deletes those created\n" +
 			"since. It changes only metadata. First it takes a snapshot of the current state; restore that one to\n" +
-			"undo it.\n\n" +
+			"undo it. In a bucket with versioning or object lock, it only adds versions and delete markers.\n\n" +
 			"A deleted bucket comes back while its trash covers MOMENT: with its owner, its settings, and the\n" +
 			"versions that it had then, with their ids and dates.\n\n" +
 			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
 			"Objects that are written after the job began stay. Ctrl-C cancels the job, and prints the command\n" +
 			"that restores the rest. For one object, use `ashlar cp --at`.\n\n" + cmdutil.MomentHelp + "\n" +
-			"restore keeps such a moment as the snapshot at-VERSION, so that it cannot leave the trash during the\n" +
+			"restore keeps a moment from the trash as the snapshot at-VERSION, so that it cannot expire during the\n" +
 			"job. It deletes that snapshot when all is restored.",
 		Example: "  ashlar snapshot restore docs monday --dry-run\n  ashlar snapshot restore docs monday\n  ashlar snapshot restore docs/reports 2h --keep-new",
 		Args:    cobra.ExactArgs(2),
@@ -53,7 +55,11 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 			if err := m.Set(args[1]); err != nil {
 				return err
 			}
-			return cmdutil.WithClient(cmd, a, func(c *client.Client) error { return f.restore(cmd.Context(), a, c, o, m) })
+			err = cmdutil.WithClient(cmd, a, func(c *client.Client) error { return f.restore(cmd.Context(), a, c, o, m) })
+			if err != nil {
+				return err
+			}
+			return m.CheckComplete()
 		},
 	}
 	cmd.Flags().BoolVar(&f.keepNew, "keep-new", false, "do not delete objects that did not exist at MOMENT")
@@ -71,7 +77,14 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	if f.dryRun {
 		return f.preview(ctx, a, c, o, at)
 	}
-	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot}
+	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot, Incomplete: m.Found().Incomplete}
+	goal, again := cmp.Or(out.Snapshot, "version "+out.Version), cmp.Or(out.Snapshot, out.Version)
+	if when := m.Found().Time; !when.IsZero() {
+		goal, out.UnixMs = text.Time(when.Local())+" ("+text.Age(time.Since(when))+" ago)", when.UnixMilli()
+	}
+	if t, ok := dated.Parse(at); ok {
+		again = t.String()
+	}
 	if !f.noUndo {
 		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {
 			return err
@@ -111,19 +124,35 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	out.LeftOut = job.Copy.LeftOut
 	cmdutil.NoteLeftOut(a, carry.Restore, out.LeftOut)
 	if job.State != "done" {
+		ended := "was canceled"
+		if job.Copy.Lapsed {
+			ended = "has ended early, because a part of that moment was deleted meanwhile"
+		}
 		// The suggested command names the exact restore point, because a relative time would resolve to a different one
 		// in the next run.
-		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
-			j.Name, restoredText(out), text.SafeName(o.String()), cmp.Or(out.Snapshot, out.Version))
+		return protocol.Errorf(protocol.Canceled, "the job %s %s, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
+			j.Name, ended, restoredText(out), text.SafeName(o.String()), again)
 	}
 	isSpare = out.Failed+out.Kept == 0
-	if !a.Screen.JSON {
-		a.Screen.Printf("restored %s to %s: %s\n", text.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
-	} else if err := a.Screen.PrintJSONLine(out); err != nil {
+	if err := printRestored(a, out, goal); err != nil {
 		return err
 	}
 	if left := out.Failed + out.Kept + noteBucketReturn(a, out); left > 0 {
 		return &app.Partial{Failed: int(left), All: int(left + out.Restored + out.Deleted + out.Unchanged)}
+	}
+	return nil
+}
+
+func printRestored(a *app.App, r report.Restored, goal string) error {
+	name := text.SafeName(r.Bucket + "/" + r.Prefix)
+	switch {
+	case a.Screen.JSON:
+		return a.Screen.PrintJSONLine(r)
+	case r.Restored+r.Deleted+r.Kept+r.Failed == 0 && r.BucketReturn == nil:
+		a.Screen.Printf("nothing was changed: %s needs no restore to %s, with %s unchanged; if you expected changes, choose an earlier moment\n",
+			name, goal, text.Count(r.Unchanged, "object"))
+	default:
+		a.Screen.Printf("restored %s to %s: %s\n", name, goal, restoredText(r))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -54,6 +55,9 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	}
 	cmdutil.NoteLeftOut(a, cmdutil.PathOfCopy(f.moves), s.LeftOut)
 	switch {
+	case job.Copy.Lapsed && dated.Is(at):
+		return protocol.Errorf(protocol.BeyondHorizon,
+			"versions of that time were deleted after the job %s had copied %s; run the command again to see what is left", j.Name, amountText(s))
 	case job.Copy.Lapsed:
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"version %s expired from the trash after the job %s had copied %s; `ashlar snapshot create --at` keeps a moment for as long as a copy needs",
@@ -62,8 +66,8 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 		return protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had %s %s%s; running the same command again %s the rest",
 			j.Name, j.Verb.Did, amountText(s), skippedText(s), j.Verb.Does)
 	case !at.IsZero() && s.Files+s.Skipped+s.Kept+s.Failed == 0:
-		return protocol.Errorf(protocol.NotFound, "no object began with %s at version %s; `ashlar ls` with the same --at lists what was there",
-			protocol.Quote(source.Bucket+"/"+source.Below()), at)
+		return protocol.Errorf(protocol.NotFound, "no object began with %s at %s; `ashlar ls` with the same --at lists what was there",
+			protocol.Quote(source.Bucket+"/"+source.Below()), dated.Describe(at))
 	}
 	return printCopies(a, s, target)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/dated"
 )
 
 // forkBucket starts a fork of the bucket and redirects to the new bucket, whose listing shows the fork's progress.
@@ -40,5 +41,7 @@ func forkBucket(r *web.Request) error {
 // buckets.
 func (p place) UnfinishedFork() string { return report.UnfinishedForkText(p.Settings) }
 
-// CanFork is false for a published snapshot and for an unfinished fork.
-func (p place) CanFork() bool { return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" }
+// CanFork is false for a published snapshot, for an unfinished fork, and for a time that only object versions have.
+func (p place) CanFork() bool {
+	return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" && !dated.Is(p.Moment.Version)
+}

@@ -85,11 +85,20 @@ func openPlace(r *web.Request) (p place, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.Snapshot = m.Snapshot
+	// Pages warn of a time that may be incomplete, and a restore to it needs a confirmation.
+	p.Snapshot, m.AcceptsIncomplete = m.Snapshot, true
 	if p.Moment, err = m.Resolve(r.Context(), r.Client, p.Bucket); !m.Date.IsZero() {
 		p.At = p.Moment.Time.UTC().Format(time.RFC3339) // "2h ago" would move on with every click
 	}
 	return p, err
+}
+
+// ImportedNote returns what the user must know about a time that is read from imported versions, or "".
+func (p place) ImportedNote() string {
+	if p.Moment.Imported {
+		return query.ImportedNote
+	}
+	return ""
 }
 
 // IsFrozen reports whether this view of the bucket is read-only.

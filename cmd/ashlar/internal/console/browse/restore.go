@@ -80,6 +80,9 @@ func restorePrefix(r *web.Request) error {
 	if err == nil {
 		err = r.Confirm(p.Bucket)
 	}
+	if err == nil && p.Moment.Incomplete != "" && r.PostFormValue("accept-incomplete") == "" {
+		err = protocol.Errorf(protocol.BeyondHorizon, "%s Open the restore again to use the versions that are left", p.Moment.Incomplete)
+	}
 	if err != nil {
 		return err
 	}
@@ -109,6 +112,12 @@ func restorePrefix(r *web.Request) error {
 	said := "Began to restore"
 	if isDone {
 		said = "Restored"
+		if j, err := r.Client.WaitPrefix(ctx, job, nil); err == nil && j.Objects+j.Copy.Deleted == 0 && j.Copy.BucketReturn == nil {
+			return r.Done(web.BucketURL(p.Bucket, "", "prefix", prefix), "Nothing was changed, because no object needed a restore")
+		}
+	}
+	if p.Moment.Incomplete != "" {
+		said += " the versions that are left"
 	}
 	return r.Done(web.BucketURL(p.Bucket, "", "prefix", prefix), said+". To undo it, restore the snapshot "+undo)
 }

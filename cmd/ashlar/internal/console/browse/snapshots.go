@@ -18,9 +18,9 @@ type snapshotsView struct {
 	// Rows lists the snapshots, newest first.
 	Rows  []client.Snapshot
 	Pager web.Pager
-	// Horizon is the earliest time that the trash covers, or zero.
-	Horizon  time.Time
-	Schedule string
+	// Horizon and VersionsSince are the times from which the trash and the object versions cover every second, or zero.
+	Horizon, VersionsSince time.Time
+	Schedule               string
 	// Kept is the amount of data that only snapshots reference.
 	Kept client.Amount
 }
@@ -34,7 +34,7 @@ func listSnapshots(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v := snapshotsView{place: p, Rows: past.Snapshots, Horizon: past.HorizonTime, Pager: r.Pager()}
+	v := snapshotsView{place: p, Rows: past.Snapshots, Horizon: past.HorizonTime, VersionsSince: past.VersionsSince, Pager: r.Pager()}
 	slices.Reverse(v.Rows)
 	v.Rows = v.Rows[slices.IndexFunc(v.Rows, func(s client.Snapshot) bool { return s.Name == param(r, "after") })+1:]
 	if len(v.Rows) > web.PageRows {
