@@ -4,8 +4,10 @@ import (
 	"context"
 	"iter"
 	"math"
+	"time"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/auditlog"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -20,6 +22,15 @@ type AuditFilter struct {
 	Kinds        []pb.AuditKind
 	// Since skips rows that were recorded before this metadata version.
 	Since Version
+	// Prefix matches rows about the objects whose names begin with it. It needs Bucket, and excludes Name.
+	Prefix string
+	// Who matches rows by or about a key (its id or name), a user or role, a certificate, or an IP address.
+	Who string
+	// From and Until match the rows of a period. Until is not part of it.
+	From, Until time.Time
+	// Summaries adds what is left of the rows that the log has dropped: the changes by operators, and the first row of
+	// each burst of one sender, bucket and kind. Its field Omitted counts the rest of the burst.
+	Summaries bool
 }
 
 // Audit iterates over the rows of the audit log, oldest first. Each row says what was
@@ -28,7 +39,13 @@ type AuditFilter struct {
 // (protocol.MaxAuditRows, MaxAuditBytes).
 func (c *Client) Audit(ctx context.Context, f AuditFilter) iter.Seq2[*pb.AuditRow, error] {
 	return func(yield func(*pb.AuditRow, error) bool) {
-		q := &pb.AuditRequest{Bucket: f.Bucket, Name: f.Name, Kinds: f.Kinds}
+		q := &pb.AuditRequest{Bucket: f.Bucket, Name: f.Name, Kinds: f.Kinds, Prefix: f.Prefix, Who: f.Who, Summaries: f.Summaries}
+		if !f.From.IsZero() {
+			q.FromUnixMs = f.From.UnixMilli()
+		}
+		if !f.Until.IsZero() {
+			q.UntilUnixMs = max(f.Until.UnixMilli(), 1)
+		}
 		if !f.Hash.IsZero() {
 			q.Hash = f.Hash[:]
 		}
@@ -41,7 +58,11 @@ func (c *Client) Audit(ctx context.Context, f AuditFilter) iter.Seq2[*pb.AuditRo
 		}
 		for {
 			ans := &pb.AuditAnswer{}
-			if err := c.Ask(ctx, protocol.PathAudit, q, ans); err != nil {
+			err := c.Ask(ctx, protocol.PathAudit, q, ans)
+			if err == nil {
+				err = auditlog.FinishFiltering(q, ans)
+			}
+			if err != nil {
 				yield(nil, err)
 				return
 			}

@@ -151,7 +151,7 @@ func (s *Server) setFirstBlockSize(ctx context.Context) error {
 // makeAutomatic makes the replication factor and write quorum of a new cluster adapt to its nodes. The Bootstrap
 // command cannot set this: it is decoded before any feature level is set, so it may use only the fields of level 1.
 func (s *Server) makeAutomatic(ctx context.Context) error {
-	result, err := s.replica.Propose(ctx, &record.Command{Body: &record.Command_SetRedundancy{SetRedundancy: &record.SetRedundancy{
+	result, err := s.replica.Propose(ctx, &record.Command{NowUnixMs: s.cfg.now().UnixMilli(), Body: &record.Command_SetRedundancy{SetRedundancy: &record.SetRedundancy{
 		IfVersion: state.BootstrapVersion(), AlwaysByZones: true,
 		Asked: &pb.ClusterSetRequest{AutoRedundancy: s.cfg.AutoRedundancy, AutoQuorum: true},
 	}}})

@@ -244,6 +244,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.watchClientPort(ctx) })
 		s.background.Go(func() { s.rememberNames(ctx) })
 		s.background.Go(func() { s.noteKeyUses(ctx) })
+		s.background.Go(func() { s.api.RecordFindings(ctx) })
 		s.background.Go(func() { s.peerFlags.Run(ctx) })
 		if s.cfg.Replica.Witness != nil {
 			s.background.Go(func() { s.watchService(ctx) })

@@ -116,6 +116,8 @@ const (
 	DefaultAuditRows = 100_000
 	// MaxAuditBytes bounds the size of the audit log; the oldest rows are deleted first.
 	MaxAuditBytes = 64 << 20
+	// MaxAuditSummaries bounds the summaries that the audit log keeps of the rows that it has dropped.
+	MaxAuditSummaries = 10_000
 	// MaxAuditPage bounds the audit rows of one response.
 	MaxAuditPage = 1000
 	// MaxTouchBatch bounds the hashes of one touch or prepare request.

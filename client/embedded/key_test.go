@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/inorder"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	adminport "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -338,7 +340,7 @@ func TestActForKey(t *testing.T) {
 		"no-key":            {operator, "nobody", false},
 	}) {
 		for _, moved := range []bool{false, true} {
-			ctx := client.ForKey(t.Context(), by.key)
+			ctx := clientaddress.With(client.ForKey(t.Context(), by.key), netip.MustParseAddr("192.0.2.7"))
 			err := putText(ctx, by.client, "docs", name)
 			if err == nil && moved {
 				_, err = by.client.Move(ctx, client.Source{Bucket: "docs", Name: name}, "docs", name+"-moved")
@@ -356,6 +358,9 @@ func TestActForKey(t *testing.T) {
 			}
 			if rows++; row.GetForKey() == key {
 				named++
+			}
+			if isOperator := by.client == operator || by.believe; isOperator != (row.GetClientFrom() != nil) {
+				t.Errorf("%s: the audit names the address %v", name, row.GetClientFrom())
 			}
 		}
 		if rows != 2 || by.believe != (named == rows) || !by.believe && named > 0 {

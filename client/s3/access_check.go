@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -154,7 +155,7 @@ func (q *request) honourOldACL(bucket string) error {
 	}
 	if s.isOperator && q.ticket == nil && !isCreated(q.row) && !q.mayCopyFromCreated() {
 		q.delegate.end()
-		q.delegate = nil
+		q.delegate, *q.http = nil, *q.http.WithContext(clientaddress.With(q.ctx(), q.address()))
 		return nil
 	}
 	if err := q.gateway.adopt(q.ctx(), bucket); err != nil {

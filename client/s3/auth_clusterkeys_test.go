@@ -259,6 +259,9 @@ func TestAuditNamesClient(t *testing.T) {
 			if rows++; err != nil || row.GetForKey() != want.key {
 				t.Errorf("%s: the audit names %q, not %q: %v", name, row.GetForKey(), want.key, err)
 			}
+			if (row.GetClientFrom() == nil) != (name == "direct") || (row.GetForLocalKey() == w.key.ID) != (name == "file") {
+				t.Errorf("%s: the row is %v", name, row)
+			}
 		}
 		if rows != want.rows {
 			t.Errorf("%s: the audit has %d rows, not %d", name, rows, want.rows)

@@ -9,7 +9,7 @@ import (
 
 // PureRooms are the packages that the Purity rule applies to, without their subpackages.
 var PureRooms = []string{
-	"internal/verdict", "internal/exportaccess", "internal/dated",
+	"internal/verdict", "internal/exportaccess", "internal/auditlog", "internal/dated",
 	"internal/featurelevel", "internal/fingerprint", "internal/splitbrain", "internal/identities", "internal/links",
 	"internal/pbversion", "internal/text", "protocol", "protocol/access",
 	"protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement",
@@ -69,7 +69,7 @@ func isPureImport(imported string) bool {
 		return isInAny(ours, []string{
 			"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/internal/gc", "metaserver/state",
 			"metaserver/schedule", "internal/exportaccess", "internal/featurelevel", "internal/fingerprint", "internal/identities", "internal/links",
-			"internal/dated", "internal/pbversion", "internal/text",
+			"internal/auditlog", "internal/dated", "internal/pbversion", "internal/text",
 		}) ||
 			ours == "protocol"
 	}

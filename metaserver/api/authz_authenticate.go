@@ -2,7 +2,10 @@ package api
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -54,6 +57,7 @@ func nameSender(ctx context.Context, cmd *record.Command) {
 	if d := deciderOf(ctx); d != nil && d.caller.ticket != nil {
 		cmd.ForKey, cmd.Actor = d.caller.ticket.ID, d.caller.ticket.Describe()
 	}
+	nameClient(ctx, cmd)
 	call := state.SessionCall(cmd)
 	if call.GetForKey() == "" {
 		return
@@ -64,6 +68,30 @@ func nameSender(ctx context.Context, cmd *record.Command) {
 		cmd.ForKey = call.ForKey
 	}
 	call.ForKey = "" // the log has no claims of others
+}
+
+// nameClient records in cmd the client of a gateway or a console. Only gateways and operators are believed.
+func nameClient(ctx context.Context, cmd *record.Command) {
+	d := deciderOf(ctx)
+	if d == nil {
+		return
+	}
+	c := &d.caller
+	stated, _ := ctx.Value(clientaddress.ReceivedKey{}).(string)
+	switch {
+	case c.via != nil || c.isRelayed:
+		if at := slices.IndexFunc(c.Facts, func(f access.Fact) bool { return f.Key == access.KeySourceIP }); at >= 0 {
+			stated = c.Facts[at].Value
+		}
+	case stated == "", !c.IsGateway() && !rpc.HasRole(ctx, operators):
+		return
+	}
+	if address, err := netip.ParseAddr(stated); err == nil {
+		cmd.ClientFrom = address.Unmap().AsSlice()
+	}
+	if c.via != nil && c.ticket == nil {
+		cmd.ForAnonymous, cmd.ForLocalKey = c.Owner == "", c.Key
+	}
 }
 
 // findKeysChecked returns the metadata version at which the request's access keys were verified: the sender's, and that

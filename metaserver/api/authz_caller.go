@@ -24,6 +24,8 @@ type caller struct {
 	// serves is the S3 request that the gateway is handling, if any. The gateway's auxiliary requests are authorized as
 	// that request: using protocol.GatewayBucket, and reading the bucket's settings or the object's metadata.
 	serves access.Request
+	// isRelayed is set if the principal has signed an STS or IAM request, which a gateway has passed on with its Facts.
+	isRelayed bool
 	// isVisitor marks the anonymous client of a website (authz_website.go).
 	isVisitor bool
 	// exportSnapshot is set in the requests of an export (authz_export.go).

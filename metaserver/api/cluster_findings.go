@@ -58,8 +58,12 @@ func (c *cachedCheck[T]) find(now time.Time, maxAge time.Duration, check func() 
 // findings returns the cluster's problems, as far as this server knows them. The leader adds the fault tolerance and
 // the usable free space.
 func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.FindingsAnswer, error) {
+	if q.GetHistory() {
+		history, err := readAnyway(ctx, a, q.GetLevel(), nil, struct{}{}, readHistory)
+		return &pb.FindingsAnswer{History: history, AnsweredBy: a.cfg.Self}, err
+	}
 	a.awaitFirstPings(ctx)
-	ans, err := a.listFindings(ctx, q, 0)
+	ans, err := a.listFindings(ctx, q, 0, true)
 	if err != nil || a.cfg.Group().Leader != a.cfg.Self {
 		return ans, err
 	}
@@ -73,7 +77,8 @@ func (a *API) findings(ctx context.Context, q *pb.FindingsRequest) (*pb.Findings
 }
 
 // listFindings returns the cluster's health problems. It reuses each cachedCheck that is younger than maxAge.
-func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge time.Duration) (*pb.FindingsAnswer, error) {
+// Without asksServers, it leaves out the checks that send requests even if all is well.
+func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge time.Duration, asksServers bool) (*pb.FindingsAnswer, error) {
 	status, err := a.status(ctx, &pb.ClusterStatusRequest{Level: q.GetLevel()})
 	if err != nil {
 		return nil, err
@@ -83,7 +88,10 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 		return nil, err
 	}
 	a.refusedParity.addTo(status)
-	facts := findings.Facts{Status: status, Nodes: nodes.GetNodes(), Now: a.cfg.Now(), Clocks: a.clocks.compare(ctx, a.cfg, status)}
+	facts := findings.Facts{Status: status, Nodes: nodes.GetNodes(), Now: a.cfg.Now()}
+	if asksServers {
+		facts.Clocks = a.clocks.compare(ctx, a.cfg, status)
+	}
 	group := a.cfg.Group()
 	facts.Syncs, facts.HandedOver = group.Syncs, group.HandedOver
 	facts.Refused, facts.WithoutRoom = group.Refused, group.WithoutRoom
@@ -211,18 +219,20 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 		return nil, err
 	}
 	var asking sync.WaitGroup
-	asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
-	asking.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, clockTimeout)
-		defer cancel()
-		facts.AccessFlags = a.cfg.PeerFlags.Survey(ctx)
-	})
+	if asksServers {
+		asking.Go(func() { facts.Repairs = a.collectRepairs(ctx, status.GetMembers()) })
+		asking.Go(func() { facts.Releases = a.listReleases(ctx, status) })
+		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+			defer cancel()
+			facts.AccessFlags = a.cfg.PeerFlags.Survey(ctx)
+		})
+	}
 	var haveCopiesArrived bool
 	if max(status.GetAtRiskBlocks(), status.GetCounters().GetUnderReplicatedBlocks()) > 0 {
 		// After an error, the finding stays.
 		asking.Go(func() { haveCopiesArrived, _ = a.lastCopies.Await(ctx, status, a.listOwnWork, lastCopiesTimeout) })
 	}
-	facts.Releases = a.listReleases(ctx, status)
 	asking.Wait()
 	if haveCopiesArrived {
 		status.Counters = proto.CloneOf(status.GetCounters()) // Other readers share the cluster's row.
@@ -280,7 +290,7 @@ func (a *API) OwnFindings(ctx context.Context) []*pb.Finding {
 	if a.cfg.Group().Leader != a.cfg.Self {
 		return nil
 	}
-	ans, _ := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE}, checksFor)
+	ans, _ := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE}, checksFor, true)
 	return ans.GetFindings()
 }
 

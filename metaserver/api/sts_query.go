@@ -88,7 +88,7 @@ func (a *API) actAs(ctx context.Context, signer keys.Holder, facts access.Facts)
 		signer.Checked = checked
 	}
 	d, err := a.newDecider(rpc.WithKey(ctx, &signer), false)
-	d.effects, d.caller.Facts = deciderOf(ctx).effects, facts
+	d.effects, d.caller.Facts, d.caller.isRelayed = deciderOf(ctx).effects, facts, true
 	return d, err
 }
 

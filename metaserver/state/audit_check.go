@@ -29,3 +29,25 @@ func checkAuditRows(w *world) error {
 	}
 	return nil
 }
+
+// checkAuditSummaries checks that the summaries are counted and bounded, that they are older than all rows, and that
+// every burst has its newest summary, which bounds the bursts too.
+func checkAuditSummaries(w *world) error {
+	count, open := uint32(0), map[string]bool{}
+	for summary := range w.auditSummaries.all {
+		count++
+		open[string(summary.key)] = summary.row.Omitted != nil
+		if bytes.Compare(append([]byte{tableAudit}, summary.key...), w.cluster.AuditFirst) >= 0 {
+			return brokenInvariant("audit", "the summary at %x is not older than the oldest row", summary.key)
+		}
+	}
+	if count != w.cluster.AuditSummaries || count > protocol.MaxAuditSummaries {
+		return brokenInvariant("audit", "there are %d summaries, and the cluster counts %d", count, w.cluster.AuditSummaries)
+	}
+	for burst := range w.auditBursts.all {
+		if len(burst.row.Open) == 0 || !open[string(burst.row.Open[1:])] {
+			return brokenInvariant("audit", "the burst %x has no summary at %x", burst.key, burst.row.Open)
+		}
+	}
+	return nil
+}

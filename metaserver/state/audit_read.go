@@ -2,8 +2,9 @@ package state
 
 import (
 	"bytes"
-	"slices"
 
+	"github.com/ashlar/ashlar/internal/auditlog"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -19,21 +20,24 @@ func validateAudit(q *pb.AuditRequest) error {
 		return protocol.Errorf(protocol.InvalidArgument, "a hash must have %d bytes, not %d", protocol.HashSize, len(q.Hash))
 	}
 	if q.Bucket == "" {
-		if q.Name != "" {
+		if q.Name != "" || q.Prefix != "" {
 			return protocol.Errorf(protocol.InvalidArgument, "to select an object, give both its bucket and its name")
 		}
 		return nil
 	}
-	if err := protocol.CheckBucket(q.Bucket); err != nil || q.Name == "" {
+	if err := validatePrefix(q.Bucket, q.Prefix); err != nil || q.Name == "" {
 		return err
+	}
+	if q.Prefix != "" {
+		return protocol.Errorf(protocol.InvalidArgument, "give either the name of an object or a prefix, not both")
 	}
 	return protocol.CheckName(q.Name)
 }
 
 // ListAuditRows returns one page of audit rows, oldest first. They come after the row
-// that the request names, and match its hash, bucket, name and kinds, as far as these are
-// given. If there are more rows, more is set and next says where to continue. A limit of
-// zero or above protocol.MaxAuditPage means protocol.MaxAuditPage.
+// that the request names, and match its filters. If there are more rows, more is set and
+// next says where to continue. A limit of zero or above protocol.MaxAuditPage means
+// protocol.MaxAuditPage.
 func ListAuditRows(r Reader, q *pb.AuditRequest) (*pb.AuditAnswer, error) {
 	if err := validateAudit(q); err != nil {
 		return nil, err
@@ -42,74 +46,92 @@ func ListAuditRows(r Reader, q *pb.AuditRequest) (*pb.AuditAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	ans := &pb.AuditAnswer{Version: VersionToPB(PresentVersion(cluster))}
-	lower := cluster.AuditFirst
-	if len(lower) == 0 {
+	ans := &pb.AuditAnswer{Version: VersionToPB(PresentVersion(cluster)), Filtered: true}
+	if len(cluster.AuditFirst) == 0 {
 		return ans, nil
 	}
-	oldest, _, err := splitAuditKey(lower[1:])
-	if err != nil {
-		return nil, err
-	}
-	ans.Oldest = VersionToPB(oldest)
-	if q.After != nil {
-		if after := append(keyAudit(VersionFromPB(q.After), q.AfterSequence), 0); bytes.Compare(after, lower) > 0 {
-			lower = after
-		}
-	}
-	limit := int(q.Limit)
+	page := &auditPage{r: r, q: q, ans: ans, limit: int(q.Limit), names: map[string]string{}}
 	if q.Limit == 0 || q.Limit > protocol.MaxAuditPage {
-		limit = protocol.MaxAuditPage
+		page.limit = protocol.MaxAuditPage
 	}
-	return ans, scanAudit(r, lower, q, ans, limit)
+	if q.Summaries {
+		ans.OldestSummary, ans.OldestSummaryUnixMs = page.readTable([]byte{tableAuditSummaries})
+	}
+	ans.Oldest, ans.OldestUnixMs = page.readTable(cluster.AuditFirst)
+	return ans, page.err
 }
 
-func scanAudit(r Reader, lower []byte, q *pb.AuditRequest, ans *pb.AuditAnswer, limit int) error {
-	scanned, size := 0, 0
-	var failed error
-	err := r.Scan(lower, prefixEnd([]byte{tableAudit}), func(key, value []byte) bool {
-		if scanned == maxAuditScan || len(ans.Rows) == limit || size >= maxAuditBytes {
-			ans.More = true
-			return false
-		}
-		scanned++
-		row := &pb.AuditRow{}
-		if failed = decode(key, value, row); failed != nil {
-			return false
-		}
-		var at protocol.Version
-		if at, row.Sequence, failed = splitAuditKey(key[1:]); failed != nil {
-			return false
-		}
-		row.Version = VersionToPB(at)
-		ans.Next, ans.NextSequence = row.Version, row.Sequence
-		if auditMatches(q, row) {
-			ans.Rows = append(ans.Rows, row)
-			size += len(value)
-		}
-		return true
+// auditPage fills one response.
+type auditPage struct {
+	r                    Reader
+	q                    *pb.AuditRequest
+	ans                  *pb.AuditAnswer
+	limit, scanned, size int
+	// names has the present names of the keys that were looked up.
+	names map[string]string
+	err   error
+}
+
+// readTable adds the rows of the table that begins at first, and returns the version and time of its oldest row.
+func (p *auditPage) readTable(first []byte) (oldest *pb.Version, atUnixMs int64) {
+	p.scan(first, func(row *pb.AuditRow, _ int) bool {
+		oldest, atUnixMs = row.Version, row.AtUnixMs
+		return false
 	})
-	if err == nil {
-		err = failed
-	}
-	return err
-}
-
-func auditMatches(q *pb.AuditRequest, row *pb.AuditRow) bool {
-	if len(q.Kinds) > 0 && !slices.Contains(q.Kinds, row.Kind) || q.Bucket != "" && q.Bucket != row.Bucket {
-		return false
-	}
-	if q.Name != "" && !slices.ContainsFunc(row.Objects, func(o *pb.AuditObject) bool { return o.Name == q.Name }) {
-		return false
-	}
-	return len(q.Hash) == 0 || containsHash(row.Hashes, q.Hash)
-}
-
-func containsHash(packed, hash []byte) bool {
-	for i := range len(packed) / protocol.HashSize {
-		if bytes.Equal(hashAt(packed, i), hash) {
-			return true
+	if p.q.After != nil {
+		after := append(keyAudit(VersionFromPB(p.q.After), p.q.AfterSequence), 0)
+		after[0] = first[0]
+		if bytes.Compare(after, first) > 0 {
+			first = after
 		}
 	}
-	return false
+	p.scan(first, p.add)
+	return oldest, atUnixMs
+}
+
+func (p *auditPage) scan(lower []byte, fn func(row *pb.AuditRow, size int) bool) {
+	p.noteError(p.r.Scan(lower, prefixEnd(lower[:1]), func(key, value []byte) bool {
+		row := &pb.AuditRow{}
+		p.noteError(decode(key, value, row))
+		at, sequence, err := splitAuditKey(key[1:])
+		p.noteError(err)
+		row.Version, row.Sequence = VersionToPB(at), sequence
+		return p.err == nil && fn(row, len(value))
+	}))
+}
+
+func (p *auditPage) add(row *pb.AuditRow, size int) bool {
+	if p.scanned == maxAuditScan || len(p.ans.Rows) == p.limit || p.size >= maxAuditBytes {
+		p.ans.More = true
+		return false
+	}
+	p.scanned++
+	p.ans.Next, p.ans.NextSequence = row.Version, row.Sequence
+	row.ByKeyName, row.KeyName = p.nameKey(auditlog.SenderKey(row), row.ByKeyName), p.nameKey(row.Key, row.KeyName)
+	if auditlog.Matches(p.q, row) {
+		p.ans.Rows = append(p.ans.Rows, row)
+		p.size += size
+	}
+	return true
+}
+
+// nameKey prefers the name that a row has recorded, unless the request asks for the key's present name.
+func (p *auditPage) nameKey(id, recorded string) string {
+	name, isKnown := p.names[id]
+	if !isKnown && id != "" {
+		key := &record.Key{}
+		_, err := load(p.r, keyClientKey(id), key)
+		p.noteError(err)
+		name, p.names[id] = key.Name, key.Name
+	}
+	if recorded == "" || name != "" && name == p.q.Who {
+		return name
+	}
+	return recorded
+}
+
+func (p *auditPage) noteError(err error) {
+	if p.err == nil {
+		p.err = err
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/auditlog"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -36,6 +37,12 @@ type asked struct {
 	// keepsRightsAt is the metadata version at which the proposer verified that the command removes no permission, if
 	// it did. It is nil below feature level 5 (access_gain.go).
 	keepsRightsAt *pb.Version
+	// These describe the client of a gateway, as in AuditRow. They are not set below feature level 8.
+	clientFrom   []byte
+	forAnonymous bool
+	forLocalKey  string
+	// jobSender is the sender of the job whose step the command runs.
+	jobSender *pb.AuditRow
 }
 
 // owner names the client, to compare it with others: by its key, else its certificate, else its address.
@@ -76,8 +83,32 @@ func (a *applier) askedBy(c *record.Command) asked {
 	if a.level() >= 5 {
 		out.keepsRightsAt = c.KeepsRightsAt
 	}
+	if a.level() >= 8 {
+		out.forAnonymous, out.forLocalKey = c.ForAnonymous, cutText(c.ForLocalKey, protocol.MaxKeyNameLength)
+		if len(c.ClientFrom) == 4 || len(c.ClientFrom) == 16 {
+			out.clientFrom = c.ClientFrom
+		}
+	}
 	out.certificate = cutText(c.ByCertificate, protocol.MaxCertificateName)
 	return out
+}
+
+// describeSender returns a row that has only the fields about the sender.
+func (a *applier) describeSender() *pb.AuditRow {
+	s := a.asked
+	if s.jobSender != nil {
+		return s.jobSender
+	}
+	row := &pb.AuditRow{
+		Actor: s.actor, ByKey: s.key, From: s.from, ByCertificate: s.certificate, ForKey: s.forKey,
+		ClientFrom: s.clientFrom, ForAnonymous: s.forAnonymous, ForLocalKey: s.forLocalKey,
+	}
+	if id := auditlog.SenderKey(row); id != "" && a.level() >= 8 {
+		key := &record.Key{}
+		a.load(keyClientKey(id), key)
+		row.ByKeyName = key.Name
+	}
+	return row
 }
 
 // audited is the key (metadata version and sequence number) of the last audit row that the current Raft entry wrote.
@@ -90,8 +121,10 @@ type audited struct {
 // The row gets the metadata version allocated to the command. Call addAuditRow last, so that the row exists if and only
 // if the command took effect.
 func (a *applier) addAuditRow(row *pb.AuditRow) {
-	row.AtUnixMs, row.Request, row.Session, row.Actor = a.nowUnixMs, a.asked.request, a.asked.session, a.asked.actor
-	row.ByKey, row.From, row.ByCertificate, row.ForKey = a.asked.key, a.asked.from, a.asked.certificate, a.asked.forKey
+	s := a.describeSender()
+	row.AtUnixMs, row.Request, row.Session, row.Actor = a.nowUnixMs, a.asked.request, a.asked.session, s.Actor
+	row.ByKey, row.ByKeyName, row.From, row.ByCertificate = s.ByKey, s.ByKeyName, s.From, s.ByCertificate
+	row.ForKey, row.ClientFrom, row.ForAnonymous, row.ForLocalKey = s.ForKey, s.ClientFrom, s.ForAnonymous, s.ForLocalKey
 	at := audited{version: a.version()}
 	if at.version == a.audited.version {
 		at.sequence = a.audited.sequence + 1
@@ -116,25 +149,40 @@ func (a *applier) addAuditRow(row *pb.AuditRow) {
 // scan starts at the oldest row's key, stored in the cluster record (AuditFirst), to avoid skipping tombstones.
 func (a *applier) trimAudit(added int) {
 	c, keep := a.cluster.Counters, uint64(AuditRowsKept(a.cluster.Settings))
-	over := func() bool { return c.AuditRows > keep || c.AuditBytes > protocol.MaxAuditBytes }
-	freed := 0
-	if !over() {
-		return
+	dropped, freed := 0, 0
+	mustDrop := func() bool {
+		isEnough := dropped >= AuditTrim && (freed >= added || c.AuditBytes <= protocol.MaxAuditBytes)
+		return (c.AuditRows > keep || c.AuditBytes > protocol.MaxAuditBytes) && !isEnough
 	}
-	var gone [][]byte
-	a.noteError(a.Scan(a.cluster.AuditFirst, prefixEnd([]byte{tableAudit}), func(key, value []byte) bool {
-		enough := len(gone) >= AuditTrim && (freed >= added || c.AuditBytes <= protocol.MaxAuditBytes)
-		if !over() || enough || !a.hasRoom(len(gone)+1) {
-			a.cluster.AuditFirst = append([]byte(nil), key...)
-			return false
+	rowsOfEach := 1
+	if a.level() >= 8 {
+		rowsOfEach += rowsOfSummary
+	}
+	for mustDrop() {
+		var gone []keyed[*pb.AuditRow]
+		a.noteError(a.Scan(a.cluster.AuditFirst, prefixEnd([]byte{tableAudit}), func(key, value []byte) bool {
+			if !mustDrop() || !a.hasRoom((len(gone)+1)*rowsOfEach) {
+				a.cluster.AuditFirst = slices.Clone(key)
+				return false
+			}
+			countAuditRow(c, key, value, ^uint64(0))
+			dropped++
+			freed += len(key) + len(value)
+			row := &pb.AuditRow{}
+			a.noteError(decode(key, value, row))
+			gone = append(gone, keyed[*pb.AuditRow]{slices.Clone(key), row})
+			return true
+		}))
+		for _, old := range gone {
+			a.delete(old.key)
+			if a.level() >= 8 {
+				a.summarize(old.key, old.row)
+			}
 		}
-		countAuditRow(c, key, value, ^uint64(0))
-		freed += len(key) + len(value)
-		gone = append(gone, append([]byte(nil), key...))
-		return true
-	}))
-	for _, key := range gone {
-		a.delete(key)
+		// Most summaries need far fewer rows than were reserved, which leaves room for another round.
+		if len(gone) == 0 || a.level() < 8 {
+			return
+		}
 	}
 }
 

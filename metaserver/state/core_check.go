@@ -50,6 +50,7 @@ var invariants = []struct {
 	{"feeds", checkFeeds},
 	{"webhooks", checkWebhooks},
 	{"audit rows", checkAuditRows},
+	{"audit summaries", checkAuditSummaries},
 	{"join tokens", checkJoinTokens},
 	{"keys", checkKeys},
 	{"identities", checkIdentities},

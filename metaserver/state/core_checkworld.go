@@ -51,6 +51,8 @@ type world struct {
 	prefixJobs     []keyed[*record.PrefixJob]
 	pendingCopies  tableRows[*record.PendingCopy]
 	audit          tableRows[*pb.AuditRow]
+	auditSummaries tableRows[*pb.AuditRow]
+	auditBursts    tableRows[*record.AuditBurst]
 	joinTokens     []keyed[*record.JoinToken]
 	revokedKeys    tableRows[[]byte]
 	clientKeys     tableRows[*record.Key]
@@ -109,6 +111,12 @@ func (w *world) decodeRow(key, value []byte) error {
 		addBytes(&w.rowSource, &w.multiparts, key, value)
 	case tableAudit:
 		return addRow(&w.rowSource, &w.audit, key, value, protocol.VersionSize+4)
+	case tableAuditSummaries:
+		return addRow(&w.rowSource, &w.auditSummaries, key, value, protocol.VersionSize+4)
+	case tableAuditBursts:
+		return addRow(&w.rowSource, &w.auditBursts, key, value, protocol.HashSize)
+	case tableFindings:
+		return decodeWithKeySize(key, value, 0, &pb.FindingHistory{})
 	case tablePrefixJobs:
 		return appendRow(&w.prefixJobs, key, value, protocol.VersionSize)
 	case tablePendingCopies:

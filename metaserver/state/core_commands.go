@@ -377,6 +377,9 @@ var commands = []command{
 		name: "note-key-uses", level: 2, body: (*record.Command).GetNoteKeyUses, validate: validateNoteKeyUses, apply: (*applier).noteKeyUses,
 		rows: func(q *record.NoteKeyUses) int { return fewRows + len(q.Uses) },
 	},
+	&kind[pb.FindingHistory]{
+		name: "note-findings", level: 8, body: (*record.Command).GetNoteFindings, validate: validateNoteFindings, apply: (*applier).noteFindings,
+	},
 	&kind[record.SetKey]{name: "set-key", level: 4, body: (*record.Command).GetSetKey, validate: validateSetKey, apply: (*applier).setKey},
 
 	// Users, groups, roles, named policies and providers.

@@ -84,6 +84,8 @@ import (
 //	8  a member that does not support it is refused, as at every level
 //	   buckets record the gaps in their versions (version_gaps.go), and commands can read a time from versions (version_readpast.go)
 //	   a restore replaces no null version (prefix_copy.go)
+//	   audit rows name keys, the clients of gateways and the senders of jobs (audit_write.go), and leave summaries (audit_summary.go)
+//	   the leader keeps a history of findings (cluster_findings.go)
 const FeatureLevel = 8
 
 // Level returns the current feature level; 0 before Bootstrap.

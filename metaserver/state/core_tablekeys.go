@@ -10,9 +10,12 @@ import (
 
 // The first byte of a key names its table. Numbers are big endian, so keys sort by number.
 //
+//	'!'                              pb.FindingHistory
 //	'#' purpose byte ...             id: the index of identities (identity_rows.go)
 //	'$' account number               record.Owner
 //	'%' owner                        record.OwnerUsage
+//	'+' version(12) sequence uint32  pb.AuditRow: a summary of dropped rows (audit_summary.go)
+//	'=' hash                         record.AuditBurst
 //	'@' id                           record.Identity
 //	'A'                              record.Authorities
 //	'B' bucket 0x00 ^version(12)     record.DeletedBucket, by the version at which it began
@@ -72,9 +75,12 @@ import (
 // work class and queue (lane). A long block list is stored in batches (pages), and one seek finds the batch for a byte
 // offset in the object: it is the first whose key is above the offset.
 const (
+	tableFindings       = '!'
 	tableIdentityIndex  = '#'
 	tableOwners         = '$'
 	tableOwnerUsage     = '%'
+	tableAuditSummaries = '+'
+	tableAuditBursts    = '='
 	tableIdentityRows   = '@'
 	tableAuthorities    = 'A'
 	tableDeletedBuckets = 'B'

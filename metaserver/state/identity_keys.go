@@ -138,6 +138,9 @@ func (a *applier) auditKeyOf(kind pb.AuditKind, id string, k *record.Key, change
 	if k.UserId != "" {
 		row.Identity = identities.Ref(a.loadIdentity(k.UserId).Identity)
 	}
+	if a.level() >= 8 {
+		row.KeyName = k.Name
+	}
 	a.addAuditRow(row)
 }
 

@@ -74,6 +74,9 @@ func (a *applier) storeNewJob(job *record.PrefixJob, kind pb.AuditKind) *record.
 	if job.Actor = a.asked.actor; job.Actor != nil {
 		job.ByKey = job.Actor.Key // a session has no row of its own
 	}
+	if a.level() >= 8 {
+		job.Sender = a.describeSender()
+	}
 	a.store(keyPrefixJob(upto), job)
 	a.addAuditRow(auditRowOfJob(kind, job))
 	return a.success()
@@ -127,6 +130,7 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 		a.cancelRunningJob(job)
 		return nil
 	}
+	a.asked.jobSender = job.Sender
 	return job
 }
 

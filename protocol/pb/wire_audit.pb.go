@@ -358,7 +358,18 @@ type AuditRow struct {
 	// The user or session that has asked, itself or through a gateway.
 	Actor *Actor `protobuf:"bytes,56,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The identity that the row is about, or the user of its key. changed has the parts that were changed.
-	Identity      *IdentityRef `protobuf:"bytes,57,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity *IdentityRef `protobuf:"bytes,57,opt,name=identity,proto3" json:"identity,omitempty"`
+	// From feature level 8 on: the names that two keys had at the time, the sender's (actor.key, or else for_key, or else
+	// by_key) and key. Older rows get the present names when they are read.
+	ByKeyName string `protobuf:"bytes,1120,opt,name=by_key_name,json=byKeyName,proto3" json:"by_key_name,omitempty"`
+	KeyName   string `protobuf:"bytes,1121,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
+	// From feature level 8 on: the IP address of the client for which a gateway or a console has sent the request.
+	ClientFrom []byte `protobuf:"bytes,1122,opt,name=client_from,json=clientFrom,proto3" json:"client_from,omitempty"`
+	// From feature level 8 on: the gateway's client had no key, or one that only the gateway knows.
+	ForAnonymous bool   `protobuf:"varint,1124,opt,name=for_anonymous,json=forAnonymous,proto3" json:"for_anonymous,omitempty"`
+	ForLocalKey  string `protobuf:"bytes,1125,opt,name=for_local_key,json=forLocalKey,proto3" json:"for_local_key,omitempty"`
+	// Only in the summary of a burst (AuditRequest.summaries).
+	Omitted       *AuditOmitted `protobuf:"bytes,1123,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -617,6 +628,112 @@ func (x *AuditRow) GetIdentity() *IdentityRef {
 	return nil
 }
 
+func (x *AuditRow) GetByKeyName() string {
+	if x != nil {
+		return x.ByKeyName
+	}
+	return ""
+}
+
+func (x *AuditRow) GetKeyName() string {
+	if x != nil {
+		return x.KeyName
+	}
+	return ""
+}
+
+func (x *AuditRow) GetClientFrom() []byte {
+	if x != nil {
+		return x.ClientFrom
+	}
+	return nil
+}
+
+func (x *AuditRow) GetForAnonymous() bool {
+	if x != nil {
+		return x.ForAnonymous
+	}
+	return false
+}
+
+func (x *AuditRow) GetForLocalKey() string {
+	if x != nil {
+		return x.ForLocalKey
+	}
+	return ""
+}
+
+func (x *AuditRow) GetOmitted() *AuditOmitted {
+	if x != nil {
+		return x.Omitted
+	}
+	return nil
+}
+
+// AuditOmitted stands for the dropped rows that followed a summary's own, with the same sender, bucket and kind.
+type AuditOmitted struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many further objects they had. A row without objects counts as one.
+	Count uint64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The time of the last one.
+	UntilUnixMs int64 `protobuf:"varint,2,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	// The folder that has all the objects, with its final slash.
+	Prefix        string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditOmitted) Reset() {
+	*x = AuditOmitted{}
+	mi := &file_wire_audit_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditOmitted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditOmitted) ProtoMessage() {}
+
+func (x *AuditOmitted) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_audit_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditOmitted.ProtoReflect.Descriptor instead.
+func (*AuditOmitted) Descriptor() ([]byte, []int) {
+	return file_wire_audit_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AuditOmitted) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *AuditOmitted) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *AuditOmitted) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
 // AuditSetting is a setting that was changed. Its name is that of the field in the request.
 type AuditSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -629,7 +746,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_audit_proto_msgTypes[1]
+	mi := &file_wire_audit_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +758,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_audit_proto_msgTypes[1]
+	mi := &file_wire_audit_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +771,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_audit_proto_rawDescGZIP(), []int{1}
+	return file_wire_audit_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -697,7 +814,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_audit_proto_msgTypes[2]
+	mi := &file_wire_audit_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +826,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_audit_proto_msgTypes[2]
+	mi := &file_wire_audit_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +839,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_audit_proto_rawDescGZIP(), []int{2}
+	return file_wire_audit_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AuditObject) GetName() string {
@@ -779,13 +896,23 @@ type AuditRequest struct {
 	Kinds         []AuditKind `protobuf:"varint,6,rep,packed,name=kinds,proto3,enum=ashlar.v1.AuditKind" json:"kinds,omitempty"`
 	Limit         uint32      `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	Level         Level       `protobuf:"varint,8,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	// Releases before 0.8 ignore the rest (AuditAnswer.filtered).
+	// Rows about the objects with this prefix. It needs bucket.
+	Prefix string `protobuf:"bytes,1120,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Rows by or about the key with this id or name, this identity, this certificate or this IP address.
+	Who string `protobuf:"bytes,1121,opt,name=who,proto3" json:"who,omitempty"`
+	// Rows from this time on, and before that time.
+	FromUnixMs  int64 `protobuf:"varint,1122,opt,name=from_unix_ms,json=fromUnixMs,proto3" json:"from_unix_ms,omitempty"`
+	UntilUnixMs int64 `protobuf:"varint,1123,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	// Also the summaries of dropped rows. They come before all others, and match if one of their rows may have.
+	Summaries     bool `protobuf:"varint,1124,opt,name=summaries,proto3" json:"summaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_audit_proto_msgTypes[3]
+	mi := &file_wire_audit_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -797,7 +924,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_audit_proto_msgTypes[3]
+	mi := &file_wire_audit_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +937,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_audit_proto_rawDescGZIP(), []int{3}
+	return file_wire_audit_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -869,6 +996,41 @@ func (x *AuditRequest) GetLevel() Level {
 	return Level_LEVEL_LINEARIZABLE
 }
 
+func (x *AuditRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetFromUnixMs() int64 {
+	if x != nil {
+		return x.FromUnixMs
+	}
+	return 0
+}
+
+func (x *AuditRequest) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *AuditRequest) GetSummaries() bool {
+	if x != nil {
+		return x.Summaries
+	}
+	return false
+}
+
 type AuditAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Rows  []*AuditRow            `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
@@ -877,15 +1039,22 @@ type AuditAnswer struct {
 	Next         *Version `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	NextSequence uint32   `protobuf:"varint,4,opt,name=next_sequence,json=nextSequence,proto3" json:"next_sequence,omitempty"`
 	// The version of the oldest row that is still kept.
-	Oldest        *Version `protobuf:"bytes,5,opt,name=oldest,proto3" json:"oldest,omitempty"`
-	Version       *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Oldest  *Version `protobuf:"bytes,5,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	Version *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	// The metaserver has applied prefix, who and the times.
+	Filtered bool `protobuf:"varint,1120,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	// The time of the oldest row.
+	OldestUnixMs int64 `protobuf:"varint,1121,opt,name=oldest_unix_ms,json=oldestUnixMs,proto3" json:"oldest_unix_ms,omitempty"`
+	// The version and time of the oldest summary; not set if there is none.
+	OldestSummary       *Version `protobuf:"bytes,1122,opt,name=oldest_summary,json=oldestSummary,proto3" json:"oldest_summary,omitempty"`
+	OldestSummaryUnixMs int64    `protobuf:"varint,1123,opt,name=oldest_summary_unix_ms,json=oldestSummaryUnixMs,proto3" json:"oldest_summary_unix_ms,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_audit_proto_msgTypes[4]
+	mi := &file_wire_audit_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +1066,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_audit_proto_msgTypes[4]
+	mi := &file_wire_audit_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +1079,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_audit_proto_rawDescGZIP(), []int{4}
+	return file_wire_audit_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -955,12 +1124,40 @@ func (x *AuditAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *AuditAnswer) GetFiltered() bool {
+	if x != nil {
+		return x.Filtered
+	}
+	return false
+}
+
+func (x *AuditAnswer) GetOldestUnixMs() int64 {
+	if x != nil {
+		return x.OldestUnixMs
+	}
+	return 0
+}
+
+func (x *AuditAnswer) GetOldestSummary() *Version {
+	if x != nil {
+		return x.OldestSummary
+	}
+	return nil
+}
+
+func (x *AuditAnswer) GetOldestSummaryUnixMs() int64 {
+	if x != nil {
+		return x.OldestSummaryUnixMs
+	}
+	return 0
+}
+
 var File_wire_audit_proto protoreflect.FileDescriptor
 
 const file_wire_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x10wire_audit.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_layout.proto\"\x81\b\n" +
+	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_layout.proto\"\xdf\t\n" +
 	"\bAuditRow\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\rR\bsequence\x12(\n" +
@@ -996,7 +1193,18 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\tto_bucket\x18\x1b \x01(\tR\btoBucket\x12\x1b\n" +
 	"\tto_prefix\x18\x1c \x01(\tR\btoPrefix\x12&\n" +
 	"\x05actor\x188 \x01(\v2\x10.ashlar.v1.ActorR\x05actor\x122\n" +
-	"\bidentity\x189 \x01(\v2\x16.ashlar.v1.IdentityRefR\bidentity\"P\n" +
+	"\bidentity\x189 \x01(\v2\x16.ashlar.v1.IdentityRefR\bidentity\x12\x1f\n" +
+	"\vby_key_name\x18\xe0\b \x01(\tR\tbyKeyName\x12\x1a\n" +
+	"\bkey_name\x18\xe1\b \x01(\tR\akeyName\x12 \n" +
+	"\vclient_from\x18\xe2\b \x01(\fR\n" +
+	"clientFrom\x12$\n" +
+	"\rfor_anonymous\x18\xe4\b \x01(\bR\fforAnonymous\x12#\n" +
+	"\rfor_local_key\x18\xe5\b \x01(\tR\vforLocalKey\x122\n" +
+	"\aomitted\x18\xe3\b \x01(\v2\x17.ashlar.v1.AuditOmittedR\aomitted\"`\n" +
+	"\fAuditOmitted\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\"\n" +
+	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"P\n" +
 	"\fAuditSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
@@ -1008,7 +1216,7 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x1e \x01(\tR\tversionId\x12#\n" +
 	"\rdelete_marker\x18\x1f \x01(\bR\fdeleteMarker\x12\x1a\n" +
-	"\bbypassed\x182 \x01(\bR\bbypassed\"\x89\x02\n" +
+	"\bbypassed\x182 \x01(\bR\bbypassed\"\x9c\x03\n" +
 	"\fAuditRequest\x12(\n" +
 	"\x05after\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12%\n" +
 	"\x0eafter_sequence\x18\x02 \x01(\rR\rafterSequence\x12\x12\n" +
@@ -1017,14 +1225,24 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12*\n" +
 	"\x05kinds\x18\x06 \x03(\x0e2\x14.ashlar.v1.AuditKindR\x05kinds\x12\x14\n" +
 	"\x05limit\x18\a \x01(\rR\x05limit\x12&\n" +
-	"\x05level\x18\b \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xf1\x01\n" +
+	"\x05level\x18\b \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x17\n" +
+	"\x06prefix\x18\xe0\b \x01(\tR\x06prefix\x12\x11\n" +
+	"\x03who\x18\xe1\b \x01(\tR\x03who\x12!\n" +
+	"\ffrom_unix_ms\x18\xe2\b \x01(\x03R\n" +
+	"fromUnixMs\x12#\n" +
+	"\runtil_unix_ms\x18\xe3\b \x01(\x03R\vuntilUnixMs\x12\x1d\n" +
+	"\tsummaries\x18\xe4\b \x01(\bR\tsummaries\"\xa7\x03\n" +
 	"\vAuditAnswer\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.ashlar.v1.AuditRowR\x04rows\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12&\n" +
 	"\x04next\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x04next\x12#\n" +
 	"\rnext_sequence\x18\x04 \x01(\rR\fnextSequence\x12*\n" +
 	"\x06oldest\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x06oldest\x12,\n" +
-	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\xb5\x0e\n" +
+	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1b\n" +
+	"\bfiltered\x18\xe0\b \x01(\bR\bfiltered\x12%\n" +
+	"\x0eoldest_unix_ms\x18\xe1\b \x01(\x03R\foldestUnixMs\x12:\n" +
+	"\x0eoldest_summary\x18\xe2\b \x01(\v2\x12.ashlar.v1.VersionR\roldestSummary\x124\n" +
+	"\x16oldest_summary_unix_ms\x18\xe3\b \x01(\x03R\x13oldestSummaryUnixMs*\xb5\x0e\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -1105,44 +1323,47 @@ func file_wire_audit_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_wire_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_wire_audit_proto_goTypes = []any{
 	(AuditKind)(0),       // 0: ashlar.v1.AuditKind
 	(*AuditRow)(nil),     // 1: ashlar.v1.AuditRow
-	(*AuditSetting)(nil), // 2: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),  // 3: ashlar.v1.AuditObject
-	(*AuditRequest)(nil), // 4: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),  // 5: ashlar.v1.AuditAnswer
-	(*Version)(nil),      // 6: ashlar.v1.Version
-	(*NodeChange)(nil),   // 7: ashlar.v1.NodeChange
-	(*Actor)(nil),        // 8: ashlar.v1.Actor
-	(*IdentityRef)(nil),  // 9: ashlar.v1.IdentityRef
-	(Level)(0),           // 10: ashlar.v1.Level
+	(*AuditOmitted)(nil), // 2: ashlar.v1.AuditOmitted
+	(*AuditSetting)(nil), // 3: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),  // 4: ashlar.v1.AuditObject
+	(*AuditRequest)(nil), // 5: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),  // 6: ashlar.v1.AuditAnswer
+	(*Version)(nil),      // 7: ashlar.v1.Version
+	(*NodeChange)(nil),   // 8: ashlar.v1.NodeChange
+	(*Actor)(nil),        // 9: ashlar.v1.Actor
+	(*IdentityRef)(nil),  // 10: ashlar.v1.IdentityRef
+	(Level)(0),           // 11: ashlar.v1.Level
 }
 var file_wire_audit_proto_depIdxs = []int32{
-	6,  // 0: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	7,  // 0: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
 	0,  // 1: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	3,  // 2: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	6,  // 3: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	6,  // 4: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	2,  // 5: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	7,  // 6: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	8,  // 7: ashlar.v1.AuditRow.actor:type_name -> ashlar.v1.Actor
-	9,  // 8: ashlar.v1.AuditRow.identity:type_name -> ashlar.v1.IdentityRef
-	6,  // 9: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	6,  // 10: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	6,  // 11: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	0,  // 12: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	10, // 13: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	1,  // 14: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	6,  // 15: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	6,  // 16: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	6,  // 17: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	4,  // 2: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	7,  // 3: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	7,  // 4: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	3,  // 5: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	8,  // 6: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	9,  // 7: ashlar.v1.AuditRow.actor:type_name -> ashlar.v1.Actor
+	10, // 8: ashlar.v1.AuditRow.identity:type_name -> ashlar.v1.IdentityRef
+	2,  // 9: ashlar.v1.AuditRow.omitted:type_name -> ashlar.v1.AuditOmitted
+	7,  // 10: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	7,  // 11: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	7,  // 12: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	0,  // 13: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	11, // 14: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	1,  // 15: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	7,  // 16: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	7,  // 17: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	7,  // 18: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	7,  // 19: ashlar.v1.AuditAnswer.oldest_summary:type_name -> ashlar.v1.Version
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_audit_proto_init() }
@@ -1159,7 +1380,7 @@ func file_wire_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_audit_proto_rawDesc), len(file_wire_audit_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

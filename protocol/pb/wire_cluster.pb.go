@@ -181,7 +181,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{26, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type Finding_Severity int32
@@ -235,7 +235,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{27, 0}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type ClusterStatusRequest struct {
@@ -2318,8 +2318,10 @@ func (x *MemberTransferAnswer) GetLeader() string {
 
 // FindingsRequest asks what an operator should know about the cluster.
 type FindingsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Level         Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Level Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	// Asks for FindingsAnswer.history in place of all else.
+	History       bool `protobuf:"varint,1120,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2361,6 +2363,164 @@ func (x *FindingsRequest) GetLevel() Level {
 	return Level_LEVEL_LINEARIZABLE
 }
 
+func (x *FindingsRequest) GetHistory() bool {
+	if x != nil {
+		return x.History
+	}
+	return false
+}
+
+// FindingHistory has the warnings and critical findings that the leaders have seen. Times are for reports only.
+type FindingHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Nothing is known of the time before this. 0: the history has not begun.
+	SinceUnixMs   int64          `protobuf:"varint,1,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	Findings      []*PastFinding `protobuf:"bytes,2,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindingHistory) Reset() {
+	*x = FindingHistory{}
+	mi := &file_wire_cluster_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindingHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindingHistory) ProtoMessage() {}
+
+func (x *FindingHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindingHistory.ProtoReflect.Descriptor instead.
+func (*FindingHistory) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *FindingHistory) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+func (x *FindingHistory) GetFindings() []*PastFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// PastFinding is one period of a finding. The code "unobserved" marks a period of which no leader knows anything.
+type PastFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The worst one, and what the finding said when it reached that.
+	Severity Finding_Severity `protobuf:"varint,1,opt,name=severity,proto3,enum=ashlar.v1.Finding_Severity" json:"severity,omitempty"`
+	Code     string           `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	Subject  string           `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	What     string           `protobuf:"bytes,4,opt,name=what,proto3" json:"what,omitempty"`
+	// 0 if it is unknown.
+	BeganUnixMs int64 `protobuf:"varint,5,opt,name=began_unix_ms,json=beganUnixMs,proto3" json:"began_unix_ms,omitempty"`
+	// 0 while it lasts.
+	EndedUnixMs int64 `protobuf:"varint,6,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
+	// How often it ended and soon came back.
+	Returns       uint32 `protobuf:"varint,7,opt,name=returns,proto3" json:"returns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastFinding) Reset() {
+	*x = PastFinding{}
+	mi := &file_wire_cluster_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastFinding) ProtoMessage() {}
+
+func (x *PastFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cluster_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastFinding.ProtoReflect.Descriptor instead.
+func (*PastFinding) Descriptor() ([]byte, []int) {
+	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *PastFinding) GetSeverity() Finding_Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Finding_UNKNOWN
+}
+
+func (x *PastFinding) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *PastFinding) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *PastFinding) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *PastFinding) GetBeganUnixMs() int64 {
+	if x != nil {
+		return x.BeganUnixMs
+	}
+	return 0
+}
+
+func (x *PastFinding) GetEndedUnixMs() int64 {
+	if x != nil {
+		return x.EndedUnixMs
+	}
+	return 0
+}
+
+func (x *PastFinding) GetReturns() uint32 {
+	if x != nil {
+		return x.Returns
+	}
+	return 0
+}
+
 type FindingsAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The worst first.
@@ -2375,15 +2535,17 @@ type FindingsAnswer struct {
 	// Only the leader knows.
 	FreeSpace *FreeSpace `protobuf:"bytes,460,opt,name=free_space,json=freeSpace,proto3" json:"free_space,omitempty"`
 	// That of the responding metaserver, as in BlockserverStatus.
-	Release       string        `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
-	Exports       []*LastExport `protobuf:"bytes,750,rep,name=exports,proto3" json:"exports,omitempty"`
+	Release string        `protobuf:"bytes,615,opt,name=release,proto3" json:"release,omitempty"`
+	Exports []*LastExport `protobuf:"bytes,750,rep,name=exports,proto3" json:"exports,omitempty"`
+	// Releases before 0.8 never set it.
+	History       *FindingHistory `protobuf:"bytes,1120,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2557,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[19]
+	mi := &file_wire_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2570,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{19}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -2467,6 +2629,13 @@ func (x *FindingsAnswer) GetExports() []*LastExport {
 	return nil
 }
 
+func (x *FindingsAnswer) GetHistory() *FindingHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 // LastExport describes the last complete run of `ashlar export` to one target. Times are for reports only.
 type LastExport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2499,7 +2668,7 @@ type LastExport struct {
 
 func (x *LastExport) Reset() {
 	*x = LastExport{}
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2511,7 +2680,7 @@ func (x *LastExport) String() string {
 func (*LastExport) ProtoMessage() {}
 
 func (x *LastExport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[20]
+	mi := &file_wire_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2524,7 +2693,7 @@ func (x *LastExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastExport.ProtoReflect.Descriptor instead.
 func (*LastExport) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{20}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LastExport) GetTarget() string {
@@ -2647,7 +2816,7 @@ type ShrunkBucket struct {
 
 func (x *ShrunkBucket) Reset() {
 	*x = ShrunkBucket{}
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2828,7 @@ func (x *ShrunkBucket) String() string {
 func (*ShrunkBucket) ProtoMessage() {}
 
 func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[21]
+	mi := &file_wire_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2841,7 @@ func (x *ShrunkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShrunkBucket.ProtoReflect.Descriptor instead.
 func (*ShrunkBucket) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{21}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ShrunkBucket) GetBucket() string {
@@ -2725,7 +2894,7 @@ type FreeSpace struct {
 
 func (x *FreeSpace) Reset() {
 	*x = FreeSpace{}
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2906,7 @@ func (x *FreeSpace) String() string {
 func (*FreeSpace) ProtoMessage() {}
 
 func (x *FreeSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[22]
+	mi := &file_wire_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2919,7 @@ func (x *FreeSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSpace.ProtoReflect.Descriptor instead.
 func (*FreeSpace) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{22}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FreeSpace) GetFreeBytes() uint64 {
@@ -2786,7 +2955,7 @@ type Shortfall struct {
 
 func (x *Shortfall) Reset() {
 	*x = Shortfall{}
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2967,7 @@ func (x *Shortfall) String() string {
 func (*Shortfall) ProtoMessage() {}
 
 func (x *Shortfall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[23]
+	mi := &file_wire_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2980,7 @@ func (x *Shortfall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
 func (*Shortfall) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{23}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Shortfall) GetMachine() string {
@@ -2849,7 +3018,7 @@ type Fit struct {
 
 func (x *Fit) Reset() {
 	*x = Fit{}
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +3030,7 @@ func (x *Fit) String() string {
 func (*Fit) ProtoMessage() {}
 
 func (x *Fit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[24]
+	mi := &file_wire_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +3043,7 @@ func (x *Fit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fit.ProtoReflect.Descriptor instead.
 func (*Fit) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{24}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Fit) GetRedundancy() uint32 {
@@ -2916,7 +3085,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3097,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[25]
+	mi := &file_wire_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3110,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{25}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Survival) GetText() string {
@@ -2992,7 +3161,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3173,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[26]
+	mi := &file_wire_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3186,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{26}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -3064,7 +3233,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_cluster_proto_msgTypes[27]
+	mi := &file_wire_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3245,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[27]
+	mi := &file_wire_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3258,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{27}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -3181,7 +3350,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wire_cluster_proto_msgTypes[28]
+	mi := &file_wire_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3362,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cluster_proto_msgTypes[28]
+	mi := &file_wire_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3375,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wire_cluster_proto_rawDescGZIP(), []int{28}
+	return file_wire_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Step) GetAction() string {
@@ -3530,9 +3699,21 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\"B\n" +
 	"\x14MemberTransferAnswer\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x16\n" +
-	"\x06leader\x18\x02 \x01(\tR\x06leader\"9\n" +
+	"\x06leader\x18\x02 \x01(\tR\x06leader\"T\n" +
 	"\x0fFindingsRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xfb\x02\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x19\n" +
+	"\ahistory\x18\xe0\b \x01(\bR\ahistory\"h\n" +
+	"\x0eFindingHistory\x12\"\n" +
+	"\rsince_unix_ms\x18\x01 \x01(\x03R\vsinceUnixMs\x122\n" +
+	"\bfindings\x18\x02 \x03(\v2\x16.ashlar.v1.PastFindingR\bfindings\"\xea\x01\n" +
+	"\vPastFinding\x127\n" +
+	"\bseverity\x18\x01 \x01(\x0e2\x1b.ashlar.v1.Finding.SeverityR\bseverity\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
+	"\x04what\x18\x04 \x01(\tR\x04what\x12\"\n" +
+	"\rbegan_unix_ms\x18\x05 \x01(\x03R\vbeganUnixMs\x12\"\n" +
+	"\rended_unix_ms\x18\x06 \x01(\x03R\vendedUnixMs\x12\x18\n" +
+	"\areturns\x18\a \x01(\rR\areturns\"\xb1\x03\n" +
 	"\x0eFindingsAnswer\x12.\n" +
 	"\bfindings\x18\x01 \x03(\v2\x12.ashlar.v1.FindingR\bfindings\x12\x1f\n" +
 	"\vanswered_by\x18\x02 \x01(\tR\n" +
@@ -3543,7 +3724,8 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"free_space\x18\xcc\x03 \x01(\v2\x14.ashlar.v1.FreeSpaceR\tfreeSpace\x12\x19\n" +
 	"\arelease\x18\xe7\x04 \x01(\tR\arelease\x120\n" +
-	"\aexports\x18\xee\x05 \x03(\v2\x15.ashlar.v1.LastExportR\aexports\"\x97\x04\n" +
+	"\aexports\x18\xee\x05 \x03(\v2\x15.ashlar.v1.LastExportR\aexports\x124\n" +
+	"\ahistory\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryR\ahistory\"\x97\x04\n" +
 	"\n" +
 	"LastExport\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12&\n" +
@@ -3643,7 +3825,7 @@ func file_wire_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_wire_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_wire_cluster_proto_goTypes = []any{
 	(AccessFlags_Value)(0),        // 0: ashlar.v1.AccessFlags.Value
 	(Upgrade_State)(0),            // 1: ashlar.v1.Upgrade.State
@@ -3668,84 +3850,89 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*MemberTransferRequest)(nil), // 20: ashlar.v1.MemberTransferRequest
 	(*MemberTransferAnswer)(nil),  // 21: ashlar.v1.MemberTransferAnswer
 	(*FindingsRequest)(nil),       // 22: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),        // 23: ashlar.v1.FindingsAnswer
-	(*LastExport)(nil),            // 24: ashlar.v1.LastExport
-	(*ShrunkBucket)(nil),          // 25: ashlar.v1.ShrunkBucket
-	(*FreeSpace)(nil),             // 26: ashlar.v1.FreeSpace
-	(*Shortfall)(nil),             // 27: ashlar.v1.Shortfall
-	(*Fit)(nil),                   // 28: ashlar.v1.Fit
-	(*Survival)(nil),              // 29: ashlar.v1.Survival
-	(*LossOutcome)(nil),           // 30: ashlar.v1.LossOutcome
-	(*Finding)(nil),               // 31: ashlar.v1.Finding
-	(*Step)(nil),                  // 32: ashlar.v1.Step
-	(Level)(0),                    // 33: ashlar.v1.Level
-	(*FolderEncryption)(nil),      // 34: ashlar.v1.FolderEncryption
-	(Link_Reason)(0),              // 35: ashlar.v1.Link.Reason
-	(*Link)(nil),                  // 36: ashlar.v1.Link
-	(*Version)(nil),               // 37: ashlar.v1.Version
-	(*BlockNode)(nil),             // 38: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 39: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 40: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 41: ashlar.v1.CodeUse
-	(*NewBuckets)(nil),            // 42: ashlar.v1.NewBuckets
-	(*WrongParity)(nil),           // 43: ashlar.v1.WrongParity
+	(*FindingHistory)(nil),        // 23: ashlar.v1.FindingHistory
+	(*PastFinding)(nil),           // 24: ashlar.v1.PastFinding
+	(*FindingsAnswer)(nil),        // 25: ashlar.v1.FindingsAnswer
+	(*LastExport)(nil),            // 26: ashlar.v1.LastExport
+	(*ShrunkBucket)(nil),          // 27: ashlar.v1.ShrunkBucket
+	(*FreeSpace)(nil),             // 28: ashlar.v1.FreeSpace
+	(*Shortfall)(nil),             // 29: ashlar.v1.Shortfall
+	(*Fit)(nil),                   // 30: ashlar.v1.Fit
+	(*Survival)(nil),              // 31: ashlar.v1.Survival
+	(*LossOutcome)(nil),           // 32: ashlar.v1.LossOutcome
+	(*Finding)(nil),               // 33: ashlar.v1.Finding
+	(*Step)(nil),                  // 34: ashlar.v1.Step
+	(Level)(0),                    // 35: ashlar.v1.Level
+	(*FolderEncryption)(nil),      // 36: ashlar.v1.FolderEncryption
+	(Link_Reason)(0),              // 37: ashlar.v1.Link.Reason
+	(*Link)(nil),                  // 38: ashlar.v1.Link
+	(*Version)(nil),               // 39: ashlar.v1.Version
+	(*BlockNode)(nil),             // 40: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 41: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 42: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 43: ashlar.v1.CodeUse
+	(*NewBuckets)(nil),            // 44: ashlar.v1.NewBuckets
+	(*WrongParity)(nil),           // 45: ashlar.v1.WrongParity
 }
 var file_wire_cluster_proto_depIdxs = []int32{
-	33, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	34, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
-	35, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
-	36, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
+	35, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	36, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	37, // 2: ashlar.v1.MetaMember.silence:type_name -> ashlar.v1.Link.Reason
+	38, // 3: ashlar.v1.MetaMember.bad_links:type_name -> ashlar.v1.Link
 	7,  // 4: ashlar.v1.MetaMember.disk:type_name -> ashlar.v1.SharedDisk
-	37, // 5: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	37, // 6: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	37, // 7: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	39, // 5: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	39, // 6: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	39, // 7: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
 	5,  // 8: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
 	6,  // 9: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	38, // 10: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	37, // 11: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	39, // 12: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	40, // 13: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	41, // 14: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	42, // 15: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
-	43, // 16: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
+	40, // 10: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	39, // 11: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	41, // 12: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	42, // 13: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	43, // 14: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	44, // 15: ashlar.v1.ClusterStatus.new_buckets:type_name -> ashlar.v1.NewBuckets
+	45, // 16: ashlar.v1.ClusterStatus.wrong_parity:type_name -> ashlar.v1.WrongParity
 	11, // 17: ashlar.v1.ClusterStatus.upgrade:type_name -> ashlar.v1.Upgrade
 	9,  // 18: ashlar.v1.ClusterStatus.access_rules:type_name -> ashlar.v1.AccessRules
 	0,  // 19: ashlar.v1.AccessFlags.require_keys:type_name -> ashlar.v1.AccessFlags.Value
 	0,  // 20: ashlar.v1.AccessFlags.minio_access:type_name -> ashlar.v1.AccessFlags.Value
 	1,  // 21: ashlar.v1.Upgrade.state:type_name -> ashlar.v1.Upgrade.State
-	42, // 22: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
+	44, // 22: ashlar.v1.ClusterSetRequest.new_buckets:type_name -> ashlar.v1.NewBuckets
 	1,  // 23: ashlar.v1.ClusterSetRequest.upgrade:type_name -> ashlar.v1.Upgrade.State
 	14, // 24: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
 	14, // 25: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	37, // 26: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	42, // 27: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
+	39, // 26: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	44, // 27: ashlar.v1.ClusterSetAnswer.new_buckets:type_name -> ashlar.v1.NewBuckets
 	11, // 28: ashlar.v1.ClusterSetAnswer.upgrade:type_name -> ashlar.v1.Upgrade
-	33, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	35, // 29: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
 	6,  // 30: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
 	17, // 31: ashlar.v1.MemberListAnswer.repairs:type_name -> ashlar.v1.MetadataRepair
 	10, // 32: ashlar.v1.MemberListAnswer.access_flags:type_name -> ashlar.v1.AccessFlags
-	33, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	31, // 34: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	37, // 35: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	29, // 36: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	29, // 37: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	26, // 38: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
-	24, // 39: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
-	25, // 40: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
-	28, // 41: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
-	27, // 42: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
-	30, // 43: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	30, // 44: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	30, // 45: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	30, // 46: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	2,  // 47: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	3,  // 48: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	32, // 49: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	35, // 33: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	24, // 34: ashlar.v1.FindingHistory.findings:type_name -> ashlar.v1.PastFinding
+	3,  // 35: ashlar.v1.PastFinding.severity:type_name -> ashlar.v1.Finding.Severity
+	33, // 36: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	39, // 37: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	31, // 38: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	31, // 39: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	28, // 40: ashlar.v1.FindingsAnswer.free_space:type_name -> ashlar.v1.FreeSpace
+	26, // 41: ashlar.v1.FindingsAnswer.exports:type_name -> ashlar.v1.LastExport
+	23, // 42: ashlar.v1.FindingsAnswer.history:type_name -> ashlar.v1.FindingHistory
+	27, // 43: ashlar.v1.LastExport.shrunk:type_name -> ashlar.v1.ShrunkBucket
+	30, // 44: ashlar.v1.FreeSpace.fits:type_name -> ashlar.v1.Fit
+	29, // 45: ashlar.v1.FreeSpace.shortfalls:type_name -> ashlar.v1.Shortfall
+	32, // 46: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	32, // 47: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	32, // 48: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	32, // 49: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	2,  // 50: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	3,  // 51: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	34, // 52: ashlar.v1.Finding.steps:type_name -> ashlar.v1.Step
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }
@@ -3767,7 +3954,7 @@ func file_wire_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cluster_proto_rawDesc), len(file_wire_cluster_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

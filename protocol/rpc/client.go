@@ -15,6 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/internal/relay"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -175,6 +176,9 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 	req.Header.SetBytesV(protocol.HeaderRequest, id)
 	if p := c.cluster.Load(); p != nil {
 		req.Header.SetBytesV(protocol.HeaderCluster, p.digits)
+	}
+	if client, ok := clientaddress.ToSend(ctx); ok {
+		req.Header.Set(clientaddress.Header, client.String())
 	}
 	if met := cmp.Or(c.pinnedGeneration(), c.generation.Load()); met > 0 {
 		var digits [10]byte

@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -51,11 +52,12 @@ func checkRequestID(id []byte) error {
 // the connection that the request came from, the client's key, and the request's stopwatch.
 type requestContext struct {
 	context.Context
-	id    string
-	json  bool
-	conn  net.Conn
-	key   any
-	watch *trace.Stopwatch
+	id            string
+	json          bool
+	conn          net.Conn
+	key           any
+	watch         *trace.Stopwatch
+	clientAddress string
 }
 
 type (
@@ -76,6 +78,8 @@ func (c *requestContext) Value(key any) any {
 		return c.conn
 	case keyKey:
 		return c.key
+	case clientaddress.ReceivedKey:
+		return c.clientAddress
 	case trace.StopwatchKey:
 		return c.watch
 	}
@@ -93,7 +97,8 @@ func (x *exchange) context() context.Context {
 		} else {
 			x.end = end
 		}
-		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch}, arrived
+		client := string(x.http.Request.Header.Peek(clientaddress.Header))
+		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch, client}, arrived
 	}
 	return x.ctx
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -96,7 +97,8 @@ func (l *lane) take() []*batched {
 // call sends one request, in a batch if possible. Its errors are those of a Caller.
 func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) error {
 	defer b.calls.Add(-1)
-	if b.calls.Add(1) == 1 || !mayBatch(to.path, req) {
+	_, hasOwnHeader := clientaddress.ToSend(ctx)
+	if b.calls.Add(1) == 1 || hasOwnHeader || !mayBatch(to.path, req) {
 		return to.callAlone(ctx, b.next, req, ans)
 	}
 	mine := &batched{req: req, done: make(chan struct{}), traced: trace.Touch(ctx, to.addr, b.next)}

@@ -96,6 +96,10 @@ type Command struct {
 	// From feature level 5 on: the version of a state in which the proposer has found that the command takes no right
 	// away (state/access_gain.go).
 	KeepsRightsAt *pb.Version `protobuf:"bytes,680,opt,name=keeps_rights_at,json=keepsRightsAt,proto3" json:"keeps_rights_at,omitempty"`
+	// From feature level 8 on, as in AuditRow.
+	ClientFrom   []byte `protobuf:"bytes,1121,opt,name=client_from,json=clientFrom,proto3" json:"client_from,omitempty"`
+	ForAnonymous bool   `protobuf:"varint,1122,opt,name=for_anonymous,json=forAnonymous,proto3" json:"for_anonymous,omitempty"`
+	ForLocalKey  string `protobuf:"bytes,1123,opt,name=for_local_key,json=forLocalKey,proto3" json:"for_local_key,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -202,6 +206,7 @@ type Command struct {
 	//	*Command_ConvertStep
 	//	*Command_CheckStripes
 	//	*Command_SetNewBuckets
+	//	*Command_NoteFindings
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the CA that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -312,6 +317,27 @@ func (x *Command) GetKeepsRightsAt() *pb.Version {
 		return x.KeepsRightsAt
 	}
 	return nil
+}
+
+func (x *Command) GetClientFrom() []byte {
+	if x != nil {
+		return x.ClientFrom
+	}
+	return nil
+}
+
+func (x *Command) GetForAnonymous() bool {
+	if x != nil {
+		return x.ForAnonymous
+	}
+	return false
+}
+
+func (x *Command) GetForLocalKey() string {
+	if x != nil {
+		return x.ForLocalKey
+	}
+	return ""
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -1257,6 +1283,15 @@ func (x *Command) GetSetNewBuckets() *pb.NewBuckets {
 	return nil
 }
 
+func (x *Command) GetNoteFindings() *pb.FindingHistory {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteFindings); ok {
+			return x.NoteFindings
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1710,6 +1745,10 @@ type Command_SetNewBuckets struct {
 	SetNewBuckets *pb.NewBuckets `protobuf:"bytes,341,opt,name=set_new_buckets,json=setNewBuckets,proto3,oneof"`
 }
 
+type Command_NoteFindings struct {
+	NoteFindings *pb.FindingHistory `protobuf:"bytes,1120,opt,name=note_findings,json=noteFindings,proto3,oneof"` // from feature level 8 on
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1917,6 +1956,8 @@ func (*Command_ConvertStep) isCommand_Body() {}
 func (*Command_CheckStripes) isCommand_Body() {}
 
 func (*Command_SetNewBuckets) isCommand_Body() {}
+
+func (*Command_NoteFindings) isCommand_Body() {}
 
 // Result is what applying one command returned; kept for retries of a session.
 type Result struct {
@@ -2454,9 +2495,13 @@ type Cluster struct {
 	NewBuckets  *pb.NewBuckets  `protobuf:"bytes,340,opt,name=new_buckets,json=newBuckets,proto3" json:"new_buckets,omitempty"`
 	WrongParity *pb.WrongParity `protobuf:"bytes,341,opt,name=wrong_parity,json=wrongParity,proto3" json:"wrong_parity,omitempty"`
 	// From feature level 7 on (state/access_rules.go); not set while no rule is on.
-	AccessRules   *pb.AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AccessRules *pb.AccessRules `protobuf:"bytes,1000,opt,name=access_rules,json=accessRules,proto3" json:"access_rules,omitempty"`
+	// From feature level 8 on (state/audit_summary.go): how many summaries the audit log has, and the key from which the
+	// next one to evict is looked for.
+	AuditSummaries      uint32 `protobuf:"varint,1120,opt,name=audit_summaries,json=auditSummaries,proto3" json:"audit_summaries,omitempty"`
+	AuditEvictionCursor []byte `protobuf:"bytes,1121,opt,name=audit_eviction_cursor,json=auditEvictionCursor,proto3" json:"audit_eviction_cursor,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -3028,6 +3073,91 @@ func (x *Cluster) GetAccessRules() *pb.AccessRules {
 	return nil
 }
 
+func (x *Cluster) GetAuditSummaries() uint32 {
+	if x != nil {
+		return x.AuditSummaries
+	}
+	return 0
+}
+
+func (x *Cluster) GetAuditEvictionCursor() []byte {
+	if x != nil {
+		return x.AuditEvictionCursor
+	}
+	return nil
+}
+
+// AuditBurst has the keys of the three newest summaries of one sender, bucket and kind. Each may have been evicted.
+type AuditBurst struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The summary of the burst so far, that of the last whole window, and that of the window that still takes rows.
+	Merged []byte `protobuf:"bytes,1,opt,name=merged,proto3" json:"merged,omitempty"`
+	Last   []byte `protobuf:"bytes,2,opt,name=last,proto3" json:"last,omitempty"`
+	Open   []byte `protobuf:"bytes,3,opt,name=open,proto3" json:"open,omitempty"`
+	// The last window was a surge.
+	HasSurged     bool `protobuf:"varint,4,opt,name=has_surged,json=hasSurged,proto3" json:"has_surged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditBurst) Reset() {
+	*x = AuditBurst{}
+	mi := &file_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditBurst) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditBurst) ProtoMessage() {}
+
+func (x *AuditBurst) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditBurst.ProtoReflect.Descriptor instead.
+func (*AuditBurst) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AuditBurst) GetMerged() []byte {
+	if x != nil {
+		return x.Merged
+	}
+	return nil
+}
+
+func (x *AuditBurst) GetLast() []byte {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *AuditBurst) GetOpen() []byte {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+func (x *AuditBurst) GetHasSurged() bool {
+	if x != nil {
+		return x.HasSurged
+	}
+	return false
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
@@ -3035,7 +3165,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xb8:\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xe8;\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -3047,7 +3177,11 @@ const file_record_proto_rawDesc = "" +
 	"\x04from\x18\a \x01(\fR\x04from\x12%\n" +
 	"\x0eby_certificate\x18\b \x01(\tR\rbyCertificate\x12\x17\n" +
 	"\afor_key\x18\t \x01(\tR\x06forKey\x12;\n" +
-	"\x0fkeeps_rights_at\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\rkeepsRightsAt\x12;\n" +
+	"\x0fkeeps_rights_at\x18\xa8\x05 \x01(\v2\x12.ashlar.v1.VersionR\rkeepsRightsAt\x12 \n" +
+	"\vclient_from\x18\xe1\b \x01(\fR\n" +
+	"clientFrom\x12$\n" +
+	"\rfor_anonymous\x18\xe2\b \x01(\bR\fforAnonymous\x12#\n" +
+	"\rfor_local_key\x18\xe3\b \x01(\tR\vforLocalKey\x12;\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2\x1b.ashlar.record.v1.BootstrapH\x00R\tbootstrap\x12B\n" +
 	"\fopen_session\x18\v \x01(\v2\x1d.ashlar.record.v1.OpenSessionH\x00R\vopenSession\x12E\n" +
@@ -3170,7 +3304,8 @@ const file_record_proto_rawDesc = "" +
 	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12C\n" +
 	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12F\n" +
 	"\rcheck_stripes\x18\xd4\x02 \x01(\v2\x1e.ashlar.record.v1.CheckStripesH\x00R\fcheckStripes\x12@\n" +
-	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12!\n" +
+	"\x0fset_new_buckets\x18\xd5\x02 \x01(\v2\x15.ashlar.v1.NewBucketsH\x00R\rsetNewBuckets\x12A\n" +
+	"\rnote_findings\x18\xe0\b \x01(\v2\x19.ashlar.v1.FindingHistoryH\x00R\fnoteFindings\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06access\x12'\n" +
 	"\x05actor\x18\xab\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actorB\x06\n" +
@@ -3202,7 +3337,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xd3\x19\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xb2\x1a\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -3295,7 +3430,16 @@ const file_record_proto_rawDesc = "" +
 	"\vnew_buckets\x18\xd4\x02 \x01(\v2\x15.ashlar.v1.NewBucketsR\n" +
 	"newBuckets\x12:\n" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
-	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRulesB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12(\n" +
+	"\x0faudit_summaries\x18\xe0\b \x01(\rR\x0eauditSummaries\x123\n" +
+	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"k\n" +
+	"\n" +
+	"AuditBurst\x12\x16\n" +
+	"\x06merged\x18\x01 \x01(\fR\x06merged\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\fR\x04last\x12\x12\n" +
+	"\x04open\x18\x03 \x01(\fR\x04open\x12\x1d\n" +
+	"\n" +
+	"has_surged\x18\x04 \x01(\bR\thasSurgedB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -3309,302 +3453,305 @@ func file_record_proto_rawDescGZIP() []byte {
 	return file_record_proto_rawDescData
 }
 
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_record_proto_goTypes = []any{
 	(*Entry)(nil),                       // 0: ashlar.record.v1.Entry
 	(*Command)(nil),                     // 1: ashlar.record.v1.Command
 	(*Result)(nil),                      // 2: ashlar.record.v1.Result
 	(*EffectResult)(nil),                // 3: ashlar.record.v1.EffectResult
 	(*Cluster)(nil),                     // 4: ashlar.record.v1.Cluster
-	(*pb.Version)(nil),                  // 5: ashlar.v1.Version
-	(*Bootstrap)(nil),                   // 6: ashlar.record.v1.Bootstrap
-	(*OpenSession)(nil),                 // 7: ashlar.record.v1.OpenSession
-	(*CloseSession)(nil),                // 8: ashlar.record.v1.CloseSession
-	(*pb.CommitRequest)(nil),            // 9: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 10: ashlar.v1.DeleteRequest
-	(*CreateUpload)(nil),                // 11: ashlar.record.v1.CreateUpload
-	(*pb.UploadAppendRequest)(nil),      // 12: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 13: ashlar.v1.UploadAbortRequest
-	(*Unreference)(nil),                 // 14: ashlar.record.v1.Unreference
-	(*pb.ClaimsRequest)(nil),            // 15: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 16: ashlar.v1.RegisterRequest
-	(*PutMetaMember)(nil),               // 17: ashlar.record.v1.PutMetaMember
-	(*RemoveMetaMember)(nil),            // 18: ashlar.record.v1.RemoveMetaMember
-	(*PutSettings)(nil),                 // 19: ashlar.record.v1.PutSettings
-	(*MarkDigest)(nil),                  // 20: ashlar.record.v1.MarkDigest
-	(*CompareDigest)(nil),               // 21: ashlar.record.v1.CompareDigest
-	(*Condemn)(nil),                     // 22: ashlar.record.v1.Condemn
-	(*Drop)(nil),                        // 23: ashlar.record.v1.Drop
-	(*Deleted)(nil),                     // 24: ashlar.record.v1.Deleted
-	(*Reap)(nil),                        // 25: ashlar.record.v1.Reap
-	(*Lost)(nil),                        // 26: ashlar.record.v1.Lost
-	(*RemoveNode)(nil),                  // 27: ashlar.record.v1.RemoveNode
-	(*CleanNode)(nil),                   // 28: ashlar.record.v1.CleanNode
-	(*StartGeneration)(nil),             // 29: ashlar.record.v1.StartGeneration
-	(*InventoryTaken)(nil),              // 30: ashlar.record.v1.InventoryTaken
-	(*Postpone)(nil),                    // 31: ashlar.record.v1.Postpone
-	(*RetryNow)(nil),                    // 32: ashlar.record.v1.RetryNow
-	(*Reindex)(nil),                     // 33: ashlar.record.v1.Reindex
-	(*PutBucket)(nil),                   // 34: ashlar.record.v1.PutBucket
-	(*Expire)(nil),                      // 35: ashlar.record.v1.Expire
-	(*pb.FeedReaderRequest)(nil),        // 36: ashlar.v1.FeedReaderRequest
-	(*TrimFeed)(nil),                    // 37: ashlar.record.v1.TrimFeed
-	(*Webhook)(nil),                     // 38: ashlar.record.v1.Webhook
-	(*pb.WebhookRemoveRequest)(nil),     // 39: ashlar.v1.WebhookRemoveRequest
-	(*AdvanceDelivery)(nil),             // 40: ashlar.record.v1.AdvanceDelivery
-	(*pb.WebhookSkipRequest)(nil),       // 41: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 42: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 43: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 44: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 45: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 46: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 47: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 48: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 49: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 50: ashlar.v1.ImportRequest
-	(*EmptyTrash)(nil),                  // 51: ashlar.record.v1.EmptyTrash
-	(*pb.SnapshotCreateRequest)(nil),    // 52: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 53: ashlar.v1.SnapshotDeleteRequest
-	(*TrimPast)(nil),                    // 54: ashlar.record.v1.TrimPast
-	(*pb.CopyPastRequest)(nil),          // 55: ashlar.v1.CopyPastRequest
-	(*RunSchedule)(nil),                 // 56: ashlar.record.v1.RunSchedule
-	(*pb.BucketForkRequest)(nil),        // 57: ashlar.v1.BucketForkRequest
-	(*CountUsage)(nil),                  // 58: ashlar.record.v1.CountUsage
-	(*CountOwners)(nil),                 // 59: ashlar.record.v1.CountOwners
-	(*pb.DeletePrefixRequest)(nil),      // 60: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixStep)(nil),            // 61: ashlar.record.v1.DeletePrefixStep
-	(*CancelPrefixJob)(nil),             // 62: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 63: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 64: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 65: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 66: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 67: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 68: ashlar.record.v1.Tick
-	(*PutJoinToken)(nil),                // 69: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 70: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 71: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 72: ashlar.record.v1.PutKey
-	(*RotateKey)(nil),                   // 73: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 74: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 75: ashlar.record.v1.NoteKeyUses
-	(*pb.UploadCopyRequest)(nil),        // 76: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 77: ashlar.v1.CertificateRevokeRequest
-	(*ReplaceAuthority)(nil),            // 78: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 79: ashlar.record.v1.DropOldAuthority
-	(*RecoveryKey)(nil),                 // 80: ashlar.record.v1.RecoveryKey
-	(*pb.CopyPrefixRequest)(nil),        // 81: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixStep)(nil),              // 82: ashlar.record.v1.CopyPrefixStep
-	(*pb.HoldRequest)(nil),              // 83: ashlar.v1.HoldRequest
-	(*ReleaseHold)(nil),                 // 84: ashlar.record.v1.ReleaseHold
-	(*BeginBackup)(nil),                 // 85: ashlar.record.v1.BeginBackup
-	(*CompleteBackup)(nil),              // 86: ashlar.record.v1.CompleteBackup
-	(*ReleaseBackup)(nil),               // 87: ashlar.record.v1.ReleaseBackup
-	(*ImportKey)(nil),                   // 88: ashlar.record.v1.ImportKey
-	(*PutStandbyKey)(nil),               // 89: ashlar.record.v1.PutStandbyKey
-	(*NoteKeyExport)(nil),               // 90: ashlar.record.v1.NoteKeyExport
-	(*PutIdentity)(nil),                 // 91: ashlar.record.v1.PutIdentity
-	(*RemoveIdentity)(nil),              // 92: ashlar.record.v1.RemoveIdentity
-	(*EndSessions)(nil),                 // 93: ashlar.record.v1.EndSessions
-	(*BeginEpoch)(nil),                  // 94: ashlar.record.v1.BeginEpoch
-	(*SignIn)(nil),                      // 95: ashlar.record.v1.SignIn
-	(*SetIdentitySettings)(nil),         // 96: ashlar.record.v1.SetIdentitySettings
-	(*SetKey)(nil),                      // 97: ashlar.record.v1.SetKey
-	(*SetRedundancy)(nil),               // 98: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),           // 99: ashlar.record.v1.RequireEncryption
-	(*AddStripes)(nil),                  // 100: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 101: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 102: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 103: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 104: ashlar.record.v1.ConvertStep
-	(*CheckStripes)(nil),                // 105: ashlar.record.v1.CheckStripes
-	(*pb.NewBuckets)(nil),               // 106: ashlar.v1.NewBuckets
-	(*AccessCheck)(nil),                 // 107: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 108: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 109: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 110: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 111: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 112: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 113: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 114: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 115: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 116: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 117: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 118: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 119: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 120: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 121: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 122: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 123: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 124: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 125: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 126: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 127: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 128: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 129: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 130: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 131: ashlar.v1.WrongParity
-	(*pb.AccessRules)(nil),              // 132: ashlar.v1.AccessRules
+	(*AuditBurst)(nil),                  // 5: ashlar.record.v1.AuditBurst
+	(*pb.Version)(nil),                  // 6: ashlar.v1.Version
+	(*Bootstrap)(nil),                   // 7: ashlar.record.v1.Bootstrap
+	(*OpenSession)(nil),                 // 8: ashlar.record.v1.OpenSession
+	(*CloseSession)(nil),                // 9: ashlar.record.v1.CloseSession
+	(*pb.CommitRequest)(nil),            // 10: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 11: ashlar.v1.DeleteRequest
+	(*CreateUpload)(nil),                // 12: ashlar.record.v1.CreateUpload
+	(*pb.UploadAppendRequest)(nil),      // 13: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 14: ashlar.v1.UploadAbortRequest
+	(*Unreference)(nil),                 // 15: ashlar.record.v1.Unreference
+	(*pb.ClaimsRequest)(nil),            // 16: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 17: ashlar.v1.RegisterRequest
+	(*PutMetaMember)(nil),               // 18: ashlar.record.v1.PutMetaMember
+	(*RemoveMetaMember)(nil),            // 19: ashlar.record.v1.RemoveMetaMember
+	(*PutSettings)(nil),                 // 20: ashlar.record.v1.PutSettings
+	(*MarkDigest)(nil),                  // 21: ashlar.record.v1.MarkDigest
+	(*CompareDigest)(nil),               // 22: ashlar.record.v1.CompareDigest
+	(*Condemn)(nil),                     // 23: ashlar.record.v1.Condemn
+	(*Drop)(nil),                        // 24: ashlar.record.v1.Drop
+	(*Deleted)(nil),                     // 25: ashlar.record.v1.Deleted
+	(*Reap)(nil),                        // 26: ashlar.record.v1.Reap
+	(*Lost)(nil),                        // 27: ashlar.record.v1.Lost
+	(*RemoveNode)(nil),                  // 28: ashlar.record.v1.RemoveNode
+	(*CleanNode)(nil),                   // 29: ashlar.record.v1.CleanNode
+	(*StartGeneration)(nil),             // 30: ashlar.record.v1.StartGeneration
+	(*InventoryTaken)(nil),              // 31: ashlar.record.v1.InventoryTaken
+	(*Postpone)(nil),                    // 32: ashlar.record.v1.Postpone
+	(*RetryNow)(nil),                    // 33: ashlar.record.v1.RetryNow
+	(*Reindex)(nil),                     // 34: ashlar.record.v1.Reindex
+	(*PutBucket)(nil),                   // 35: ashlar.record.v1.PutBucket
+	(*Expire)(nil),                      // 36: ashlar.record.v1.Expire
+	(*pb.FeedReaderRequest)(nil),        // 37: ashlar.v1.FeedReaderRequest
+	(*TrimFeed)(nil),                    // 38: ashlar.record.v1.TrimFeed
+	(*Webhook)(nil),                     // 39: ashlar.record.v1.Webhook
+	(*pb.WebhookRemoveRequest)(nil),     // 40: ashlar.v1.WebhookRemoveRequest
+	(*AdvanceDelivery)(nil),             // 41: ashlar.record.v1.AdvanceDelivery
+	(*pb.WebhookSkipRequest)(nil),       // 42: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 43: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 44: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 45: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 46: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 47: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 48: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 49: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 50: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 51: ashlar.v1.ImportRequest
+	(*EmptyTrash)(nil),                  // 52: ashlar.record.v1.EmptyTrash
+	(*pb.SnapshotCreateRequest)(nil),    // 53: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 54: ashlar.v1.SnapshotDeleteRequest
+	(*TrimPast)(nil),                    // 55: ashlar.record.v1.TrimPast
+	(*pb.CopyPastRequest)(nil),          // 56: ashlar.v1.CopyPastRequest
+	(*RunSchedule)(nil),                 // 57: ashlar.record.v1.RunSchedule
+	(*pb.BucketForkRequest)(nil),        // 58: ashlar.v1.BucketForkRequest
+	(*CountUsage)(nil),                  // 59: ashlar.record.v1.CountUsage
+	(*CountOwners)(nil),                 // 60: ashlar.record.v1.CountOwners
+	(*pb.DeletePrefixRequest)(nil),      // 61: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixStep)(nil),            // 62: ashlar.record.v1.DeletePrefixStep
+	(*CancelPrefixJob)(nil),             // 63: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 64: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 65: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 66: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 67: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 68: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 69: ashlar.record.v1.Tick
+	(*PutJoinToken)(nil),                // 70: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 71: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 72: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 73: ashlar.record.v1.PutKey
+	(*RotateKey)(nil),                   // 74: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 75: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 76: ashlar.record.v1.NoteKeyUses
+	(*pb.UploadCopyRequest)(nil),        // 77: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 78: ashlar.v1.CertificateRevokeRequest
+	(*ReplaceAuthority)(nil),            // 79: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 80: ashlar.record.v1.DropOldAuthority
+	(*RecoveryKey)(nil),                 // 81: ashlar.record.v1.RecoveryKey
+	(*pb.CopyPrefixRequest)(nil),        // 82: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixStep)(nil),              // 83: ashlar.record.v1.CopyPrefixStep
+	(*pb.HoldRequest)(nil),              // 84: ashlar.v1.HoldRequest
+	(*ReleaseHold)(nil),                 // 85: ashlar.record.v1.ReleaseHold
+	(*BeginBackup)(nil),                 // 86: ashlar.record.v1.BeginBackup
+	(*CompleteBackup)(nil),              // 87: ashlar.record.v1.CompleteBackup
+	(*ReleaseBackup)(nil),               // 88: ashlar.record.v1.ReleaseBackup
+	(*ImportKey)(nil),                   // 89: ashlar.record.v1.ImportKey
+	(*PutStandbyKey)(nil),               // 90: ashlar.record.v1.PutStandbyKey
+	(*NoteKeyExport)(nil),               // 91: ashlar.record.v1.NoteKeyExport
+	(*PutIdentity)(nil),                 // 92: ashlar.record.v1.PutIdentity
+	(*RemoveIdentity)(nil),              // 93: ashlar.record.v1.RemoveIdentity
+	(*EndSessions)(nil),                 // 94: ashlar.record.v1.EndSessions
+	(*BeginEpoch)(nil),                  // 95: ashlar.record.v1.BeginEpoch
+	(*SignIn)(nil),                      // 96: ashlar.record.v1.SignIn
+	(*SetIdentitySettings)(nil),         // 97: ashlar.record.v1.SetIdentitySettings
+	(*SetKey)(nil),                      // 98: ashlar.record.v1.SetKey
+	(*SetRedundancy)(nil),               // 99: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),           // 100: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 101: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 102: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 103: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 104: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 105: ashlar.record.v1.ConvertStep
+	(*CheckStripes)(nil),                // 106: ashlar.record.v1.CheckStripes
+	(*pb.NewBuckets)(nil),               // 107: ashlar.v1.NewBuckets
+	(*pb.FindingHistory)(nil),           // 108: ashlar.v1.FindingHistory
+	(*AccessCheck)(nil),                 // 109: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 110: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 111: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 112: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 113: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 114: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 115: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 116: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 117: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 118: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 119: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 120: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 121: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 122: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 123: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 124: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 125: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 126: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 127: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 128: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 129: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 130: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 131: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 132: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 133: ashlar.v1.WrongParity
+	(*pb.AccessRules)(nil),              // 134: ashlar.v1.AccessRules
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	5,   // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
-	5,   // 2: ashlar.record.v1.Command.keeps_rights_at:type_name -> ashlar.v1.Version
-	6,   // 3: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
-	7,   // 4: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
-	8,   // 5: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	9,   // 6: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	10,  // 7: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
-	11,  // 8: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	12,  // 9: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	13,  // 10: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
-	14,  // 11: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	15,  // 12: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	16,  // 13: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
-	17,  // 14: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
-	18,  // 15: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
-	19,  // 16: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
-	20,  // 17: ashlar.record.v1.Command.mark_digest:type_name -> ashlar.record.v1.MarkDigest
-	21,  // 18: ashlar.record.v1.Command.compare_digest:type_name -> ashlar.record.v1.CompareDigest
-	22,  // 19: ashlar.record.v1.Command.condemn:type_name -> ashlar.record.v1.Condemn
-	23,  // 20: ashlar.record.v1.Command.drop:type_name -> ashlar.record.v1.Drop
-	24,  // 21: ashlar.record.v1.Command.deleted:type_name -> ashlar.record.v1.Deleted
-	25,  // 22: ashlar.record.v1.Command.reap:type_name -> ashlar.record.v1.Reap
-	26,  // 23: ashlar.record.v1.Command.lost:type_name -> ashlar.record.v1.Lost
-	27,  // 24: ashlar.record.v1.Command.remove_node:type_name -> ashlar.record.v1.RemoveNode
-	28,  // 25: ashlar.record.v1.Command.clean_node:type_name -> ashlar.record.v1.CleanNode
-	29,  // 26: ashlar.record.v1.Command.start_generation:type_name -> ashlar.record.v1.StartGeneration
-	30,  // 27: ashlar.record.v1.Command.inventory_taken:type_name -> ashlar.record.v1.InventoryTaken
-	31,  // 28: ashlar.record.v1.Command.postpone:type_name -> ashlar.record.v1.Postpone
-	32,  // 29: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
-	33,  // 30: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
-	34,  // 31: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
-	35,  // 32: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	36,  // 33: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
-	37,  // 34: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
-	38,  // 35: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	39,  // 36: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
-	40,  // 37: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	41,  // 38: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	42,  // 39: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	43,  // 40: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	44,  // 41: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	45,  // 42: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	46,  // 43: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	10,  // 44: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	47,  // 45: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	48,  // 46: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	49,  // 47: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	50,  // 48: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
-	51,  // 49: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	52,  // 50: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	53,  // 51: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
-	54,  // 52: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	55,  // 53: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
-	56,  // 54: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
-	57,  // 55: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
-	58,  // 56: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	59,  // 57: ashlar.record.v1.Command.count_owners:type_name -> ashlar.record.v1.CountOwners
-	60,  // 58: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
-	61,  // 59: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	62,  // 60: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	63,  // 61: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	64,  // 62: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	65,  // 63: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	66,  // 64: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	67,  // 65: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	68,  // 66: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	69,  // 67: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	70,  // 68: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	71,  // 69: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	72,  // 70: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	73,  // 71: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	74,  // 72: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	75,  // 73: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	76,  // 74: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	77,  // 75: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	78,  // 76: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	79,  // 77: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	80,  // 78: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	81,  // 79: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
-	82,  // 80: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	83,  // 81: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	84,  // 82: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
-	85,  // 83: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
-	86,  // 84: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
-	87,  // 85: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	88,  // 86: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
-	89,  // 87: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
-	90,  // 88: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
-	91,  // 89: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
-	92,  // 90: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
-	93,  // 91: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
-	94,  // 92: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
-	95,  // 93: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
-	96,  // 94: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
-	97,  // 95: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
-	98,  // 96: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	99,  // 97: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
-	100, // 98: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	101, // 99: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	102, // 100: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	102, // 101: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	102, // 102: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	103, // 103: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	104, // 104: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	105, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
-	106, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
-	107, // 107: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	108, // 108: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	5,   // 109: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	109, // 110: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	110, // 111: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	111, // 112: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	112, // 113: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	113, // 114: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	114, // 115: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	115, // 116: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 117: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	116, // 118: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	117, // 119: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	118, // 120: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	119, // 121: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	120, // 122: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	121, // 123: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	122, // 124: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	123, // 125: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	5,   // 126: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 127: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	124, // 128: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 129: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	125, // 130: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 131: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	126, // 132: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	124, // 133: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 134: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 135: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 136: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
-	5,   // 137: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 138: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	127, // 139: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 140: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	128, // 141: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 142: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	124, // 143: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 144: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 145: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	129, // 146: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	130, // 147: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 148: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	5,   // 149: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	5,   // 150: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	106, // 151: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	131, // 152: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	132, // 153: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
-	154, // [154:154] is the sub-list for method output_type
-	154, // [154:154] is the sub-list for method input_type
-	154, // [154:154] is the sub-list for extension type_name
-	154, // [154:154] is the sub-list for extension extendee
-	0,   // [0:154] is the sub-list for field type_name
+	6,   // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	6,   // 2: ashlar.record.v1.Command.keeps_rights_at:type_name -> ashlar.v1.Version
+	7,   // 3: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
+	8,   // 4: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
+	9,   // 5: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
+	10,  // 6: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	11,  // 7: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	12,  // 8: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
+	13,  // 9: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	14,  // 10: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	15,  // 11: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
+	16,  // 12: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	17,  // 13: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	18,  // 14: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
+	19,  // 15: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
+	20,  // 16: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
+	21,  // 17: ashlar.record.v1.Command.mark_digest:type_name -> ashlar.record.v1.MarkDigest
+	22,  // 18: ashlar.record.v1.Command.compare_digest:type_name -> ashlar.record.v1.CompareDigest
+	23,  // 19: ashlar.record.v1.Command.condemn:type_name -> ashlar.record.v1.Condemn
+	24,  // 20: ashlar.record.v1.Command.drop:type_name -> ashlar.record.v1.Drop
+	25,  // 21: ashlar.record.v1.Command.deleted:type_name -> ashlar.record.v1.Deleted
+	26,  // 22: ashlar.record.v1.Command.reap:type_name -> ashlar.record.v1.Reap
+	27,  // 23: ashlar.record.v1.Command.lost:type_name -> ashlar.record.v1.Lost
+	28,  // 24: ashlar.record.v1.Command.remove_node:type_name -> ashlar.record.v1.RemoveNode
+	29,  // 25: ashlar.record.v1.Command.clean_node:type_name -> ashlar.record.v1.CleanNode
+	30,  // 26: ashlar.record.v1.Command.start_generation:type_name -> ashlar.record.v1.StartGeneration
+	31,  // 27: ashlar.record.v1.Command.inventory_taken:type_name -> ashlar.record.v1.InventoryTaken
+	32,  // 28: ashlar.record.v1.Command.postpone:type_name -> ashlar.record.v1.Postpone
+	33,  // 29: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
+	34,  // 30: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
+	35,  // 31: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
+	36,  // 32: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
+	37,  // 33: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	38,  // 34: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
+	39,  // 35: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
+	40,  // 36: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	41,  // 37: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
+	42,  // 38: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	43,  // 39: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	44,  // 40: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	45,  // 41: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	46,  // 42: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	47,  // 43: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	11,  // 44: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	48,  // 45: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	49,  // 46: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	50,  // 47: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	51,  // 48: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	52,  // 49: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
+	53,  // 50: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	54,  // 51: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	55,  // 52: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
+	56,  // 53: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	57,  // 54: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
+	58,  // 55: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
+	59,  // 56: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
+	60,  // 57: ashlar.record.v1.Command.count_owners:type_name -> ashlar.record.v1.CountOwners
+	61,  // 58: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	62,  // 59: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
+	63,  // 60: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	64,  // 61: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	65,  // 62: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	66,  // 63: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	67,  // 64: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	68,  // 65: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	69,  // 66: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	70,  // 67: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	71,  // 68: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	72,  // 69: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	73,  // 70: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	74,  // 71: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	75,  // 72: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	76,  // 73: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	77,  // 74: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	78,  // 75: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	79,  // 76: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	80,  // 77: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	81,  // 78: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	82,  // 79: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	83,  // 80: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	84,  // 81: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	85,  // 82: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	86,  // 83: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
+	87,  // 84: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
+	88,  // 85: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
+	89,  // 86: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	90,  // 87: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
+	91,  // 88: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
+	92,  // 89: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
+	93,  // 90: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
+	94,  // 91: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
+	95,  // 92: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
+	96,  // 93: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
+	97,  // 94: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
+	98,  // 95: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
+	99,  // 96: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	100, // 97: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	101, // 98: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	102, // 99: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	103, // 100: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	103, // 101: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	103, // 102: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	104, // 103: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	105, // 104: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	106, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
+	107, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
+	108, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
+	109, // 108: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	110, // 109: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	6,   // 110: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	111, // 111: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	112, // 112: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	113, // 113: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	114, // 114: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	115, // 115: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	116, // 116: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	117, // 117: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 118: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	118, // 119: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	119, // 120: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	120, // 121: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	121, // 122: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	122, // 123: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	123, // 124: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	124, // 125: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	125, // 126: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	6,   // 127: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	6,   // 128: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	126, // 129: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	6,   // 130: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	127, // 131: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	6,   // 132: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	128, // 133: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	126, // 134: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	6,   // 135: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	6,   // 136: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	6,   // 137: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	6,   // 138: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	6,   // 139: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	129, // 140: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	6,   // 141: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	130, // 142: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	6,   // 143: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	126, // 144: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	6,   // 145: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	6,   // 146: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	131, // 147: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	132, // 148: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	6,   // 149: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	6,   // 150: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	6,   // 151: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	107, // 152: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	133, // 153: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	134, // 154: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	155, // [155:155] is the sub-list for method output_type
+	155, // [155:155] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3738,6 +3885,7 @@ func file_record_proto_init() {
 		(*Command_ConvertStep)(nil),
 		(*Command_CheckStripes)(nil),
 		(*Command_SetNewBuckets)(nil),
+		(*Command_NoteFindings)(nil),
 	}
 	file_record_proto_msgTypes[2].OneofWrappers = []any{
 		(*Result_Commit)(nil),
@@ -3763,7 +3911,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

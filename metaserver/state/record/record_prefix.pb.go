@@ -345,8 +345,10 @@ type PrefixJob struct {
 	// From feature level 4 on: the user or session that started the job. It is canceled when their rights change.
 	Actor *pb.Actor `protobuf:"bytes,221,opt,name=actor,proto3" json:"actor,omitempty"`
 	// From feature level 5 on, as in AccessCheck.
-	DeniesSsec    bool `protobuf:"varint,680,opt,name=denies_ssec,json=deniesSsec,proto3" json:"denies_ssec,omitempty"`
-	RequiresSsec  bool `protobuf:"varint,681,opt,name=requires_ssec,json=requiresSsec,proto3" json:"requires_ssec,omitempty"`
+	DeniesSsec   bool `protobuf:"varint,680,opt,name=denies_ssec,json=deniesSsec,proto3" json:"denies_ssec,omitempty"`
+	RequiresSsec bool `protobuf:"varint,681,opt,name=requires_ssec,json=requiresSsec,proto3" json:"requires_ssec,omitempty"`
+	// From feature level 8 on: the fields about the sender in the job's first audit row, which its steps repeat.
+	Sender        *pb.AuditRow `protobuf:"bytes,1120,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,6 +523,13 @@ func (x *PrefixJob) GetRequiresSsec() bool {
 	return false
 }
 
+func (x *PrefixJob) GetSender() *pb.AuditRow {
+	if x != nil {
+		return x.Sender
+	}
+	return nil
+}
+
 // PendingCopy is an object that a job has begun to copy, and that needs more steps.
 type PendingCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -600,7 +609,7 @@ var File_record_prefix_proto protoreflect.FileDescriptor
 const file_record_prefix_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_prefix.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_prefix.proto\"f\n" +
+	"wire.proto\x1a\x10wire_audit.proto\x1a\x13wire_identity.proto\x1a\x11wire_prefix.proto\"f\n" +
 	"\x10DeletePrefixStep\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
@@ -614,7 +623,7 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x05stale\x18\x01 \x01(\bR\x05stale\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\rR\x05ended\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\rR\x04kept\x12\x12\n" +
-	"\x04done\x18\x04 \x01(\bR\x04done\"\xc7\x05\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\"\xf5\x05\n" +
 	"\tPrefixJob\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12&\n" +
@@ -639,7 +648,8 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x05actor\x18\xdd\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actor\x12 \n" +
 	"\vdenies_ssec\x18\xa8\x05 \x01(\bR\n" +
 	"deniesSsec\x12$\n" +
-	"\rrequires_ssec\x18\xa9\x05 \x01(\bR\frequiresSsec\",\n" +
+	"\rrequires_ssec\x18\xa9\x05 \x01(\bR\frequiresSsec\x12,\n" +
+	"\x06sender\x18\xe0\b \x01(\v2\x13.ashlar.v1.AuditRowR\x06sender\",\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
@@ -675,22 +685,24 @@ var file_record_prefix_proto_goTypes = []any{
 	(*pb.Version)(nil),       // 7: ashlar.v1.Version
 	(*pb.PrefixCopy)(nil),    // 8: ashlar.v1.PrefixCopy
 	(*pb.Actor)(nil),         // 9: ashlar.v1.Actor
+	(*pb.AuditRow)(nil),      // 10: ashlar.v1.AuditRow
 }
 var file_record_prefix_proto_depIdxs = []int32{
-	7, // 0: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	7, // 1: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	7, // 2: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	7, // 3: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	0, // 4: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	7, // 5: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	8, // 6: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	9, // 7: ashlar.record.v1.PrefixJob.actor:type_name -> ashlar.v1.Actor
-	7, // 8: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	7,  // 0: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	7,  // 1: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	7,  // 2: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	7,  // 3: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	0,  // 4: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	7,  // 5: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	8,  // 6: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	9,  // 7: ashlar.record.v1.PrefixJob.actor:type_name -> ashlar.v1.Actor
+	10, // 8: ashlar.record.v1.PrefixJob.sender:type_name -> ashlar.v1.AuditRow
+	7,  // 9: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_record_prefix_proto_init() }

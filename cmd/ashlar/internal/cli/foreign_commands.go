@@ -102,6 +102,10 @@ var foreignCommands = map[string]string{
 	"ping":          showsHealth,
 	"ready":         showsHealth,
 	"admin trace":   "`ashlar trace` prints requests as they are served",
+	"log":           showsLogs,
+	"logs":          showsLogs,
+	"admin logs":    showsLogs,
+	"history":       showsLogs,
 	"check":         verifies,
 	"repair":        verifies,
 	"admin heal":    verifies,
@@ -138,6 +142,7 @@ const (
 	logsIn         = "commands need no setup beside `ashlar server`; on other machines, `ashlar login` connects them to a cluster"
 	startsServer   = "`ashlar server DIR` runs the store and its S3 endpoint"
 	showsHealth    = "`ashlar status` shows the health and the usage of the cluster"
+	showsLogs      = "`journalctl -u ashlar` or `docker logs` shows what a server has logged, `ashlar audit --since 12h` who has deleted or changed what, and `ashlar doctor --since 12h` what was wrong"
 	verifies       = "repairs are automatic; `ashlar doctor` shows what is wrong, and `ashlar verify --read` checks the stored data"
 	addsDisk       = "to add a disk, start `ashlar server` again with one more folder, or `ashlar blockserver` with one more --data"
 	addsMachine    = "`ashlar token create --machine` prints the command that adds a machine"

@@ -3,10 +3,12 @@ package console_test
 import (
 	"fmt"
 	"html"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
@@ -39,9 +41,9 @@ func TestAudit(t *testing.T) {
 	}
 	op.Get("/audit?bucket=docs&name=b").Expect(200, "docs/b").ExpectNo("<script>a")
 	op.Get("/audit?kind=key-created").Expect(200, key.ID, other.ID).ExpectNo("busy")
-	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID, "bucket-created made").ExpectNo(other.ID, "busy")
+	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID, "bucket-created made", "from 127.0.0.1 via").ExpectNo(other.ID, "busy")
 	op.Get("/audit?hash="+strings.Repeat("1", 64)).Expect(200, "No such rows")
-	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "not a position"} {
+	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "not a position", "since=2999-01-01": "future"} {
 		op.Get("/audit?"+query).Expect(200, text, "Filter")
 	}
 
@@ -60,5 +62,40 @@ func TestAudit(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the pages have %v, and the log %v", got, want)
+	}
+}
+
+var beforeLink = regexp.MustCompile(`href="(/audit/before[^"]*)"`)
+
+// TestAuditLeadsToThePast makes all changes within about a second.
+func TestAuditLeadsToThePast(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	_, err := c.Client.SetBucket(t.Context(), "docs", client.BucketChange{TrashKeep: new(time.Hour)})
+	consoletest.Must(t, err)
+	for _, name := range []string{"reports/earlier", "reports/first", "reports/second", "other"} {
+		_, err := c.Client.Put(t.Context(), "docs", name, strings.NewReader(name))
+		consoletest.Must(t, err)
+	}
+	consoletest.Must(t, c.Client.Delete(t.Context(), "docs", "reports/earlier"))
+	consoletest.Must(t, c.Client.Delete(t.Context(), "docs", "other"))
+	_, err = c.Client.DeleteBatch(t.Context(), "docs", []string{"reports/first", "reports/second"})
+	consoletest.Must(t, err)
+
+	op := c.SignInOperator()
+	op.Get("/audit?bucket=docs&until=1h").Expect(200, "No such rows", "oldest row")
+	page := op.Get("/audit?bucket=docs&name=reports/&since=1h").Expect(200, "docs/reports/first", "docs/reports/earlier").ExpectNo("docs/other")
+	op.Get(html.UnescapeString(beforeLink.FindStringSubmatch(page.Body)[1])).Expect(200, "first", "second").ExpectNo("earlier")
+}
+
+// TestAuditNamesTheBrowser: the console of these tests trusts its peer as a proxy.
+func TestAuditNamesTheBrowser(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	op := c.SignInOperator()
+	for bucket, b := range map[string]*consoletest.Browser{"by-key": c.SignIn(c.CreateKey("all:by-key")), "by-operator": op} {
+		b.Do(http.MethodPost, "/buckets", strings.NewReader("name="+bucket),
+			"Content-Type", "application/x-www-form-urlencoded", "X-Forwarded-For", "192.0.2.7").Expect(200)
+		op.Get("/audit?who=192.0.2.7").Expect(200, "bucket-created "+bucket, "from 192.0.2.7 via 127.0.0.1")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/text"
@@ -48,6 +49,16 @@ type Audit struct {
 	ByCertificate string `json:"by_certificate,omitempty"`
 	// ForKey is the key of the S3 client for which a gateway sent the request.
 	ForKey string `json:"for_key,omitempty"`
+	// ByKeyName is the name of the sender's key, and KeyName that of Key.
+	ByKeyName string `json:"by_key_name,omitempty"`
+	KeyName   string `json:"key_name,omitempty"`
+	// ClientFrom is the IP address of the client of a gateway or a console, which is itself at From. ForAnonymous is set if
+	// that client had no key, and ForLocalKey if it had one that only the gateway knows.
+	ClientFrom   string `json:"client_from,omitempty"`
+	ForAnonymous bool   `json:"for_anonymous,omitempty"`
+	ForLocalKey  string `json:"for_local_key,omitempty"`
+	// Omitted is set if the log has dropped rows that followed this one, with the same sender, bucket and kind.
+	Omitted *AuditOmitted `json:"omitted,omitempty"`
 	// Actor is the user or STS session that sent the request. Identity is the identity that the audit record is about,
 	// or the user of the access key that it is about.
 	Actor    *AuditActor    `json:"actor,omitempty"`
@@ -68,6 +79,13 @@ type Audit struct {
 	ToPrefix string `json:"to_prefix,omitempty"`
 	// Address is that of the server that was added or removed.
 	Address string `json:"address,omitempty"`
+}
+
+// AuditOmitted counts the objects of dropped rows, or the rows if they had none. Prefix is the folder of all the objects.
+type AuditOmitted struct {
+	Count       uint64 `json:"count"`
+	UntilUnixMs int64  `json:"until_unix_ms"`
+	Prefix      string `json:"prefix,omitempty"`
 }
 
 // AuditActor is a user or an STS session.
@@ -174,6 +192,12 @@ func ParseAuditKind(word string) (pb.AuditKind, error) {
 	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no kind %s; the kinds are %s", protocol.Quote(word), strings.Join(AuditKinds(), ", "))
 }
 
+// ParseAuditUntil returns the end of a period. It includes the whole second, so that a row's printed time selects it.
+func ParseAuditUntil(input string, now time.Time) (time.Time, error) {
+	until, err := text.ParsePast(input, now)
+	return until.Truncate(time.Second).Add(time.Second), err
+}
+
 // AuditOf converts a row from the wire format.
 func AuditOf(r *pb.AuditRow) Audit {
 	out := Audit{
@@ -183,6 +207,13 @@ func AuditOf(r *pb.AuditRow) Audit {
 		Key: r.GetKey(), ByKey: r.GetByKey(), ByCertificate: r.GetByCertificate(), ForKey: r.GetForKey(), Role: r.GetRole(),
 		Token: r.GetToken(), Address: r.GetAddress(), ToBucket: r.GetToBucket(),
 		ToPrefix: r.GetToPrefix(), Changed: r.GetChanged(), Rule: r.GetRule(),
+		ByKeyName: r.GetByKeyName(), KeyName: r.GetKeyName(), ForAnonymous: r.GetForAnonymous(), ForLocalKey: r.GetForLocalKey(),
+	}
+	if o := r.GetOmitted(); o.GetCount() > 0 {
+		out.Omitted = &AuditOmitted{o.GetCount(), o.GetUntilUnixMs(), o.GetPrefix()}
+	}
+	if from, ok := netip.AddrFromSlice(r.GetClientFrom()); ok {
+		out.ClientFrom = from.String()
 	}
 	if a := r.GetActor(); a != nil {
 		out.Actor = &AuditActor{a.GetParent(), a.GetOwner(), a.GetSession(), a.GetSubject(), a.GetKey()}

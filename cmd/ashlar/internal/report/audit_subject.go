@@ -1,18 +1,75 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // maxNamed is how many objects or hashes the summary of an audit record lists.
 const maxNamed = 3
 
-// Subject returns what a row is about, in a few words.
+// Subject returns what a row is about and who has sent it, in a few words.
 func (r Audit) Subject() string {
+	parts := []string{r.About(time.Local)}
+	if r.Actor != nil {
+		parts = append(parts, "by "+text.SafeName(r.Actor.Text()))
+	}
+	id := r.SenderKey()
+	switch {
+	case r.ForAnonymous:
+		parts = append(parts, "without a key")
+	case id != "":
+		parts = append(parts, "with the key "+nameKey(id, r.ByKeyName))
+	}
+	isRelayed := r.ForAnonymous || r.ForKey != "" || r.ClientFrom != "" && id != ""
+	if r.ByCertificate != "" && !isRelayed {
+		parts = append(parts, "with the certificate "+text.SafeName(r.ByCertificate))
+	}
+	parts = append(parts, r.Origin())
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
+}
+
+// SenderKey returns the id of the key that the client has used, never that of its gateway. For an STS session, it is the
+// key that began the session, if any.
+func (r Audit) SenderKey() string {
+	switch {
+	case r.ForAnonymous, r.ForLocalKey != "":
+		return r.ForLocalKey
+	case r.Actor != nil && r.Actor.Key != "":
+		return r.Actor.Key
+	}
+	return cmp.Or(r.ForKey, r.ByKey)
+}
+
+// Origin says where the request came from, or is "".
+func (r Audit) Origin() string {
+	switch {
+	case r.From == "":
+		return ""
+	case r.ClientFrom != "":
+		return "from " + r.ClientFrom + " via " + r.From
+	case r.ForKey != "", r.ForAnonymous, r.ForLocalKey != "":
+		return "via a gateway at " + r.From
+	}
+	return "from " + r.From
+}
+
+func nameKey(id, name string) string {
+	if name == "" {
+		return text.SafeName(id)
+	}
+	return id + " (" + text.SafeName(name) + ")"
+}
+
+// About is Subject without the sender. It writes times in zone.
+func (r Audit) About(zone *time.Location) string {
 	var parts []string
 	switch {
 	case len(r.Objects) > 0:
@@ -71,32 +128,36 @@ func (r Audit) Subject() string {
 	case r.Kind == "metaserver-added", r.Kind == "metaserver-removed":
 		parts = append(parts, "metaserver "+text.SafeName(r.Key))
 	case r.Key != "":
-		parts = append(parts, "key "+r.Key)
+		parts = append(parts, "key "+nameKey(r.Key, r.KeyName))
 	}
 	if r.Address != "" {
 		parts = append(parts, "at "+text.SafeName(r.Address))
 	}
-	if r.Actor != nil {
-		parts = append(parts, "by "+text.SafeName(r.Actor.Text()))
-	}
-	if r.ByKey != "" {
-		parts = append(parts, "with the key "+r.ByKey)
-	}
-	if r.ByCertificate != "" {
-		parts = append(parts, "with the certificate "+text.SafeName(r.ByCertificate)+" from "+r.From)
-	}
-	if r.ForKey != "" {
-		parts = append(parts, "for the key "+r.ForKey)
-	}
 	if r.Upto != "" && r.ToBucket != "" {
-		parts = append(parts, "as of "+r.Upto)
+		parts = append(parts, "as of "+describeMoment(r.Upto, zone))
 	} else if r.Upto != "" {
 		parts = append(parts, "up to "+r.Upto)
 	}
 	if len(r.Causes) > 0 {
 		parts = append(parts, "by "+listSome(r.Causes, "versions"))
 	}
+	if o := r.Omitted; o != nil {
+		more := text.Count(o.Count, "more row")
+		if len(r.Objects) > 0 {
+			more = text.Count(o.Count, "more object") + " in " + text.SafeName(r.Bucket+"/"+o.Prefix)
+		}
+		parts = append(parts, "then "+more+" until "+text.Time(time.UnixMilli(o.UntilUnixMs).In(zone))+", dropped from the log")
+	}
 	return strings.Join(parts, "; ")
+}
+
+// describeMoment writes a version that stands for a time as that time.
+func describeMoment(version string, zone *time.Location) string {
+	v, _ := protocol.ParseVersion(version)
+	if t, ok := dated.Parse(v); ok {
+		return text.Time(time.Unix(t.Second, 0).In(zone))
+	}
+	return version
 }
 
 // nodeChanges says what a change of the layout did to nodes.

@@ -15,7 +15,7 @@ import (
 // TestEmptyFilter: an empty filter is refused. It usually comes from a variable that is
 // not set, and must not list everything.
 func TestEmptyFilter(t *testing.T) {
-	for _, flag := range []string{"--object", "--hash", "--since"} {
+	for _, flag := range []string{"--object", "--hash", "--since", "--until", "--who"} {
 		cmd := AuditCommand(app.New(app.Config{Out: io.Discard, Err: io.Discard, Env: func(string) (string, bool) { return "", false }}))
 		cmd.SetArgs([]string{flag, ""})
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
@@ -46,10 +46,19 @@ func TestAuditColumns(t *testing.T) {
 	}
 }
 
-// TestAuditNamesClientKey: the table shows the key of the S3 client beside the certificate of its gateway.
-func TestAuditNamesClientKey(t *testing.T) {
-	row := report.AuditOf(&pb.AuditRow{Bucket: "docs", ByCertificate: "admin/eve", From: []byte{10, 0, 0, 7}, ForKey: "ASHKAEBAGBAFAYDQQCIK"})
-	if got, want := row.Subject(), "with the certificate admin/eve from 10.0.0.7; for the key ASHKAEBAGBAFAYDQQCIK"; !strings.HasSuffix(got, want) {
-		t.Errorf("%q does not end with %q", got, want)
+// TestAuditNamesTheSender: a gateway is never shown as the sender.
+func TestAuditNamesTheSender(t *testing.T) {
+	client := []byte{10, 0, 0, 77}
+	for want, row := range map[string]*pb.AuditRow{
+		"with the key ID (laptop); from 10.0.0.77 via 10.0.0.7":          {ByKey: "GATEWAY", ForKey: "ID", ByKeyName: "laptop", ClientFrom: client},
+		"with the key ID; via a gateway at 10.0.0.7":                     {ForKey: "ID"},
+		"with the key local; from 10.0.0.77 via 10.0.0.7":                {ByKey: "GATEWAY", ForLocalKey: "local", ClientFrom: client},
+		"without a key; from 10.0.0.77 via 10.0.0.7":                     {ByKey: "GATEWAY", ForAnonymous: true, ClientFrom: client},
+		"with the key ID; with the certificate admin/eve; from 10.0.0.7": {ByKey: "ID"},
+	} {
+		row.ByCertificate, row.From = "admin/eve", []byte{10, 0, 0, 7}
+		if got := report.AuditOf(row).Subject(); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
 	}
 }

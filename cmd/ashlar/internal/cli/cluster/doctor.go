@@ -16,6 +16,7 @@ import (
 // DoctorCommand returns `ashlar doctor`.
 func DoctorCommand(a *app.App) *cobra.Command {
 	var inspectOnly, inspectRoles bool
+	var since string
 	cmd := &cobra.Command{
 		Use:   "doctor [FOLDER...]",
 		Short: "List the problems of the cluster, and how to fix each",
@@ -26,8 +27,10 @@ func DoctorCommand(a *app.App) *cobra.Command {
 			"and the links to the other machines. That needs no login and no quorum, and the servers may be stopped.\n" +
 			"It finds this user's servers, that of a container, and as root the systemd services. Otherwise name\n" +
 			"all their folders.\n\n" +
-			"It exits with 0 if nothing is wrong, with 11 if something is, and with 5 if no metaserver responds.",
-		Example: "  ashlar doctor\n  ashlar doctor /srv/disk1 /srv/disk2\n  ashlar doctor -o json | jq -r '.findings[].code'",
+			"It exits with 0 if nothing is wrong, with 11 if something is, and with 5 if no metaserver responds.\n\n" +
+			"With --since, it lists the problems that the cluster has had instead, with when each began and ended, and\n" +
+			"exits with 0. It marks the periods without a quorum, in which nothing can be recorded.",
+		Example: "  ashlar doctor\n  ashlar doctor --since 12h\n  ashlar doctor /srv/disk1 /srv/disk2\n  ashlar doctor -o json | jq -r '.findings[].code'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if inspectOnly {
@@ -36,6 +39,13 @@ func DoctorCommand(a *app.App) *cobra.Command {
 			if inspectRoles {
 				return a.Screen.PrintJSON(inspectRolesHere(cmd.Context(), a, args))
 			}
+			switch {
+			case !cmd.Flags().Changed("since"):
+			case len(args) > 0:
+				return protocol.Errorf(protocol.InvalidArgument, "--since shows the history of the whole cluster; leave out the folders")
+			default:
+				return showFindingHistory(cmd.Context(), a, since)
+			}
 			folders, err := expandServerFolders(args)
 			if err != nil {
 				return err
@@ -43,6 +53,7 @@ func DoctorCommand(a *app.App) *cobra.Command {
 			return runDoctor(cmd.Context(), a, folders)
 		},
 	}
+	cmd.Flags().StringVar(&since, "since", "", "list past problems from this `time` on, such as 12h or \"2026-01-31 18:00\"")
 	cmd.Flags().BoolVar(&inspectOnly, inspectFlag, false, "print the facts about the folders; for doctor's own child process")
 	cmd.Flags().BoolVar(&inspectRoles, inspectRolesFlag, false, "print the facts about single roles; for doctor's own child process")
 	_ = cmd.Flags().MarkHidden(inspectFlag)

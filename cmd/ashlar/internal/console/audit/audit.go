@@ -10,10 +10,13 @@ import (
 	"embed"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/auditlog"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -23,7 +26,10 @@ var files embed.FS
 
 // Section returns the routes and templates of the audit log page.
 func Section() web.Section {
-	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /audit", Handle: showAudit, Operator: true}}}
+	return web.Section{Files: files, Routes: []web.Route{
+		{Pattern: "GET /audit", Handle: showAudit, Operator: true},
+		{Pattern: "GET /audit/before", Handle: showBefore, Operator: true},
+	}}
 }
 
 type view struct {
@@ -37,18 +43,21 @@ type view struct {
 	// Refusal says what is wrong with the filter. The form stays, so that it can be corrected.
 	Refusal string
 	IsLive  bool
+	// CompleteSince is the time of the oldest row. HasSummaries means that there are summaries of older ones.
+	CompleteSince int64
+	HasSummaries  bool
 }
 
 type row struct {
 	report.Audit
 	Position position
+	// Before leads to the bucket just before the row, or is "".
+	Before    string
+	IsSummary bool
 }
 
 // About describes the row without the requester, who has a separate column.
-func (r row) About() string {
-	r.ByKey, r.ByCertificate, r.ForKey, r.Actor = "", "", "", nil
-	return r.Subject()
-}
+func (r row) About() string { return r.Audit.About(time.UTC) }
 
 // CertificateRole leaves out the ids that follow the role.
 func (r row) CertificateRole() string {
@@ -69,7 +78,7 @@ func (r row) Tone() string {
 
 func showAudit(r *web.Request) error {
 	v := view{Filter: readFilter(r), Kinds: slices.Sorted(slices.Values(report.AuditKinds())), Pager: r.Pager()}
-	if err := v.read(r); protocol.KindOf(err) == protocol.InvalidArgument {
+	if err := v.read(r); protocol.KindOf(err) == protocol.InvalidArgument || protocol.KindOf(err) == protocol.Unsupported {
 		v.Refusal = protocol.AsError(err).Detail
 	} else if err != nil {
 		return err
@@ -89,14 +98,21 @@ func (v *view) read(r *web.Request) error {
 		return err
 	}
 	log := reader{filter: q, keep: v.Filter.keeps, ask: func(q *pb.AuditRequest) (*pb.AuditAnswer, error) {
-		return admin.New(r.Client).Audit(r.Context(), q)
+		q.Summaries = true
+		resp, err := admin.New(r.Client).Audit(r.Context(), q)
+		if err != nil {
+			return nil, err
+		}
+		return resp, auditlog.FinishFiltering(q, resp)
 	}}
 	rows, next, err := log.readBefore(end, web.PageRows)
 	if err != nil {
 		return err
 	}
+	v.CompleteSince, v.HasSummaries = log.bounds.GetOldestUnixMs(), log.bounds.GetOldestSummary() != nil
 	for _, found := range rows {
-		v.Rows = append(v.Rows, row{report.AuditOf(found), positionOf(found)})
+		isSummary := found.GetOmitted() != nil || positionOf(found).Less(pbversion.From(log.bounds.GetOldest()))
+		v.Rows = append(v.Rows, row{report.AuditOf(found), positionOf(found), linkToBefore(found), isSummary})
 	}
 	if !next.IsZero() {
 		if v.Pager = r.Pager(next.String()); len(rows) < web.PageRows {

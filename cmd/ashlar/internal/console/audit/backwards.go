@@ -60,6 +60,8 @@ type reader struct {
 	filter   *pb.AuditRequest
 	keep     func(*pb.AuditRow) bool
 	requests int
+	// bounds says where the log begins and ends.
+	bounds *pb.AuditAnswer
 }
 
 // readBefore returns up to limit rows before end, the newest first. A zero end is the end of the log. next is the end for
@@ -69,7 +71,8 @@ func (r *reader) readBefore(end position, limit int) (rows []*pb.AuditRow, next 
 	if err != nil || bounds.GetOldest() == nil {
 		return nil, position{}, err
 	}
-	oldest := position{Version: pbversion.From(bounds.GetOldest())}
+	r.bounds = bounds
+	oldest := position{Version: pbversion.From(cmp.Or(bounds.GetOldestSummary(), bounds.GetOldest()))}
 	if current := (position{Version: pbversion.From(bounds.GetVersion()).Next()}); end.IsZero() || current.isBefore(end) {
 		end = current
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/clientaddress"
 	"github.com/ashlar/ashlar/internal/ratelimit"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -284,7 +285,8 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		defer context.AfterFunc(in.life, cancel)() // Config.Client outlasts the sign-in, and a download must not
-		r.Request, r.lasting = r.WithContext(ctx), in.life
+		browser := s.clientAddress(r.Request)
+		r.Request, r.lasting = r.WithContext(clientaddress.With(ctx, browser)), clientaddress.With(in.life, browser)
 		if in.ownsClient && !r.Who.Operator {
 			if err := s.delegateToBrowser(r); err != nil {
 				return err
