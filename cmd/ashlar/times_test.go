@@ -12,7 +12,7 @@ import (
 )
 
 // printedTime matches whatever looks like a time of day, with the date and the zone that stand beside it.
-var printedTime = regexp.MustCompile(`(\d{4}-\d\d-\d\d[ T])?\b\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d| [A-Z]{3,4}\b)?`)
+var printedTime = regexp.MustCompile(`(\d{4}-\d\d-\d\d[ T]|\b)\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d| [A-Z]{3,4}\b)?`)
 
 // feedTimesBack is the script command `feedback PROGRAM ARGS...`. It runs the program, and pastes each time that it prints,
 // without quotes and in another zone, into the commands that take one. They work on the bucket "old".

@@ -79,7 +79,7 @@ func (p *plan) addServiceAccount(x *item, id string) {
 			p.warn("key", id, "has expired, and is not imported")
 			return
 		} else if k.ends.Sub(p.now) > maxKeyLife {
-			p.warn("key", id, "expires in ten years, which is the limit here, and not on %s", k.ends.Format(time.DateOnly))
+			p.warn("key", id, "expires in ten years, which is the limit here, and not on %s", text.Time(k.ends.Local()))
 		}
 	}
 	for _, name := range s.Groups {

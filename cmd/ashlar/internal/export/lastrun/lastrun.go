@@ -154,7 +154,7 @@ func CheckNew(ctx context.Context, c *client.Client, t target.Target) error {
 	}
 	return &protocol.Error{Kind: protocol.Disk, Err: target.ErrUnmounted, Detail: fmt.Sprintf(
 		"%s has no export, although it had one on %s; %s. To begin a new export there, first run `ashlar export forget %s`",
-		t.Name(), time.UnixMilli(started).Format(time.DateOnly), cause, text.QuoteIfNeeded(t.Name()))}
+		t.Name(), text.Time(time.UnixMilli(started)), cause, text.QuoteIfNeeded(t.Name()))}
 }
 
 // Expect records a schedule before a run, so that doctor also reports a schedule whose runs never complete.
