@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/advice"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -27,7 +28,7 @@ func (j *judge) noteFeeds() {
 			case lag.GetExpired():
 				late = append(late, fmt.Sprintf("%s of bucket %s (its cursor has expired)", r.GetName(), feed.GetBucket()))
 			case lag.GetEvents() > 0 && j.Now.Sub(since) >= readerLate:
-				late = append(late, fmt.Sprintf("%s of bucket %s (since %s)", r.GetName(), feed.GetBucket(), since.UTC().Format(time.DateOnly)))
+				late = append(late, fmt.Sprintf("%s of bucket %s (since %s)", r.GetName(), feed.GetBucket(), text.Time(since.UTC())))
 			}
 			if len(late) > 0 && first == "" {
 				first = feed.GetBucket()
