@@ -207,7 +207,7 @@ func testNothingIsDropped(s settingsSite) {
 		{ID: "odd", Prefix: "two\nlines", Days: 1},
 	}}
 	s.must(s.client.SetLifecycle(s.Context(), s.bucket, rules))
-	s.Get(s.url("")).Expect(200, `two\nlines`, "larger than 0 B", "31 Jan 2999", "except the newest 2")
+	s.Get(s.url("")).Expect(200, `two\nlines`, "larger than 0 B", "2999-01-31 00:00:00+00:00", "except the newest 2")
 	save := func(p *consoletest.Page, changes ...string) {
 		s.Helper()
 		s.submit(s.submit(p, changes...), "save", "").Expect(200, "Saved")
