@@ -41,7 +41,7 @@ func feedTimesBack(ts *testscript.TestScript, _ bool, args []string) {
 
 var takersOfThePast = []string{
 	"ls old --at TIME", "get old/a - --at=TIME", "snapshot restore old TIME --dry-run", "find old --newer-than TIME", "find old --older-than TIME",
-	"export ls copy old --at TIME",
+	"export ls copy old --at TIME", "audit --object old/a --since TIME", "audit --object old/a --until TIME",
 }
 
 // paste runs a line, with the time in the place of TIME, and returns its standard output.

@@ -112,10 +112,10 @@ var rooms = []room{
 		program+"movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
-	{program + "console/web", withSDK(program + "bucketsetting")},
+	{program + "console/web", withSDK(program+"bucketsetting", program+"literal")},
 	{program + "console/audit", inConsole()},
 	{program + "console/browse", inConsole(program+"foldersize", program+"query", program+"transfer")},
-	{program + "console/bucketsettings", inConsole(program + "apply")},
+	{program + "console/bucketsettings", inConsole(program+"apply", program+"literal")},
 	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"giveup", program+"replicate")},
 	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival", program+"blockmap")},
 	{program + "console/identity", inConsole(program + "identitysetting")},
