@@ -171,6 +171,7 @@ func explainReach(s *terminal.Screen, filter client.AuditFilter, reach *pb.Audit
 	if reach.GetOldestUnixMs() != 0 {
 		begins = text.Time(time.UnixMilli(reach.GetOldestUnixMs())) + " (" + begins + ")"
 	}
+	hasBeginning := !filter.From.IsZero() || !filter.Since.IsZero()
 	asksEarlier := !oldest.Less(filter.Since) && filter.From.UnixMilli() <= reach.GetOldestUnixMs()
 	if isEmpty {
 		s.Notef("no row of the audit log matches")
@@ -179,7 +180,7 @@ func explainReach(s *terminal.Screen, filter client.AuditFilter, reach *pb.Audit
 	case oldest.IsZero():
 	case reach.GetOldestSummary() != nil && (asksEarlier || isEmpty):
 		s.Notef("the log is complete since %s; of the rows before that, it keeps only changes by operators and the first row of each burst", begins)
-	case isEmpty, asksEarlier && !filter.From.IsZero():
+	case isEmpty, asksEarlier && hasBeginning:
 		s.Notef("the log reaches back to %s", begins)
 	}
 	if isEmpty && filter.Name != "" {
