@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -53,6 +54,8 @@ func TestSetUpAtStart(t *testing.T) {
 	s = m.Start(line...)
 	expect(t, get(s, first), "InvalidAccessKeyId")
 	wait.Until(t, "a warning about the key", func() bool { return strings.Contains(m.Log(), "minioadmin was revoked") })
+	found, _ := m.Try("doctor")
+	expect(t, found, "is not in force", "minioadmin was revoked")
 	if strings.Contains(m.Output(), "ashlar_") {
 		t.Errorf("a second start shows a secret: %s", m.Output())
 	}
@@ -71,4 +74,53 @@ func TestSetUpAtStart(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+// What a start skips is a finding until its step was followed, or the file is corrected.
+func TestASkippedChangeIsAFinding(t *testing.T) {
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	leaked, fresh := s3.OneKey{ID: "webapp", Secret: "the-leaked-secret"}, s3.OneKey{ID: "webapp", Secret: "the-fresh-secret-1"}
+	var s Started
+	start := func(versioning, more string, key s3.OneKey) {
+		setup := "buckets:\n  photos: {versioning: " + versioning + "}\nkeys:\n  app: {id: webapp, secret-file: secret, allow: 'all:photos'" + more + "}\n"
+		must(t, os.WriteFile(filepath.Join(m.Dir, "setup.yaml"), []byte(setup), 0o600))
+		must(t, os.WriteFile(filepath.Join(m.Dir, "secret"), []byte(key.Secret), 0o600))
+		s = m.Start("data", "--setup", "setup.yaml")
+	}
+	works := func(key s3.OneKey) bool {
+		a, err := m.S3(s, key).Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/photos"})
+		must(t, err)
+		return a.Status == http.StatusOK
+	}
+	doctor := func() string { out, _ := m.Try("doctor"); return out }
+	start("enabled", "", leaked)
+	m.Stop()
+
+	start("suspended", "", fresh)
+	found := doctor()
+	expect(t, found, "key app: secret", "bucket photos: versioning: enabled -> suspended")
+	if strings.Contains(found+m.Log(), fresh.Secret) || !works(leaked) {
+		t.Fatalf("the secret was shown or changed:\n%s", found)
+	}
+	must(t, os.WriteFile(filepath.Join(m.Dir, "line"), []byte(fresh.ID+":"+fresh.Secret), 0o600))
+	for _, command := range regexp.MustCompile("`ashlar ((?:key import|bucket set) [^`]+)`").FindAllStringSubmatch(found, -1) {
+		m.Run(strings.Fields(strings.Replace(command[1], " - ", " line ", 1))...)
+	}
+	wait.Until(t, "the findings end", func() bool { return !strings.Contains(doctor(), "is not in force") })
+	wait.Until(t, "only the fresh secret works", func() bool { return works(fresh) && !works(leaked) })
+	m.Stop()
+
+	start("suspended", ", revoked: true", fresh)
+	m.Stop()
+	start("suspended", "", leaked)
+	expect(t, doctor(), "webapp was revoked", "revoked: true")
+	if works(leaked) || works(fresh) {
+		t.Error("an old file has brought the key back")
+	}
+	m.Stop()
+	start("suspended", ", revoked: true", leaked)
+	if found := doctor(); strings.Contains(found, "is not in force") {
+		t.Errorf("the corrected file leaves a finding:\n%s", found)
+	}
 }

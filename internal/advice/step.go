@@ -141,6 +141,9 @@ func (s Step) See(page string) Step {
 	return s
 }
 
+// Args returns the arguments with which the step calls ashlar, or nil.
+func (s Step) Args() []string { return s.args }
+
 // Sentence returns the text with its page and its warning.
 func (s Step) Sentence() string {
 	sentence := s.Text

@@ -17,6 +17,11 @@ var (
 		cause:  "The migration of a bucket's S3 settings runs, or was interrupted.",
 		remedy: "Run `ashlar s3 adopt`, or wait for a gateway to do it.",
 	})
+	SetupDiffers = define(Kind{
+		code: "setup-differs", severity: warning, topic: topicOperation, page: "operate/configure.md",
+		cause:  "A server has skipped a change that its setup file or its first key declares, such as a new secret.",
+		remedy: "Make the change with the command that the finding names, or correct the setup and restart the server.",
+	})
 	Maintenance = define(Kind{
 		code: "maintenance", severity: note, topic: topicOperation,
 		cause:  "An operator has put a blockserver into maintenance.",

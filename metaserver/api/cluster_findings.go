@@ -206,6 +206,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest, maxAge ti
 	if facts.ReplacedKeys, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, a.findReplacedKeys); err != nil {
 		return nil, err
 	}
+	if facts.Setups, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, readSetupRecords); err != nil {
+		return nil, err
+	}
 	faults, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, maxAge, a.checkIdentities)
 	if err != nil {
 		return nil, err

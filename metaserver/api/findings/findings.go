@@ -26,6 +26,7 @@ import (
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/readonly"
+	"github.com/ashlar/ashlar/internal/setuprecord"
 	"github.com/ashlar/ashlar/internal/slashes"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/internal/union"
@@ -114,6 +115,8 @@ type Facts struct {
 	WellKnownKeys []string
 	// ReplacedKeys are the ids of valid keys that were a server's first key before it was given another.
 	ReplacedKeys []string
+	// Setups has what the setup of each machine declares, and is not true.
+	Setups map[string][]setuprecord.Difference
 	// OpenRoles are the roles whose trust policies accept tokens of unrelated third parties.
 	OpenRoles []string
 	// RolesWithoutProvider trust an issuer that no provider of their owner has.
@@ -237,6 +240,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeSecrets()
 	j.judgeWellKnownKeys()
 	j.judgeReplacedKeys()
+	j.judgeSetups()
 	j.judgeBreakGlass()
 	j.judgeSchedules()
 	j.judgeEncryption()

@@ -9,8 +9,9 @@
 //
 // Invariants:
 //
-//   - Anything that the setup file does not mention is left unchanged. No bucket, object, identity or key is ever
-//     deleted.
+//   - Anything that the setup file does not mention is left unchanged. No bucket, object or identity is ever
+//     deleted, and a key only with `revoked: true`.
+//   - No refusal is silent. [Setup.Apply] fails, and what [Setup.Ensure] skips becomes a finding through [Record].
 //   - A change that reduces how much existing data the cluster keeps is refused. The refusal names the command that
 //     makes the change.
 //   - Applying a file never undoes the revocation or rotation of an access key.

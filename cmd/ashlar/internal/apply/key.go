@@ -14,10 +14,12 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/securerandom"
 	"github.com/ashlar/ashlar/internal/setupkey"
 	"github.com/ashlar/ashlar/internal/text"
@@ -41,6 +43,8 @@ type wantedKey struct {
 	user string
 	// onlyNew applies the name and the grants only when the key is created; an existing key keeps its own.
 	onlyNew bool
+	// isRevoked means that the key must not exist.
+	isRevoked bool
 }
 
 func parseKeys(n node, around Surroundings) (keys []wantedKey, err error) {
@@ -77,7 +81,7 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 		return k, entries[at].key.errorf("a secret does not belong in this file; name its place with secret-file or secret-env")
 	}
 	fields, err := selectFields(entries, []string{
-		"allow", "expires", "id", "id-env", "secret-env", "secret-file", "key-file", "owner", "user", "policy", "policy-file",
+		"allow", "expires", "id", "id-env", "secret-env", "secret-file", "key-file", "owner", "user", "policy", "policy-file", "revoked",
 	})
 	if err != nil {
 		return k, err
@@ -86,7 +90,15 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 	if err := cmp.Or(k.parseOwnerAndPolicy(fields, around), parseField(fields, "user", &k.user, node.word)); err != nil {
 		return k, err
 	}
-	if _, named := fields["allow"]; named || k.user == "" && (k.policy == nil || *k.policy == "") {
+	if err := parseField(fields, "revoked", &k.isRevoked, expect(bucketsetting.ParseSwitch)); err != nil {
+		return k, err
+	}
+	if k.isRevoked { // Its secret may be gone already.
+		delete(fields, "secret-env")
+		delete(fields, "secret-file")
+	}
+	hasOtherRights := k.user != "" || k.policy != nil && *k.policy != ""
+	if _, named := fields["allow"]; named || !hasOtherRights && !k.isRevoked {
 		if k.grants, err = parseGrants(whole, fields); err != nil {
 			return k, err
 		}
@@ -197,6 +209,9 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	if err != nil && protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}
+	if k.isRevoked {
+		return k.planRevocation(ctx, p, operator, q.Id, current)
+	}
 	q.KeepGrants, q.Owner = k.grants == nil, k.owner
 	if k.policy != nil && report.PolicyText(*k.policy) != report.PolicyText(current.GetPolicy()) {
 		q.Policy = k.policy
@@ -222,11 +237,14 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 		trial.User, trial.Grants = "", []*pb.Grant{{Verbs: uint32(access.Read)}}
 	}
 	resp, err := operator.ImportKey(ctx, trial)
-	switch {
-	case protocol.KindOf(err) == protocol.PreconditionFailed:
+	if protocol.KindOf(err) == protocol.PreconditionFailed {
 		return k.planConflict(ctx, p, operator, subject, current, err)
-	case err != nil || !resp.GetChanged():
+	} else if err != nil {
 		return err
+	}
+	k.planExpiry(p, operator, subject, current)
+	if !resp.GetChanged() {
+		return nil
 	}
 	if policy, err := access.ParseKeyPolicy([]byte(q.GetPolicy())); err == nil {
 		for _, warning := range WarnOfKeyPolicy(policy) {
@@ -274,19 +292,51 @@ func (k wantedKey) checkUser(ctx context.Context, s *Setup, operator *admin.Clie
 
 // planConflict handles a key that was revoked or has another secret. current is the key as it was a moment earlier.
 func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, current *pb.KeyInfo, conflict error) error {
-	advice := "to accept this secret, run `ashlar key import --replace`"
-	if k.secret == "" {
-		if _, err := operator.Key(ctx, subject.ID); err == nil && current == nil {
+	if k.secret == "" && current == nil {
+		if _, err := operator.Key(ctx, subject.ID); err == nil {
 			return protocol.Errorf(protocol.Changed, "another machine has just created the key %s", subject.ID)
 		}
-		advice = "remove it from the file, or give it another name and no id to get a new key"
 	}
-	if current != nil {
+	var next string
+	switch {
+	case current != nil:
 		subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
+		next = fmt.Sprintf("to end that secret and accept the declared one, give the line %s:SECRET on standard input to `ashlar %s`",
+			subject.ID, advice.Join(k.listImportArgs(current)...))
+	case k.onlyNew:
+		next = "start the server with a first key that has another id, or with none"
+	default:
+		next = "write `revoked: true` in its entry, and declare a new key with another name and id"
 	}
-	subject.Refused = protocol.AsError(conflict).Detail + "; " + advice
+	subject.Refused = protocol.AsError(conflict).Detail + "; " + next
 	p.add(nil, subject)
 	return nil
+}
+
+// listImportArgs returns the command that gives the key another secret. It repeats all that --replace would drop.
+func (k wantedKey) listImportArgs(current *pb.KeyInfo) []string {
+	name, grants := k.name, k.grants
+	if k.onlyNew {
+		name = current.GetName()
+	}
+	if k.onlyNew || grants == nil {
+		grants = current.GetGrants()
+	}
+	args := []string{"key", "import", "-", "--replace", "--name", name, "--owner", cmp.Or(current.GetOwner(), protocol.DefaultOwner)}
+	if current.GetUser() != "" {
+		args = append(args, "--user", current.GetUser())
+	}
+	for _, grant := range report.DescribeGrants(grants) {
+		args = append(args, "--allow", grant)
+	}
+	keep := time.Duration(k.keepMs) * time.Millisecond
+	if ends := current.GetEndsUnixMs(); keep == 0 && ends > 0 {
+		keep = max(time.Until(time.UnixMilli(ends)).Round(day), day)
+	}
+	if keep > 0 {
+		args = append(args, "--expires", text.Duration(keep))
+	}
+	return args
 }
 
 // describeChanges lists the changes that request q makes to an access key. before is nil if the key does not exist yet.

@@ -65,6 +65,8 @@ type Result struct {
 	Changes  []Change
 	Warnings []string
 	Secrets  []Secret
+	// Skipped are the changes that Ensure has not made, because they were refused.
+	Skipped []Change
 }
 
 // Plan is what must change so that the cluster is as a Setup says.
@@ -137,9 +139,15 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 			return nil, err
 		}
 	}
-	for _, k := range s.keys {
-		if err := k.plan(ctx, p, s, c); err != nil {
-			return nil, err
+	// Revocations come last, because the run itself may use such a key.
+	for _, isRevoked := range []bool{false, true} {
+		for _, k := range s.keys {
+			if k.isRevoked != isRevoked {
+				continue
+			}
+			if err := k.plan(ctx, p, s, c); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return p, nil
@@ -171,7 +179,7 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 }
 
 // Ensure is the variant of Apply for server startup. The server must start even after an operator has revoked a key or
-// changed a setting, or a tenant has filled its quota, so a refused change is only a warning.
+// changed a setting, or a tenant has filled its quota, so a refused change is a warning. The server passes it on to [Record].
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
 	return s.converge(ctx, c, func(p *Plan) error {
 		p.skipsRefused = true
@@ -198,6 +206,7 @@ func (s *Setup) converge(ctx context.Context, c *client.Client, admit func(*Plan
 				}
 			}
 			err = p.Run(ctx, &r)
+			r.Skipped = slices.DeleteFunc(p.Changes(), func(c Change) bool { return !isRefused(c) })
 		}
 		if protocol.KindOf(err) != protocol.Changed || try == maxTries {
 			return r, err

@@ -110,5 +110,7 @@ func invalid(source string, err error) error {
 	return protocol.Errorf(protocol.InvalidArgument, "%s: %s", source, protocol.AsError(err).Detail)
 }
 
-// HasKey reports whether s names a key.
-func (s *Setup) HasKey() bool { return len(s.keys) > 0 }
+// HasKey reports whether s names a key that is not revoked.
+func (s *Setup) HasKey() bool {
+	return slices.ContainsFunc(s.keys, func(k wantedKey) bool { return !k.isRevoked })
+}

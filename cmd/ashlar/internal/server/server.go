@@ -136,8 +136,9 @@ type runningServer struct {
 	createdKeys []apply.Secret
 	// wasNew means that the machine belonged to no cluster at this start.
 	wasNew bool
-	// setupChanges are the changes made by applying Config.Setup through client.
+	// setupChanges are the changes made by applying Config.Setup through client, and setupSkipped the refused ones.
 	setupChanges []apply.Change
+	setupSkipped []apply.Change
 	client       *client.Client
 	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
 	console     *ConsolePort
@@ -225,6 +226,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 			if p := s.cfg.Provisioner; p != nil {
 				group.Go(func() error { p.Watch(serving, s.client, s.logger); return nil })
 			}
+			group.Go(s.recordSetup(serving))
 			return s.announce(serving)
 		})
 	})
@@ -285,6 +287,7 @@ func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
 	}
 	done, err := s.cfg.Setup.Ensure(ctx, c)
 	s.createdKeys = append(s.createdKeys, done.Secrets...)
+	s.setupSkipped = done.Skipped
 	s.client, s.setupChanges = c, append(s.setupChanges, done.Changes...)
 	for _, change := range done.Changes {
 		s.logger.Info("the set-up has changed the cluster", "change", change.String())

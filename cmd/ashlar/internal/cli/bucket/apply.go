@@ -38,7 +38,7 @@ func ApplyCommand(a *app.App) *cobra.Command {
 			"snapshots, website and website-snapshot. The section cluster has gc-grace, code, block-size,\n" +
 			"code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
 			"has allow and expires, and either key-file, or id or id-env with secret-file or secret-env. For a key\n" +
-			"without a secret, apply makes one and prints it once.\n\n" +
+			"without a secret, apply makes one and prints it once. revoked: true revokes a key permanently.\n\n" +
 			"The section webhooks has names with url, token-file or token-env, ca-file, buckets, batch and format. A bucket's\n" +
 			"notifications are a list of rules with webhook, events, prefix, suffix and id.\n\n" +
 			"The sections users, groups, roles, policies and providers have names with owner and the settings of\n" +
