@@ -79,7 +79,7 @@ func testMinIOCalls(t *testing.T, g *granted) {
 			{"POST", "/minio/kms/v1/key/create?key-id=a", "does not have this feature"},
 			{"GET", "/minio/admin/v3/trace", "ashlar trace"},
 			{"GET", "/minio/admin/v3/top/locks", "ashlar top"},
-			{"GET", "/minio/v2/metrics/cluster", "/metrics"},
+			{"GET", "/minio/v2/metrics/cluster", "/metrics of the metaservers"},
 		} {
 			r := g.request(c[0], c[1], "{}")
 			if strings.Contains(c[1], "admin") {

@@ -170,7 +170,8 @@ func (s *Setup) findMissing(ctx context.Context, c *admin.Client, kind *identity
 	return "", err
 }
 
-func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, c *admin.Client) error {
+func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, sdk *client.Client) error {
+	c := admin.New(sdk)
 	subject := Change{Kind: w.kind.Name(), Name: w.name}
 	var changes []Change
 	current, err := w.kind.Find(ctx, c, w.owner, w.name)
@@ -198,6 +199,7 @@ func (w wantedIdentity) plan(ctx context.Context, p *Plan, s *Setup, c *admin.Cl
 	for _, warning := range tried.GetWarnings() {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%s %s: %s", subject.Kind, w.name, warning))
 	}
+	s.warnOfAbsentBuckets(ctx, p, sdk, subject, q.GetIdentity().GetGrants())
 	for _, d := range differences {
 		change := subject
 		change.Setting, change.Old, change.New = d.Setting, d.Old, d.New

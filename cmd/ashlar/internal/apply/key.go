@@ -255,6 +255,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client
 	for _, warning := range literal.WarnOfGrants(report.DescribeGrants(k.grants)...) {
 		p.Warnings = append(p.Warnings, "the permissions of key "+k.name+": "+warning)
 	}
+	s.warnOfAbsentBuckets(ctx, p, c, subject, k.grants)
 	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && current == nil {
 		p.Warnings = append(p.Warnings, warning)
 	}

@@ -320,11 +320,7 @@ func showLifecycle(c lifecycle.Config) string {
 	if len(c.Rules) == 0 {
 		return none
 	}
-	texts := make([]string, len(c.Rules))
-	for i, r := range c.Rules {
-		texts[i] = "id=" + text.QuoteIfNeeded(r.ID) + " " + showRule(r)
-	}
-	return strings.Join(texts, "; ")
+	return strings.Join(ListRules(c), "; ")
 }
 
 func (b bucket) lifecycle(ctx context.Context) (lifecycle.Config, error) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
@@ -135,7 +134,7 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 	}
 	p.steps = append(p.steps, lowering...)
 	for _, w := range s.identities {
-		if err := w.plan(ctx, p, s, admin.New(c)); err != nil {
+		if err := w.plan(ctx, p, s, c); err != nil {
 			return nil, err
 		}
 	}

@@ -81,13 +81,14 @@ func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
 	c := consoletest.Start(t)
 	cfg, key := c.Config, c.CreateKey("admin")
 	cfg.Diagnose = func(context.Context) ([]*pb.Finding, bool) {
-		f := advice.DiskFailed.New("", "a disk hangs", advice.CheckDisk("reconnect it", ""), advice.Run("forget it", "disk", "forget", "/<b>").Else())
+		f := advice.DiskFailed.New("", "a disk hangs", advice.CheckDisk("reconnect it", ""), advice.Run("forget it", "disk", "forget", "/<b>").Else(),
+			advice.Run("revoke it", "key", "revoke", "a+b"))
 		f.Evidence = []string{"stat /<b>: timeout"}
 		return []*pb.Finding{f}, true
 	}
 	b := c.Serve(cfg, overview.Section(overview.NewHistory("", overview.NewTraffic("", time.Now()))))
 	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").
-		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'")
+		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'", "Open the key", "/keys/view?id=a%2Bb")
 }
 
 func TestHeadlineSaysIfOneDiskHasTheOnlyCopy(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/internal/website"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -115,8 +116,13 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 		setting, _ := b.Setting(kind)
 		return setting.Value
 	}
-	if len(read(pb.SettingKind_SETTING_KIND_WEBSITE)) > 0 {
-		if _, warning := ListGateways(ctx, c).FindWebsite(bucket); warning != "" {
+	if site := read(pb.SettingKind_SETTING_KIND_WEBSITE); len(site) > 0 {
+		_, warning := ListGateways(ctx, c).FindWebsite(bucket)
+		unreadable := warnOfUnreadableSite(ctx, c, bucket, site)
+		if warning != "" && unreadable != "" {
+			return warning + ". Also, " + unreadable
+		}
+		if warning = cmp.Or(warning, unreadable); warning != "" {
 			return warning
 		}
 	}
@@ -138,6 +144,25 @@ func WarnOfUnserved(ctx context.Context, c *client.Client, bucket string) string
 		return fmt.Sprintf("the bucket %s is public, but no gateway is known to serve requests without a key; start `ashlar server` or `ashlar s3` with --allow-public", bucket)
 	}
 	return ""
+}
+
+// warnOfUnreadableSite returns a warning if no policy lets visitors read the objects of a website.
+func warnOfUnreadableSite(ctx context.Context, c *client.Client, bucket string, site []byte) string {
+	b, err := c.Bucket(ctx, bucket, WithVisibility())
+	config, _ := website.Decode(site)
+	if err != nil || config.RedirectAllRequestsTo != nil {
+		return ""
+	}
+	stored, _ := b.Setting(kindPolicy)
+	if policy, err := access.ParseBucketPolicy(stored.Value, bucket); err == nil && policy.MayAllow(&access.Principal{}, access.GetObject) {
+		return ""
+	}
+	effect := "only objects with a public ACL"
+	if v, _ := VisibilityOf(b); v.IgnoresACLs || IgnoresACLs(ctx, c) {
+		effect = "nothing"
+	}
+	return fmt.Sprintf("no policy lets visitors read %s, so its website serves %s; allow s3:GetObject to everybody with `ashlar bucket set %[1]s --policy FILE`",
+		bucket, effect)
 }
 
 // IgnoresACLs reports whether the metaserver that responds has --minio-access. It returns false if the request fails.

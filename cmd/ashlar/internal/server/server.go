@@ -313,7 +313,7 @@ func (s *runningServer) warnOfReplacedKeys(ctx context.Context, c *client.Client
 }
 
 func (s *runningServer) announce(ctx context.Context) error {
-	for _, warning := range apply.WarnOfUnserved(ctx, s.client, s.setupChanges) { // The gateway has reported by now.
+	for _, warning := range apply.WarnOfEffects(ctx, s.client, s.setupChanges) { // The gateway has reported by now.
 		s.logger.Warn(warning)
 	}
 	hasKey := s.cfg.Setup.HasKey() || s.cfg.Provisioner != nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
@@ -51,9 +52,9 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			"--allow admin, may do everything.\n\n" +
 			"These verbs are not part of all: purge (delete a version by its id), retain (set object locks), bypass\n" +
 			"(override governance mode), configure (policy, versioning, object lock and lifecycle of a bucket), and\n" +
-			"history (list and read versions, snapshots and the past). For a second site, --allow replicate reads\n" +
-			"the buckets of all owners, and --allow secrets the secrets of clients' keys. --allow identity manages\n" +
-			"the users, groups, roles and policies of the key's owner, and their keys.\n\n" +
+			"history (snapshots and the past; list and read already cover versions). For a second site, --allow\n" +
+			"replicate reads the buckets of all owners, and --allow secrets the secrets of clients' keys.\n" +
+			"--allow identity manages the users, groups, roles and policies of the key's owner, and their keys.\n\n" +
 			"--policy gives the key a policy in S3's JSON, in addition to its grants or instead of them. --owner puts\n" +
 			"it into a tenant of its own: * then means only the buckets of that owner.\n\n" +
 			"With --user, the key has the rights of that user and its groups. --allow and --policy then only limit them.",
@@ -68,7 +69,7 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy(), User: r.GetUser()}
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
+			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
 				return showSecret(a, save, cmdutil.FindS3URL(ctx, a), func() (*pb.KeyInfo, string, error) {
 					resp, err := c.CreateKey(ctx, q)
 					return resp.GetKey(), resp.GetSecret(), err
@@ -79,6 +80,22 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 	rights.bind(cmd)
 	bindSave(cmd, &save)
 	return cmd
+}
+
+// withGrants is cmdutil.WithAdmin for a command that gives permissions. It then warns of their buckets that do not exist.
+func withGrants(cmd *cobra.Command, a *app.App, grants []*pb.Grant, fn func(context.Context, *admin.Client) error) error {
+	return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
+		err := fn(cmd.Context(), admin.New(c))
+		if err == nil {
+			cmdutil.PrintWarnings(a, report.WarnOfAbsentBuckets(cmd.Context(), c, grants))
+		}
+		return err
+	})
+}
+
+// noteDroppedGrants names the permissions that an import has taken from a key.
+func noteDroppedGrants(a *app.App, resp *pb.KeyImportAnswer) {
+	cmdutil.NoteDropped(a, "permission", report.DescribeGrants(resp.GetBefore().GetGrants()), report.DescribeGrants(resp.GetKey().GetGrants()))
 }
 
 func bindSave(cmd *cobra.Command, save *string) {

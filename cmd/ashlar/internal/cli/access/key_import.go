@@ -45,7 +45,7 @@ func keyImportCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			q.Id, q.Secret, q.Replace = key.ID, key.Secret, replace
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return importKey(ctx, a, c, q) })
+			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error { return importKey(ctx, a, c, q) })
 		},
 	}
 	rights.bind(cmd)
@@ -64,6 +64,7 @@ func importKey(ctx context.Context, a *app.App, c *admin.Client, q *pb.KeyImport
 	case !resp.GetChanged():
 		a.Screen.Notef("the key is imported already; nothing was changed")
 	default:
+		noteDroppedGrants(a, resp)
 		if warning := apply.WarnOfSecret(q.GetId(), q.GetSecret()); warning != "" {
 			a.Screen.Notef("ashlar: warning: %s", warning)
 		}

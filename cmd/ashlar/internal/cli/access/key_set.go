@@ -35,7 +35,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 			if keepsRest && q.Inactive == nil {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive")
 			}
-			return cmdutil.WithAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
+			return withGrants(cmd, a, q.Grants, func(ctx context.Context, c *admin.Client) error {
 				if q.Id, err = findKeyID(ctx, a, c, args[0]); err != nil {
 					return err
 				}
@@ -54,6 +54,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				noteDroppedGrants(a, resp)
 				if report.LiftsLimit(resp) {
 					cmdutil.PrintWarnings(a, []string{report.LiftedLimit})
 				}

@@ -91,7 +91,7 @@ func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *apply
 	case !dryRun:
 		var done apply.Result
 		done, err = wanted.Apply(ctx, c)
-		out = applied{true, done.Changes, append(done.Warnings, apply.WarnOfUnserved(ctx, c, done.Changes)...), done.Secrets}
+		out = applied{true, done.Changes, append(done.Warnings, apply.WarnOfEffects(ctx, c, done.Changes)...), done.Secrets}
 		if len(done.Changes) > 0 {
 			err = app.WithHint(err, "the printed changes were applied; run the command again to apply the rest")
 		}

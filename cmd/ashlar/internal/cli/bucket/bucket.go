@@ -120,7 +120,8 @@ func bucketListCommand(a *app.App) *cobra.Command {
 			"  implicit  it exists as long as it has objects\n" +
 			"  marked    an S3 gateway keeps its settings as the previous release does; see `ashlar s3 adopt`\n" +
 			"  adopting  these settings are being moved into the metadata, and cannot change meanwhile\n\n" +
-			"A fork is in the state forking until it has all objects, and incomplete if its job has ended without them.",
+			"A fork is in the state forking until it has all objects, and incomplete if its job has ended without them.\n\n" +
+			"PUBLIC says whether the bucket's policy or acl gives access to anybody. It ignores the ACLs of objects.",
 		Example: "  ashlar bucket list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -130,15 +131,19 @@ func bucketListCommand(a *app.App) *cobra.Command {
 }
 
 func listBuckets(ctx context.Context, a *app.App, c *client.Client) error {
-	rows := [][]string{{"BUCKET", "STATE", "OWNER", "CREATED"}}
+	rows := [][]string{{"BUCKET", "STATE", "OWNER", "CREATED", "PUBLIC"}}
 	for b, err := range c.ListBuckets(ctx) {
-		if err == nil && a.Screen.JSON {
-			err = a.Screen.PrintJSONLine(report.BucketOf(b))
-		}
 		if err != nil {
 			return err
 		}
-		rows = append(rows, []string{b.Name, report.StateText(b), cmdutil.OwnerText(b.Owner), createdText(b)})
+		out := report.BucketOf(b)
+		out.Public = report.ReadPublic(ctx, c, b)
+		if a.Screen.JSON {
+			if err := a.Screen.PrintJSONLine(out); err != nil {
+				return err
+			}
+		}
+		rows = append(rows, []string{b.Name, report.StateText(b), cmdutil.OwnerText(b.Owner), createdText(b), out.Public})
 	}
 	if a.Screen.JSON {
 		return nil
@@ -212,7 +217,10 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	b.Settings = &given
 	err := printBucket(ctx, a, c, b, nil)
 	if change.Settings != nil || change.WebsiteSnapshot != nil {
-		cmdutil.WarnUnlessEmpty(a, report.WarnOfUnserved(ctx, c, b.Name))
+		cmdutil.PrintWarnings(a, report.WarnOfPublic(ctx, c, b.Name))
+	}
+	if change.Versioning == client.VersioningEnabled || change.ObjectLock {
+		cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(ctx, c, b.Name))
 	}
 	if change.Code != nil || change.AutoCode || change.CodeWrites != nil || change.Redundancy != nil {
 		cmdutil.NoteChangedCode(ctx, a, c, b)
@@ -228,9 +236,13 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	if err != nil {
 		return err
 	}
+	var public string
+	if used != nil { // A key that has changed a setting may not be allowed to read the others.
+		public = report.ReadPublic(ctx, c, b)
+	}
 	if a.Screen.JSON {
 		out := report.BucketOf(b)
-		out.Notifications = rules
+		out.Notifications, out.Public = rules, public
 		if used != nil {
 			out.Usage = new(report.UsageOf(*used))
 		}
@@ -257,6 +269,9 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	}
 	if _, found := b.Setting(pb.SettingKind_SETTING_KIND_POLICY); found {
 		rows = append(rows, []string{"policy", "set; see `ashlar bucket policy " + b.Name + "`"})
+	}
+	if text := report.DescribePublic(public); text != "" {
+		rows = append(rows, []string{"public", "yes; " + text})
 	}
 	if !b.Lifecycle.IsZero() {
 		rows = append(rows, []string{"lifecycle", "set; see `ashlar lifecycle show " + b.Name + "`"})

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli/cmdutil"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -114,11 +115,13 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 				}
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				wasAbsent, question := cmdutil.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
+				wasAbsent, question := report.CheckAbsent(cmd.Context(), c, cmdutil.BucketArgument(args))
+				noteDropped := readReplaced(cmd.Context(), a, c, cmdutil.BucketArgument(args), change)
 				b, err := setAdopting(cmd.Context(), a, c, cmdutil.BucketArgument(args), change, expected)
 				if err != nil {
 					return err
 				}
+				noteDropped()
 				if wasAbsent {
 					defer a.Screen.Notef("ashlar: warning: there was no bucket %s, so these settings are for a new bucket%s", b.Name, question)
 				}

@@ -73,7 +73,9 @@ func lifecycleSetCommand(a *app.App) *cobra.Command {
 			"  - id: logs\n    prefix: logs/\n    expire-after: 30d\n  - expire-noncurrent-after: 90d\n    keep-noncurrent: 3\n\n" +
 			"A rule selects by prefix, tags, larger-than and smaller-than. Its actions are expire-after,\n" +
 			"expire-on, expire-noncurrent-after, keep-noncurrent, expire-markers and abort-uploads-after.\n" +
-			"enabled: false switches it off.",
+			"enabled: false switches it off.\n\n" +
+			"In a bucket with versioning, expire-after and expire-on only hide an object behind a delete marker.\n" +
+			"Its space is freed by expire-noncurrent-after.",
 		Example: "  ashlar lifecycle set docs rules.yaml\n  ashlar lifecycle set docs - < rules.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rules, err := readRulesFile(a, args[1])
@@ -82,10 +84,12 @@ func lifecycleSetCommand(a *app.App) *cobra.Command {
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
 				ctx, bucket := cmd.Context(), cmdutil.BucketArgument(args)
+				before, _ := c.Lifecycle(ctx, bucket) // The change itself reports an error.
 				if err := cmdutil.WithAdoption(ctx, a, c, bucket, func() error { return c.SetLifecycle(ctx, bucket, rules) }); err != nil {
 					return err
 				}
-				noteMissingTrash(ctx, a, c, bucket)
+				cmdutil.NoteDropped(a, "rule", apply.ListRules(before), apply.ListRules(rules))
+				noteEffects(ctx, a, c, bucket, rules)
 				return printRules(a, rules.Named())
 			})
 		},
@@ -105,9 +109,14 @@ func readRulesFile(a *app.App, path string) (rules lifecycle.Config, err error) 
 	return apply.ReadLifecycle(path, f)
 }
 
-func noteMissingTrash(ctx context.Context, a *app.App, c *client.Client, bucket string) {
-	if b, err := c.Bucket(ctx, bucket); err == nil && b.TrashKeep == 0 {
-		a.Screen.Notef("%s has no trash, so what expires is deleted permanently; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
+func noteEffects(ctx context.Context, a *app.App, c *client.Client, bucket string, rules lifecycle.Config) {
+	b, err := c.Bucket(ctx, bucket)
+	if err != nil {
+		return
+	}
+	cmdutil.WarnUnlessEmpty(a, apply.WarnOfHiding(b, rules))
+	if b.TrashKeep == 0 && apply.DeletesData(b, rules) {
+		a.Screen.Notef("%s has no trash, so what the rules delete is gone permanently; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
 	}
 }
 
@@ -146,6 +155,7 @@ func lifecycleShowCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(cmd.Context(), c, cmdutil.BucketArgument(args)))
 				return printRules(a, rules)
 			})
 		},
@@ -165,6 +175,7 @@ func lifecycleRemoveCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				cmdutil.NoteDropped(a, "rule", apply.ListRules(rules), nil)
 				if len(rules.Rules) > 0 && !a.Screen.JSON {
 					a.Screen.Notef("removed %s from bucket %s", text.Count(len(rules.Rules), "lifecycle rule"), cmdutil.BucketArgument(args))
 					return nil

@@ -79,6 +79,10 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 				if resp.GetBefore().GetMinioFormat() && !given("format") && !w.MinioFormat {
 					a.Screen.Notef("the webhook had MinIO's format, and now has S3's; --format minio brings it back")
 				}
+				cmdutil.NoteDropped(a, "bucket pattern", resp.GetBefore().GetBuckets(), w.Buckets)
+				if len(resp.GetBefore().GetCa()) > 0 && len(w.Ca) == 0 {
+					a.Screen.Notef("the webhook had its own CA, and now has the system's; --ca-file brings it back")
+				}
 				return showWebhooks(ctx, a, operator, w.Name)
 			})
 		},

@@ -34,16 +34,22 @@ func webhookSubscribeCommand(a *app.App) *cobra.Command {
 			}
 			rule.Webhook, rule.Prefix = args[0], o.Key
 			cmdutil.PrintWarnings(a, apply.WarnOfNotifications([]client.NotificationRule{rule}))
-			return changeNotifications(cmd, a, o.Bucket, func(rules []client.NotificationRule) ([]client.NotificationRule, error) {
+			var replaced []string
+			err = changeNotifications(cmd, a, o.Bucket, func(rules []client.NotificationRule) ([]client.NotificationRule, error) {
 				at := slices.IndexFunc(rules, func(r client.NotificationRule) bool {
 					return r.Webhook == rule.Webhook && r.Prefix == rule.Prefix && r.Suffix == rule.Suffix
 				})
 				if at < 0 {
 					return append(rules, rule), nil
 				}
+				replaced = rules[at].Events
 				rules[at].Events = rule.Events
 				return rules, nil
 			})
+			if err == nil {
+				cmdutil.NoteDropped(a, "event pattern", replaced, rule.Events)
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringSliceVar(&rule.Events, "events", apply.DefaultEvents(), "the `events`, by their names in S3")

@@ -98,23 +98,12 @@ type switchedWebsite struct {
 
 // findWebsite returns the URL of a website if it is served, and a warning if visitors may not see it.
 func findWebsite(ctx context.Context, c *client.Client, bucket string) (address, warning string) {
-	lacks := func(kind pb.SettingKind) bool {
-		b, err := c.Bucket(ctx, bucket, client.WithSettings(kind))
-		_, found := b.Setting(kind)
-		return err == nil && !found
-	}
-	if lacks(pb.SettingKind_SETTING_KIND_WEBSITE) {
+	b, err := c.Bucket(ctx, bucket, client.WithSettings(pb.SettingKind_SETTING_KIND_WEBSITE))
+	if _, found := b.Setting(pb.SettingKind_SETTING_KIND_WEBSITE); err == nil && !found {
 		return "", fmt.Sprintf("nothing is served until you run `ashlar bucket set %s --website index=index.html`", bucket)
 	}
 	if address, warning = report.ListGateways(ctx, c).FindWebsite(bucket); warning != "" {
 		return "", warning
-	}
-	if lacks(pb.SettingKind_SETTING_KIND_POLICY) {
-		effect := "only objects with a public ACL are served"
-		if report.IgnoresACLs(ctx, c) {
-			effect = "nothing is served"
-		}
-		return address, fmt.Sprintf("the bucket has no policy, so %s; `ashlar bucket set %s --policy FILE` sets one", effect, bucket)
 	}
 	return address, report.WarnOfUnserved(ctx, c, bucket)
 }

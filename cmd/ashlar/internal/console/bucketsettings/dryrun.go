@@ -33,7 +33,10 @@ type review struct {
 	// IsRepeated says that the user has asked to save, but must look at a new dry run first.
 	IsRepeated bool
 	// Warnings name prefixes that look like a pattern or a list.
-	Warnings   []string
+	Warnings []string
+	// Hiding names the rules that free no space. Deletes is set if a rule does more than hide objects.
+	Hiding     string
+	Deletes    bool
 	isAccepted bool
 }
 
@@ -62,6 +65,7 @@ func reviewRules(r *web.Request, s storedRules) (v review, err error) {
 	}
 	digest := sha256.Sum256(encoded)
 	v = review{Bucket: s.Bucket, Digest: hex.EncodeToString(digest[:]), IsRepeated: r.PostForm.Has("save"), Warnings: apply.WarnOfLifecycle(s.Config)}
+	v.Hiding, v.Deletes = s.Hiding(), apply.DeletesData(s.Bucket, s.Config)
 	savesTried := v.IsRepeated && r.PostFormValue("tried") == v.Digest
 	if savesTried && r.PostForm.Has("confirm") {
 		v.isAccepted = true
@@ -104,7 +108,10 @@ func showDryRun(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v := review{Bucket: b}
+	v := review{Bucket: b, Deletes: true}
+	if s, err := readRules(r); err == nil { // A dry run needs no permission to read the rules.
+		v.Hiding, v.Deletes = s.Hiding(), apply.DeletesData(b, s.Config)
+	}
 	if err := v.try(r, nil); err != nil {
 		return err
 	}

@@ -77,7 +77,8 @@ func editKey(r *web.Request) error {
 	if report.LiftsLimit(resp) {
 		toast = "Saved; " + report.LiftedLimit
 	}
-	if warnings := literal.WarnOfGrants(saved.Allow...); len(warnings) > 0 {
+	warnings := append(literal.WarnOfGrants(saved.Allow...), report.WarnOfAbsentBuckets(r.Context(), r.Client, q.Grants)...)
+	if len(warnings) > 0 {
 		toast += ". " + web.Sentence(warnings[0])
 	}
 	return r.Done(k.URL(), toast)

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/literal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -22,7 +23,7 @@ type secretView struct {
 	// AWS, Rclone and Restic are POSIX shell commands that set up those tools with the key.
 	AWS, Rclone, Restic     string
 	KnowsGateway, UsesHTTPS bool
-	// Notes name the statements of the key's policy that have no effect.
+	// Notes name the permissions and the statements of the key's policy that have no effect.
 	Notes []string
 	// EndpointWarning says why clients may not reach the gateway.
 	EndpointWarning string
@@ -44,6 +45,7 @@ func describeSecret(r *web.Request, info *pb.KeyInfo, secret string) secretView 
 		v.Notes = apply.WarnOfKeyPolicy(policy)
 	}
 	v.Notes = append(v.Notes, literal.WarnOfGrants(v.Key.Allow...)...)
+	v.Notes = append(v.Notes, report.WarnOfAbsentBuckets(r.Context(), r.Client, info.GetGrants())...)
 	id, region, place := quoteForShell(info.GetId()), quoteForShell(r.S3.Region), choosePlace(info.GetGrants())
 	exports := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s", id, quoteForShell(secret))
 	v.AWS = fmt.Sprintf("export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n%s", quoteForShell(endpoint), region, exports)

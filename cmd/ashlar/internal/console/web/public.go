@@ -2,28 +2,21 @@ package web
 
 import (
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 )
 
 const (
-	kindPolicy, kindACL      = pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_ACL
-	kindBlock, kindOwnership = pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, pb.SettingKind_SETTING_KIND_OWNERSHIP
-
 	// maxCachedAccess bounds the buckets in the accessCache of one sign-in.
 	maxCachedAccess = 5 * PageRows
 	// refusalLifetime is how long a refusal is cached. The user's rights can change while the bucket's version stays.
 	refusalLifetime = time.Minute
 )
 
-// PublicAccess says whether a bucket's policy or ACL is public by S3's rule, and no other setting overrides it. It ignores
-// the ACLs of objects. The zero value means private.
+// PublicAccess is a report.Visibility as the signed-in user sees it. The zero value means private.
 type PublicAccess struct {
 	IsPublic bool
 	// Unknown is the reason why the console cannot tell, or "".
@@ -73,8 +66,7 @@ func (r *Request) findStoredAccess(listed client.Bucket) PublicAccess {
 
 // readPublicAccess reports an error both as such and in Unknown. The level Session saves a quorum round trip.
 func (r *Request) readPublicAccess(bucket string) (read cachedAccess, err error) {
-	b, err := r.Client.Bucket(r.Context(), bucket,
-		client.WithSettings(kindPolicy, kindACL, kindBlock, kindOwnership), client.WithLevel(client.Session))
+	b, err := r.Client.Bucket(r.Context(), bucket, report.WithVisibility(), client.WithLevel(client.Session))
 	switch {
 	case errors.Is(err, client.ErrUnauthorized):
 		read.Unknown = "You may not read all of the bucket's access settings."
@@ -87,29 +79,14 @@ func (r *Request) readPublicAccess(bucket string) (read cachedAccess, err error)
 }
 
 func evaluateAccess(b client.Bucket) PublicAccess {
-	if !slices.Contains([]client.BucketState{client.BucketCreated, client.BucketImplicit, client.BucketAbsent}, b.State) {
-		return PublicAccess{Unknown: "The bucket's settings have the format of an earlier release; run ashlar s3 adopt."}
-	}
-	value := func(kind pb.SettingKind) []byte {
-		setting, _ := b.Setting(kind)
-		return setting.Value
-	}
-	var acl pb.ACL
-	var block pb.PublicAccessBlock
-	err := errors.Join(acl.UnmarshalVT(value(kindACL)), block.UnmarshalVT(value(kindBlock)))
-	byPolicy := false
-	if text := value(kindPolicy); len(text) > 0 && err == nil {
-		var policy *access.Policy
-		policy, err = access.ParseBucketPolicy(text, b.Name)
-		byPolicy = err == nil && policy.IsPublic() && !block.GetRestrictPublicBuckets()
-	}
-	if err != nil {
+	v, err := report.VisibilityOf(b)
+	switch {
+	case errors.Is(err, report.ErrOldSettings):
+		return PublicAccess{Unknown: Sentence(err.Error())}
+	case err != nil:
 		return PublicAccess{Unknown: DescribeError(err)}
 	}
-	byACL := slices.ContainsFunc(acl.GetEntries(), func(e *pb.ACLEntry) bool { return access.ACLEntry{Grantee: e.GetGrantee()}.IsPublic() })
-	ignoresACLs := block.GetIgnorePublicAcls() || string(value(kindOwnership)) == protocol.BucketOwnerEnforced
-	byACL = byACL && !ignoresACLs
-	return PublicAccess{IsPublic: byPolicy || byACL, ByACL: byACL, byPolicy: byPolicy, IgnoresACLs: ignoresACLs}
+	return PublicAccess{IsPublic: v.ByPolicy || v.ByACL, ByACL: v.ByACL, byPolicy: v.ByPolicy, IgnoresACLs: v.IgnoresACLs}
 }
 
 // accessCache belongs to one sign-in, because users may read the settings of different buckets. Every change of a setting

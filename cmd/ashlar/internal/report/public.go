@@ -1,0 +1,103 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	kindPolicy, kindACL      = pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_ACL
+	kindBlock, kindOwnership = pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK, pb.SettingKind_SETTING_KIND_OWNERSHIP
+)
+
+// Visibility says whether a bucket's policy or ACL is public by S3's rule, and no other setting overrides it. It ignores
+// the ACLs of objects. The zero value means private.
+type Visibility struct {
+	ByPolicy, ByACL bool
+	// IgnoresACLs is set if a setting keeps all public ACLs without effect, also those of objects.
+	IgnoresACLs bool
+}
+
+// ErrOldSettings means that the visibility of a bucket is not in its settings yet.
+var ErrOldSettings = errors.New("the bucket's settings have the format of an earlier release; run ashlar s3 adopt")
+
+// WithVisibility asks for the settings that VisibilityOf needs.
+func WithVisibility() client.Option {
+	return client.WithSettings(kindPolicy, kindACL, kindBlock, kindOwnership)
+}
+
+// VisibilityOf evaluates the settings of a bucket. It does not know of --minio-access.
+func VisibilityOf(b client.Bucket) (v Visibility, err error) {
+	if !slices.Contains([]client.BucketState{client.BucketCreated, client.BucketImplicit, client.BucketAbsent}, b.State) {
+		return v, ErrOldSettings
+	}
+	value := func(kind pb.SettingKind) []byte {
+		setting, _ := b.Setting(kind)
+		return setting.Value
+	}
+	var acl pb.ACL
+	var block pb.PublicAccessBlock
+	if err := errors.Join(acl.UnmarshalVT(value(kindACL)), block.UnmarshalVT(value(kindBlock))); err != nil {
+		return v, err
+	}
+	if text := value(kindPolicy); len(text) > 0 {
+		policy, err := access.ParseBucketPolicy(text, b.Name)
+		if err != nil {
+			return v, err
+		}
+		v.ByPolicy = policy.IsPublic() && !block.GetRestrictPublicBuckets()
+	}
+	isPublic := func(e *pb.ACLEntry) bool { return access.ACLEntry{Grantee: e.GetGrantee()}.IsPublic() }
+	v.IgnoresACLs = block.GetIgnorePublicAcls() || string(value(kindOwnership)) == protocol.BucketOwnerEnforced
+	v.ByACL = !v.IgnoresACLs && slices.ContainsFunc(acl.GetEntries(), isPublic)
+	return v, nil
+}
+
+// ReadPublic returns what makes a bucket public: "policy", "acl", "policy,acl", "no" or "unknown". b need not have its
+// settings.
+func ReadPublic(ctx context.Context, c *client.Client, b client.Bucket) string {
+	if b.State == client.BucketCreated {
+		var err error
+		if b, err = c.Bucket(ctx, b.Name, WithVisibility(), client.WithLevel(client.Session)); err != nil {
+			return "unknown"
+		}
+	}
+	v, err := VisibilityOf(b)
+	switch byACL := v.ByACL && !IgnoresACLs(ctx, c); {
+	case err != nil:
+		return "unknown"
+	case v.ByPolicy && byACL:
+		return "policy,acl"
+	case v.ByPolicy:
+		return "policy"
+	case byACL:
+		return "acl"
+	}
+	return "no"
+}
+
+// WarnOfPublic is for a command that has changed who may use a bucket. It says that the bucket is public, and why
+// visitors are not served.
+func WarnOfPublic(ctx context.Context, c *client.Client, bucket string) (warnings []string) {
+	if text := DescribePublic(ReadPublic(ctx, c, client.Bucket{Name: bucket, State: client.BucketCreated})); text != "" {
+		warnings = append(warnings, "the bucket "+bucket+" is public: "+text)
+	}
+	if warning := WarnOfUnserved(ctx, c, bucket); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings
+}
+
+// DescribePublic spells out a result of ReadPublic. It returns "" unless the bucket is known to be public.
+func DescribePublic(by string) string {
+	return map[string]string{
+		"policy": "its policy gives access to anybody", "acl": "its ACL gives access to anybody",
+		"policy,acl": "its policy and its ACL give access to anybody",
+	}[by]
+}
