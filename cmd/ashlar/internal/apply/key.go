@@ -323,7 +323,7 @@ func (k wantedKey) listImportArgs(current *pb.KeyInfo) []string {
 	if k.onlyNew || grants == nil {
 		grants = current.GetGrants()
 	}
-	args := []string{"key", "import", "-", "--replace", "--name", name, "--owner", cmp.Or(current.GetOwner(), protocol.DefaultOwner)}
+	args := []string{"key", "import", "--replace", "-", "--name", name, "--owner", cmp.Or(current.GetOwner(), protocol.DefaultOwner)}
 	if current.GetUser() != "" {
 		args = append(args, "--user", current.GetUser())
 	}
