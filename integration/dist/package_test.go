@@ -104,7 +104,7 @@ func TestUnitsOfRoles(t *testing.T) {
 	m.awaitServing("ashlar-blockserver")
 	m.awaitServing("ashlar-s3")
 	var created struct{ ID, Secret string }
-	check(t, json.Unmarshal([]byte(m.must(ashlar+"key create --allow all:docs --output json")), &created))
+	check(t, json.Unmarshal([]byte(m.must(ashlar+"key create --allow all:docs --output json 2>/dev/null")), &created))
 	key := s3Key{created.ID, created.Secret}
 	m.createBucket(key)
 	kept := m.put(key)

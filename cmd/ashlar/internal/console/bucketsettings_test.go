@@ -37,6 +37,7 @@ func TestSettings(t *testing.T) {
 		{"coded", testCode},
 		{"lock", testLock},
 		{"dry-run", testDryRunFirst},
+		{"hidden", testExpiryWithVersions},
 		{"kept", testNothingIsDropped},
 		{"stale", testNoLostUpdate},
 		{"policy", testPolicy},
@@ -195,6 +196,14 @@ func testDryRunFirst(s settingsSite) {
 
 	yaml := s.submit(s.Get(s.url("/lifecycle")), "text", "- abort-uploads-after: 7d")
 	s.submit(yaml, "save", "").Expect(200, "the whole bucket unfinished uploads after 7 days")
+}
+
+func testExpiryWithVersions(s settingsSite) {
+	_, err := s.client.SetBucket(s.Context(), s.bucket, client.BucketChange{Versioning: client.VersioningEnabled})
+	s.must(err)
+	tried := s.submit(s.Get(s.url("/rule")), "id", "logs", "expire-after", "3").Expect(200, "only hides").ExpectNo("permanently")
+	s.submit(tried, "save", "").Expect(200, "Saved the rule", "frees no space")
+	s.submit(s.Get(s.url("/rule", "id", "logs")), "expire-noncurrent-after", "7").Expect(200, "permanently").ExpectNo("only hides")
 }
 
 func testNothingIsDropped(s settingsSite) {

@@ -81,7 +81,8 @@ func TestKeys(t *testing.T) {
 	op.Get("/keys").Expect(200, "No keys yet")
 
 	// A key is created, limited, rotated and revoked.
-	key := copyKey(t, op.Post("/keys", "name", "<script>app", "bucket", "docs", "prefix", "a/", "verb", "read", "verb", "list", "expires", "30d", "allow", "admin"))
+	key := copyKey(t, op.Post("/keys", "name", "<script>app", "bucket", "docs", "prefix", "a/", "verb", "read", "verb", "list", "expires", "30d", "allow", "admin").
+		Expect(200, "the bucket docs, which does not exist yet"))
 	if k := read(t, key.ID); !slices.Equal(k.Allow, []string{"read,list:docs/a/"}) || k.EndsUnixMs == 0 {
 		t.Fatalf("the key is %+v", k)
 	}
