@@ -87,8 +87,11 @@ func TestOverviewShowsTheServersDiagnosis(t *testing.T) {
 		return []*pb.Finding{f}, true
 	}
 	b := c.Serve(cfg, overview.Section(overview.NewHistory("", overview.NewTraffic("", time.Now()))))
-	b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").
-		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'", "Open the key", "/keys/view?id=a%2Bb")
+	page := b.Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/").
+		Expect(200, "needs attention", "stat /<b>: timeout", "Reconnect it", "ashlar disk forget '/<b>'")
+	if !strings.Contains(page.Body, `<a href="/keys/view?id=a%2Bb">Open the key</a>`) {
+		t.Errorf("the step has no link: %s", page.Body)
+	}
 }
 
 func TestHeadlineSaysIfOneDiskHasTheOnlyCopy(t *testing.T) {
