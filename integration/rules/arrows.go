@@ -112,7 +112,7 @@ var rooms = []room{
 		program+"movestatus", program+"server/...")},
 
 	// The console. It knows nothing of the server, and its sections meet only in web.
-	{program + "console/web", withSDK(program+"bucketsetting", program+"literal")},
+	{program + "console/web", withSDK(program+"bucketsetting", program+"literal", program+"report")},
 	{program + "console/audit", inConsole()},
 	{program + "console/browse", inConsole(program+"foldersize", program+"query", program+"transfer")},
 	{program + "console/bucketsettings", inConsole(program+"apply", program+"literal")},
