@@ -102,10 +102,12 @@ func (u *upload) reportRunning(ctx context.Context, session *meta.Session, first
 		case <-ctx.Done():
 			return
 		}
+		next := c.keepAlive
 		if err := c.meta.ReportUploads(ctx, session); err != nil && ctx.Err() == nil {
 			c.cfg.Logger.Debug("could not report a running put", "err", err)
+			next = first // The metaservers may still not know of the put.
 		}
-		due.Reset(c.keepAlive)
+		due.Reset(next)
 	}
 }
 

@@ -119,8 +119,6 @@ type Group struct {
 	// uploads.
 	uploads   list.List
 	uploading int
-	// ends counts the commit and abort requests in flight, each of which ends an upload.
-	ends int
 	// begun counts all uploads that this client has started. closingIdle is set while closeIdleSessions runs.
 	begun       uint64
 	closingIdle bool

@@ -57,20 +57,8 @@ func (g *Group) BeginUpload() (end func()) {
 	}
 }
 
-// beginUploadEnd counts a commit or abort request as in flight, until ended is called.
-func (g *Group) beginUploadEnd() (ended func()) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.ends++
-	return func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.ends--
-	}
-}
-
 // lowWater returns the lowest metadata version with which a running upload may stamp blocks, and the number of running
-// uploads that are not being committed or aborted.
+// uploads. An upload still runs while its commit waits, which can take a minute on a full disk.
 func (g *Group) lowWater() (low protocol.Version, uploading int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,5 +66,5 @@ func (g *Group) lowWater() (low protocol.Version, uploading int) {
 	if oldest := g.uploads.Front(); oldest != nil {
 		low = oldest.Value.(*uploadsFrom).version
 	}
-	return low, g.uploading - g.ends
+	return low, g.uploading
 }

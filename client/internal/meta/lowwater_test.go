@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -113,6 +114,59 @@ func TestReportUploads(t *testing.T) {
 		}
 		if call := s.calls[len(s.calls)-1]; call.NoneUploading || call.GetOldestUpload().GetCounter() != 5 {
 			t.Errorf("the report is %v", call)
+		}
+	})
+}
+
+// TestUploadRunsUntilItsCommitSucceeds: once a session has said that no upload runs, the leader deletes the blocks that
+// no object has yet. A put from a stream cannot store them again.
+func TestUploadRunsUntilItsCommitSucceeds(t *testing.T) {
+	commit := func(t *testing.T, g *Group) error {
+		build := func(c *pb.Call) rpc.Message { return &pb.CommitRequest{Call: c} }
+		return g.Mutate(t.Context(), nil, protocol.PathCommit, build, &pb.CommitAnswer{})
+	}
+	for name, meanwhile := range map[string]func(*testing.T, *Group) error{
+		"its own report": func(t *testing.T, g *Group) error { return g.ReportUploads(t.Context(), nil) },
+		"a delete":       func(t *testing.T, g *Group) error { return g.testDelete(t.Context()) },
+		"another commit": func(t *testing.T, g *Group) error {
+			defer g.BeginUpload()()
+			return commit(t, g)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, g := newScript(t)
+			s.always = func(string, rpc.Message) error { return nil }
+			isFirst := true
+			g.cfg.Caller = callerFunc(func(ctx context.Context, addr, path string, req, ans rpc.Message) error {
+				if path != protocol.PathCommit || !isFirst {
+					return s.Call(ctx, addr, path, req, ans)
+				}
+				isFirst = false
+				if err := meanwhile(t, g); err != nil {
+					t.Error(err)
+				}
+				return protocol.Errorf(protocol.Busy, "the disk with the metadata is full until garbage is deleted")
+			})
+			defer g.BeginUpload()()
+			if err := commit(t, g); err != nil {
+				t.Fatal(err)
+			}
+			if len(s.calls) != 2 || s.calls[0].NoneUploading || !s.calls[1].NoneUploading {
+				t.Errorf("%s beside a busy commit, and then that commit, report %v", name, s.calls)
+			}
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, g := newScript(t)
+		s.always = func(_ string, req rpc.Message) error {
+			if _, isCommit := req.(*pb.CommitRequest); isCommit {
+				return protocol.Errorf(protocol.ClaimsRefused, "a blockserver has restarted")
+			}
+			return nil
+		}
+		defer g.BeginUpload()()
+		if err := commit(t, g); protocol.KindOf(err) != protocol.ClaimsRefused || s.calls[len(s.calls)-1].NoneUploading {
+			t.Errorf("after %v, the session has reported %v", err, s.calls)
 		}
 	})
 }

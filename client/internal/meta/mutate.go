@@ -15,17 +15,28 @@ import (
 // session. The error has the kind that a server returned; UnknownOutcome if the change
 // may have happened or may still happen; Unavailable or Canceled if it certainly did not.
 func (g *Group) Mutate(ctx context.Context, pinned *Session, path string, build func(*pb.Call) rpc.Message, ans rpc.Message) error {
-	if path == protocol.PathCommit || path == protocol.PathUploadAbort {
-		defer g.beginUploadEnd()()
+	if path != protocol.PathCommit && path != protocol.PathUploadAbort {
+		return g.mutate(ctx, pinned, path, 0, build, ans)
 	}
-	return g.mutate(ctx, pinned, path, build, ans)
+	var call *pb.Call
+	err := g.mutate(ctx, pinned, path, 1, func(c *pb.Call) rpc.Message {
+		call = c
+		return build(c)
+	}, ans)
+	if protocol.KindOf(err) == protocol.ClaimsRefused && call.GetNoneUploading() {
+		// The refused commit has reported the end of its upload, which goes on and still needs its blocks.
+		if err := g.ReportUploads(ctx, pinned); err != nil {
+			g.cfg.Logger.Debug("could not report an upload after its commit was refused", "err", err)
+		}
+	}
+	return err
 }
 
 // ReportUploads is a keepalive for a client session. Like every mutation, it reports the running uploads to the
 // metaservers. If pinned is nil, it uses any session.
 func (g *Group) ReportUploads(ctx context.Context, pinned *Session) error {
 	// The protocol has no keepalive request, so abort a staged upload that does not exist, which has no other effect.
-	err := g.mutate(ctx, pinned, protocol.PathUploadAbort, func(call *pb.Call) rpc.Message {
+	err := g.mutate(ctx, pinned, protocol.PathUploadAbort, 0, func(call *pb.Call) rpc.Message {
 		return &pb.UploadAbortRequest{Call: call, Upload: call.GetSession()}
 	}, &pb.UploadAbortAnswer{})
 	if protocol.KindOf(err) == protocol.NotFound {
@@ -34,8 +45,8 @@ func (g *Group) ReportUploads(ctx context.Context, pinned *Session) error {
 	return err
 }
 
-// mutate is Mutate for a change that does not end an upload.
-func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build func(*pb.Call) rpc.Message, ans rpc.Message) error {
+// mutate sends a change that itself ends so many of the running uploads.
+func (g *Group) mutate(ctx context.Context, pinned *Session, path string, ends int, build func(*pb.Call) rpc.Message, ans rpc.Message) error {
 	var last error
 	for range g.sessions.size() + maxFreshSessions { // After a pause, every pooled session has expired.
 		s, call, err := g.sessions.takeCall(ctx, pinned)
@@ -44,7 +55,7 @@ func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build 
 		}
 		call.ForKey, _ = ctx.Value(forKey{}).(string)
 		low, uploading := g.lowWater()
-		call.NoneUploading = uploading <= 0
+		call.NoneUploading = uploading <= ends
 		if !call.NoneUploading {
 			g.sessions.markUploadReported(s)
 		}
