@@ -2,10 +2,6 @@ package s3
 
 import (
 	"errors"
-	"maps"
-	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
@@ -46,29 +42,10 @@ func (q *request) authenticateV4() error {
 		return refuseUnsigned("request")
 	}
 	q.signature = s
-	sent := q.http.Header
-	q.http.Header = dropRepeatedParameters(q.http)
-	defer func() { q.http.Header = sent }()
 	return q.identify(&signature{
 		id: s.KeyID, token: q.findToken(s.KeyID), at: SigningPlace{s.Day, s.Region}, show: s.Show,
 		verify: func(keys [][]byte) error { return s.Verify(q.http, keys, q.gateway.cfg.Now()) },
 	})
-}
-
-// dropRepeatedParameters returns the headers of r without the unsigned ones that only repeat a signed parameter. SDKs move
-// x-amz-tagging into a presigned URL, and pages send it again.
-func dropRepeatedParameters(r *http.Request) http.Header {
-	if !strings.Contains(r.URL.RawQuery, "X-Amz-Signature=") {
-		return r.Header
-	}
-	query, _ := parseQuery(r.URL.RawQuery)
-	h := maps.Clone(r.Header)
-	for name, values := range query {
-		if isHoisted(name) && len(values) == 1 && slices.Equal(h.Values(name), values) && isLeftUnsigned(r, name) {
-			h.Del(name)
-		}
-	}
-	return h
 }
 
 // findToken returns the request's session token if id belongs to an STS session. Otherwise it ignores the token,

@@ -88,13 +88,14 @@ func (s *Signature) checkSignedHeaders(h http.Header) error {
 		return refuse("AccessDenied", "the Host header must be signed")
 	}
 	const prefix = "x-amz-"
-	for name := range h {
+	for name, values := range h {
 		if len(name) < len(prefix) || !strings.EqualFold(name[:len(prefix)], prefix) {
 			continue
 		}
 		// Two headers may be missing from the signed list: x-amz-content-sha256, whose value every signature covers
 		// anyway, and x-amz-cf-id, which CloudFront adds in transit.
-		if !strings.EqualFold(name, "x-amz-content-sha256") && !strings.EqualFold(name, "x-amz-cf-id") && !s.signs(name) && !s.leavesKeyOpen(name) {
+		isExempt := strings.EqualFold(name, "x-amz-content-sha256") || strings.EqualFold(name, "x-amz-cf-id")
+		if !isExempt && !s.signs(name) && !s.leavesKeyOpen(name) && !s.repeatsParameter(name, values) {
 			return refuse("AccessDenied", "the header %s is not signed", strings.ToLower(name))
 		}
 	}
@@ -117,6 +118,18 @@ func AlgorithmHeaderOf(header string) string {
 func (s *Signature) leavesKeyOpen(header string) bool {
 	needed := AlgorithmHeaderOf(header)
 	return s.presigned && needed != "" && (s.signs(needed) || slices.ContainsFunc(s.query, func(p Parameter) bool { return strings.EqualFold(p.Name, needed) }))
+}
+
+// repeatsParameter reports whether a header only repeats a signed parameter. SDKs move x-amz-tagging into a presigned
+// URL, and pages send it again.
+func (s *Signature) repeatsParameter(header string, values []string) bool {
+	var signed []string
+	for _, p := range s.query {
+		if strings.EqualFold(p.Name, header) {
+			signed = append(signed, p.Value)
+		}
+	}
+	return s.presigned && len(signed) == 1 && slices.Equal(signed, values)
 }
 
 // signs reports whether the client has signed a header. Names are signed in lower case.
