@@ -72,14 +72,17 @@ func (s *Server) checkLastCopies(ctx context.Context, disk protocol.ID) error {
 
 // CheckUnreadable returns PreconditionFailed if, by the leader's status, some block cannot be
 // read, because a missing disk may hold its last copy. It returns Unavailable if the leader
-// does not know yet which nodes respond.
+// does not know yet which nodes respond, or whether a suspect node still has its copies.
 func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
 	lost, facts := status.GetUnreadableBlocks(), verdict.Facts{HasLeader: true}
 	if byCopies := status.GetCounters().GetReferencedByCopies(); len(byCopies) > 0 {
 		lost = max(lost, byCopies[0]) // Only this count includes the lost blocks of the backups.
 	}
+	suspect := findUnconfirmedNode(status)
 	switch {
 	case !hasAskedNodes(status):
+	case lost == 0 && suspect != nil:
+		facts.Cost = &verdict.Cost{Unconfirmed: 1} // The status does not say how many blocks depend on that node.
 	case status.GetAtRiskAtMost():
 		facts.Cost = &verdict.Cost{Unconfirmed: lost}
 	default:
@@ -91,12 +94,27 @@ func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
 	case v.Reason == verdict.Uncounted:
 		return protocol.Errorf(protocol.Unavailable,
 			"the metaservers do not know yet which nodes respond, so disk %s may hold the last copy of a block; try again in a moment", disk)
+	case v.Reason == verdict.Unconfirmed && lost == 0:
+		return protocol.Errorf(protocol.Unavailable,
+			"disk %s may hold the last copy of a block, because the inventory of node %d has not confirmed its copies yet; "+
+				"try again when `ashlar status` no longer shows that node as suspect; --accept-loss forgets the disk anyway", disk, suspect.GetNode())
 	case v.Reason == verdict.Unconfirmed:
 		return protocol.Errorf(protocol.PreconditionFailed,
 			"up to %d blocks have no reachable copy, and they are still being counted; try again in a moment", lost)
 	}
 	return protocol.Errorf(protocol.PreconditionFailed,
 		"%d blocks have no reachable copy, and disk %s may hold the last one: start the nodes and disks that still work first; --accept-loss forgets it anyway", lost, disk)
+}
+
+// findUnconfirmedNode returns a node whose suspect copies the status counts as readable, or nil. They may be gone, as
+// after its own disk was forgotten. Those of a node that is silent or lacks a disk are not counted.
+func findUnconfirmedNode(status *pb.ClusterStatus) *pb.BlockNode {
+	for _, n := range status.GetNodes() {
+		if n.GetSuspect() && n.GetReachable() && n.GetBadDisks() == 0 && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+			return n
+		}
+	}
+	return nil
 }
 
 // isLossCounted reports whether the leader has learned which disks the node's current incarnation is missing. Until
