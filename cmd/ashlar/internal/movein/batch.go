@@ -220,6 +220,7 @@ func (b *batcher) end(ctx context.Context) (err error) {
 	}
 	rec := b.record
 	rec.HasGaps = rec.HasGaps || len(b.troubled) > 0 || b.unlisted.count > 0
+	rec.HasUncountedGaps = rec.HasUncountedGaps || b.unlisted.count > 0
 	rec.Problems += b.unlisted.count
 	if len(b.names) == 0 {
 		return b.commit(ctx)
@@ -241,6 +242,7 @@ func (b *batcher) end(ctx context.Context) (err error) {
 	if err := b.keepFailed(ctx); err != nil {
 		return err
 	}
+	rec.Troubled += b.countTroubled(ctx)
 	if err := b.store.CheckStopped(); err != nil { // The listing may have missed names.
 		return err
 	}
@@ -266,6 +268,17 @@ func (b *batcher) keepFailed(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// countTroubled returns the versions of the batch's names that have had a problem.
+func (b *batcher) countTroubled(ctx context.Context) (versions int64) {
+	for _, name := range b.names {
+		if b.troubled[name.String()] {
+			o, _ := b.store.Object(ctx, name.Bucket, string(name.Name)) // An unreadable name counts as one version.
+			versions += max(sizeOf(o).Versions, 1)
+		}
+	}
+	return versions
 }
 
 // commit is the commit point of the cursor, and of the deletion.

@@ -109,6 +109,23 @@ func TestObjectsThatVanishAreReported(t *testing.T) {
 	}
 }
 
+func TestAFailedNameHidesNoObjectsThatVanish(t *testing.T) {
+	drive := newFSDrive(t, "files/a", "files/b", "files/c", "files/d")
+	b := newBed(t, drive)
+	b.copyUntil("files/a")
+	takeAway(t, filepath.Join(drive, "files", "c"))
+	write(t, filepath.Join(drive, ".minio.sys", "buckets", "files", "b", "fs.json"), "damaged")
+	b.order(movestatus.Resume)
+	b.order(b.awaitOffer("files/b", "skip"))
+	if s := b.awaitRest(); s.State != movestatus.Blocked {
+		t.Fatalf("got %+v", s)
+	}
+	b.order(b.awaitOffer("1 object version: neither", "skip"))
+	if s := b.await(movestatus.Ended); s.LeftOut != 2 {
+		t.Errorf("the end does not show both losses: %+v", s)
+	}
+}
+
 func TestOriginalThatTheCursorHasMissedIsNotFreed(t *testing.T) {
 	drive := newFSDrive(t, "files/a", "files/b", "files/c", "files/d")
 	b := newBed(t, drive)

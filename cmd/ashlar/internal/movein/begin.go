@@ -91,7 +91,7 @@ func (r *run) takeOver(ctx context.Context, plan string) (err error) {
 		return r.explainFailedStart(ctx, err)
 	}
 	rec.Problems = out.Lost + out.LeftOut
-	rec.HasGaps = out.lacksObjects
+	rec.HasGaps, rec.HasUncountedGaps = out.lacksObjects, out.lacksObjects
 	rec.IsPaused = r.choice == movestatus.Pause
 	if err := r.enter(ctx, servingBoth); err != nil {
 		return err

@@ -130,8 +130,8 @@ func (r *run) finishBuckets(ctx context.Context, isPassed func(bucket string) bo
 // checkCount notices originals that are gone although the cursor has not passed them.
 func (r *run) checkCount(context.Context) error {
 	rec := r.record
-	missing := rec.countUnpassed()
-	if rec.HasGaps || missing <= 0 {
+	missing := rec.countUnpassed() - rec.Troubled
+	if rec.HasUncountedGaps || missing <= 0 {
 		return nil
 	}
 	var lost losses

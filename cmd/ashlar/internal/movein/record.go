@@ -52,6 +52,10 @@ type record struct {
 	Expansion float64 `json:"expansion,omitempty"`
 	// HasGaps means that the copy may lack something. A version without a copy was then not necessarily deleted by a client.
 	HasGaps bool `json:"gaps,omitempty"`
+	// Troubled is how many versions the passed names with a problem have, of which Passed.Size may lack any.
+	// HasUncountedGaps means that an unknown number is missing besides, as in a folder that the operator has skipped.
+	Troubled         int64 `json:"troubled,omitempty"`
+	HasUncountedGaps bool  `json:"uncounted_gaps,omitempty"`
 	// MayBeRepaired means that release 0.7 has stopped at damaged files, which the operator may have replaced since.
 	MayBeRepaired bool `json:"may_be_repaired,omitempty"`
 	// IsPaused, IgnoresSpace and FreesOnTheWay are the operator's choices.
@@ -116,7 +120,7 @@ func (r *record) restart() {
 	r.Vanished = 0
 	r.dropPlan()
 	if r.Phase == servingBoth {
-		r.HasGaps = true
+		r.HasGaps, r.HasUncountedGaps = true, true
 		return
 	}
 	r.Phase = copying
