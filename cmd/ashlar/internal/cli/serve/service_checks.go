@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/ports"
 	"github.com/ashlar/ashlar/internal/advice"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -183,12 +185,27 @@ func (s *roleService) checkResult(ctx context.Context) error {
 		s.facts, _ = s.readFacts(ctx) // a server also serves if it cannot keep a record
 		return s.judgeResult(s.facts)
 	})
+	if err == nil {
+		err = s.checkJoin(ctx)
+	}
 	for _, d := range s.facts.Disks {
 		if err == nil && d.IsFaulty() && d.Fault != diagnosis.Full {
 			s.app.Screen.Notef("ashlar: warning: it runs without the disk %s (%s); `ashlar doctor` says what to do", cmp.Or(d.Path, d.ID), d.Fault)
 		}
 	}
 	return err
+}
+
+// checkJoin fails if the line names another cluster than the one that the server has stayed in. The server itself must
+// start then, because it cannot tell a new --join from a stored one whose address another cluster has taken.
+func (s *roleService) checkJoin(ctx context.Context) error {
+	cluster, err := protocol.IDFromBytes(s.facts.Status.GetCluster())
+	if err != nil || s.get("join") == "" {
+		return nil
+	}
+	base, _ := strconv.Atoi(s.wanted()[s.variable("base-port")]) // 0 is the default
+	j := diagnosis.Joining{Cluster: cluster, Join: ports.ExpandJoin(strings.Split(s.get("join"), ","), base)}
+	return j.CheckAddresses(ctx)
 }
 
 func (s *roleService) judgeResult(now diagnosis.Facts) error {

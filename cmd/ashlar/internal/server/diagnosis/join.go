@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"context"
 	"crypto/x509"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,14 +40,50 @@ type joinTarget struct {
 
 // Check refuses a start whose --join leads to another cluster than its folders belong to, or to no admin port. Silence
 // proves nothing, because a server must start while the others are down. So it waits for two seconds at most.
-func (j Joining) Check(ctx context.Context) error {
+func (j Joining) Check(ctx context.Context, log *slog.Logger) error {
+	others := j.findOthers(ctx)
+	// An old address may have gone to another cluster, and the server must still start. A token of that cluster is no
+	// such accident.
+	at := slices.IndexFunc(others, func(t joinTarget) bool { return t.hasMadeToken })
+	wasPeer := slices.ContainsFunc(others, func(t joinTarget) bool { return slices.Contains(j.Peers, t.address) })
+	doAddressesDecide := j.Cluster.IsZero() || j.NeedsNoToken && !wasPeer
+	isCertain := len(others) > 0 && (at >= 0 || doAddressesDecide && len(others) == len(j.Join))
+	if !isCertain {
+		if err := j.refuseAddresses(others); err != nil {
+			log.Warn("the server stays in the cluster of its folders", "why", protocol.AsError(err).Detail)
+		}
+		return nil
+	}
+	t := others[max(at, 0)]
+	if j.Cluster.IsZero() {
+		return protocol.Errorf(protocol.InvalidArgument,
+			"--join must name the admin port of a metaserver, which is usually 7430, but %s is another port of the cluster", t.address)
+	}
+	return j.refuseOtherCluster(t)
+}
+
+// CheckAddresses fails if every value of --join leads to another cluster. It is for a --join that was just typed.
+func (j Joining) CheckAddresses(ctx context.Context) error {
+	return j.refuseAddresses(j.findOthers(ctx))
+}
+
+func (j Joining) refuseAddresses(others []joinTarget) error {
+	if len(others) == 0 || len(others) < len(j.Join) {
+		return nil
+	}
+	return protocol.Errorf(protocol.WrongCluster,
+		"this server belongs to cluster %s, but --join leads to cluster %s at %s; correct --join, or add a --token of that cluster to see how the server joins it",
+		j.Cluster, others[0].cluster, others[0].address)
+}
+
+// findOthers returns the targets that have responded, unless one of them fits.
+func (j Joining) findOthers(ctx context.Context) (others []joinTarget) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	results := make(chan joinTarget, len(j.Join))
 	for _, addresses := range j.Join {
 		go func() { results <- j.askAny(ctx, addresses) }()
 	}
-	var others []joinTarget
 	for range j.Join {
 		t := <-results
 		switch {
@@ -57,21 +94,7 @@ func (j Joining) Check(ctx context.Context) error {
 			others = append(others, t)
 		}
 	}
-	// An old address may have gone to another cluster, and the server must still start. A token of that cluster is no
-	// such accident.
-	at := slices.IndexFunc(others, func(t joinTarget) bool { return t.hasMadeToken })
-	wasPeer := slices.ContainsFunc(others, func(t joinTarget) bool { return slices.Contains(j.Peers, t.address) })
-	doAddressesDecide := j.Cluster.IsZero() || j.NeedsNoToken && !wasPeer
-	isCertain := len(others) > 0 && (at >= 0 || doAddressesDecide && len(others) == len(j.Join))
-	if !isCertain {
-		return nil
-	}
-	t := others[max(at, 0)]
-	if j.Cluster.IsZero() {
-		return protocol.Errorf(protocol.InvalidArgument,
-			"--join must name the admin port of a metaserver, which is usually 7430, but %s is another port of the cluster", t.address)
-	}
-	return j.refuseOtherCluster(t)
+	return others
 }
 
 func (j Joining) askAny(ctx context.Context, addresses []string) joinTarget {

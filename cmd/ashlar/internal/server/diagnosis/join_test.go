@@ -1,8 +1,10 @@
 package diagnosis
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -24,8 +26,12 @@ func TestAnAddressThatAnotherClusterHasTakenPreventsNoStart(t *testing.T) {
 		"a member had that address":         {Joining: Joining{NeedsNoToken: true, Peers: []string{address}}},
 	} {
 		c.Cluster, c.Join = protocol.ID{1}, [][]string{{address}}
-		if err := c.Check(t.Context()); protocol.KindOf(err) != c.want {
+		var log strings.Builder
+		if err := c.Check(t.Context(), slog.New(slog.NewTextHandler(&log, nil))); protocol.KindOf(err) != c.want {
 			t.Errorf("%s: %v", name, err)
+		}
+		if c.want == 0 && !strings.Contains(log.String(), address) {
+			t.Errorf("%s: the log has no warning: %s", name, &log)
 		}
 	}
 }

@@ -148,19 +148,9 @@ func (c *Config) address(port int) string {
 	return net.JoinHostPort(c.Advertise, strconv.Itoa(c.BasePort+port))
 }
 
-// joinAddresses returns the admin addresses that each value of Join stands for. A host has those that a machine can have.
-func (c *Config) joinAddresses() (all [][]string) {
-	for _, named := range c.Join {
-		addresses := []string{named}
-		if _, _, err := net.SplitHostPort(named); err != nil {
-			addresses = nil
-			for slot := range ports.MaxMetaservers {
-				addresses = append(addresses, net.JoinHostPort(named, strconv.Itoa(cmp.Or(c.BasePort, ports.DefaultBase)+ports.Admin+slot)))
-			}
-		}
-		all = append(all, addresses)
-	}
-	return all
+// joinAddresses returns the admin addresses that each value of Join stands for.
+func (c *Config) joinAddresses() [][]string {
+	return ports.ExpandJoin(c.Join, c.BasePort)
 }
 
 // defaultName names a new machine. Its address is preferred, because machines from one image

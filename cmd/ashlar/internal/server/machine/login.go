@@ -90,7 +90,7 @@ func (m *Machine) checkJoinTargets(ctx context.Context) error {
 			j.Memory = remembered.File
 		}
 	}
-	return j.Check(ctx)
+	return j.Check(ctx, m.cfg.Logger)
 }
 
 // UndoFirstStart makes the folders empty again if this start has made them disks, and has neither founded a cluster nor

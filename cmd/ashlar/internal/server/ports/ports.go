@@ -5,6 +5,7 @@
 package ports
 
 import (
+	"cmp"
 	"net"
 	"strconv"
 
@@ -41,6 +42,22 @@ const (
 
 // Loopback is the host of a machine that others cannot reach.
 const Loopback = "127.0.0.1"
+
+// ExpandJoin returns the admin addresses that each value of --join stands for. A host has those that a machine with this
+// base port can have. 0 means DefaultBase.
+func ExpandJoin(join []string, base int) (all [][]string) {
+	for _, named := range join {
+		addresses := []string{named}
+		if _, _, err := net.SplitHostPort(named); err != nil {
+			addresses = nil
+			for slot := range MaxMetaservers {
+				addresses = append(addresses, net.JoinHostPort(named, strconv.Itoa(cmp.Or(base, DefaultBase)+Admin+slot)))
+			}
+		}
+		all = append(all, addresses)
+	}
+	return all
+}
 
 // Block returns the offset of the blockserver's port for the disk in a slot.
 func Block(slot int) int {

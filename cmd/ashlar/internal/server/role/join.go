@@ -26,7 +26,7 @@ func (p *Process) CheckJoin(ctx context.Context, cluster protocol.ID, folders []
 		isKnown := err == nil || errors.Is(err, fs.ErrNotExist)
 		j.Peers, j.NeedsNoToken = peers.Admin, isKnown && !disks.Exists(filepath.Join(folders[0], join.FileName))
 	}
-	return j.Check(ctx)
+	return j.Check(ctx, p.cfg.Logger)
 }
 
 // RefuseMistypedFolder fails if a metaserver would join with an empty folder, although the folder of the member at its
