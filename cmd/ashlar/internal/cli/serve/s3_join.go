@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/disks"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/internal/joining"
@@ -73,13 +74,15 @@ func (l *gatewayLogin) prepare(configFile string) (err error) {
 // obtain leaves a valid certificate in the folder. It uses the token only if the cluster does not renew the stored one.
 func (l *gatewayLogin) obtain(ctx context.Context) error {
 	cluster, err := l.renew(ctx)
-	switch protocol.KindOf(err) {
-	case 0:
+	if err == nil {
 		return l.process.CheckJoin(ctx, cluster, []string{l.dir}, l.token)
-	case protocol.Unauthorized, protocol.WrongCluster:
-		if !strings.Contains(err.Error(), renewsNoGateway) {
-			return l.enroll(ctx, err)
-		}
+	}
+	if refusal := l.checkFormerCluster(ctx); refusal != nil {
+		return refusal
+	}
+	isRefused := protocol.KindOf(err) == protocol.Unauthorized || protocol.KindOf(err) == protocol.WrongCluster
+	if isRefused && !strings.Contains(err.Error(), renewsNoGateway) {
+		return l.enroll(ctx, err)
 	}
 	// The handshake fails here before a metaserver can refuse, so it looks like an outage. No waiting ends this one.
 	if trust.IsRefusedForCA(err) {
@@ -104,6 +107,15 @@ func (l *gatewayLogin) obtain(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// checkFormerCluster refuses the token of another cluster than the one that the gateway has served with its folder. The
+// same endpoint would otherwise serve other objects. A certificate does not show this, because a restore can replace the CA.
+func (l *gatewayLogin) checkFormerCluster(ctx context.Context) error {
+	if l.token == "" || !disks.Exists(l.path()) || l.process.FormerCluster().IsZero() {
+		return nil
+	}
+	return l.process.CheckJoin(ctx, l.process.FormerCluster(), []string{l.dir}, l.token)
 }
 
 // load returns Unauthorized if the folder has no certificate for the gateway's hosts.

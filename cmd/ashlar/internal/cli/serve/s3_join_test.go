@@ -3,11 +3,18 @@ package serve
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/diagnosis"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/monitor"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/role"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -42,5 +49,28 @@ func TestAGatewayStartsBesideOlderMetaservers(t *testing.T) {
 		if err := l.obtain(t.Context()); protocol.KindOf(err) != want || len(isAsked) == 0 {
 			t.Errorf("after %d refusals with %q: %v", len(isAsked), refusal, err)
 		}
+	}
+}
+
+func TestAGatewayDoesNotLeaveItsClusterForTheTokenOfAnother(t *testing.T) {
+	other, logger := serveAdminPort(t, protocol.ID{2}), slog.New(slog.DiscardHandler)
+	start := monitor.Start{Role: diagnosis.Gateway, Address: "127.0.0.1:7480", Join: []string{other.Listener.Addr().String()}}
+	memory, former := t.TempDir(), monitor.NewRecord(start)
+	former.File, former.Membership = start.NameRecord(memory), monitor.Membership{Cluster: protocol.ID{1}, HasServed: true}
+	if err := errors.Join(os.MkdirAll(filepath.Dir(former.File), 0o700), former.Save()); err != nil {
+		t.Fatal(err)
+	}
+	p := role.Open(role.Config{Start: start, Memory: memory, Logger: logger})
+	defer p.Close(t.Context(), nil)
+	token := join.Token{Pin: trust.PinOf(other.Certificate())}
+	l := gatewayLogin{addresses: start.Join, token: token.String(), dir: t.TempDir(), logger: logger, process: p}
+	if err := l.checkFormerCluster(t.Context()); err != nil {
+		t.Errorf("with its folder set aside: %v", err)
+	}
+	if err := join.WriteSecret(l.path(), trusttest.Join(t, trusttest.New(t).Issue(trust.Client))); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.obtain(t.Context()); protocol.KindOf(err) != protocol.WrongCluster || !strings.Contains(err.Error(), "the data in "+l.dir) {
+		t.Errorf("with its certificate: %v", err)
 	}
 }

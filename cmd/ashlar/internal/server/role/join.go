@@ -29,6 +29,9 @@ func (p *Process) CheckJoin(ctx context.Context, cluster protocol.ID, folders []
 	return j.Check(ctx, p.cfg.Logger)
 }
 
+// FormerCluster returns the cluster that this server has last served. It is zero if no record says that.
+func (p *Process) FormerCluster() protocol.ID { return p.snapshot().Cluster }
+
 // RefuseMistypedFolder fails if a metaserver would join with an empty folder, although the folder of the member at its
 // address is still there. The cluster cannot refuse that, because a metaserver that has lost its folder takes its old
 // place unattended.
