@@ -119,12 +119,8 @@ func (u *upload) createUpload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	request, cancel := sleep.WithGrace(ctx, c.abortTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		sleep.For(request, c.abortTimeout)
-		cancel()
-	})()
 	var ans pb.UploadCreateAnswer
 	err = c.meta.Mutate(request, session, protocol.PathUploadCreate, func(call *pb.Call) rpc.Message {
 		q := &pb.UploadCreateRequest{Call: call, Bucket: u.put.request.GetBucket()}

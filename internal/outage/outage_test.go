@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -170,7 +171,7 @@ func TestCancelingEndsTheWaitAndLaterTheCleanup(t *testing.T) {
 	o := simulate(t, DefaultLimit, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		ctx, end := ForCleanup(ctx, time.Second)
+		ctx, end := sleep.WithGrace(ctx, time.Second)
 		defer end()
 		request, b := awayFor(time.Hour)
 		return b.Do(ctx, request)

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -73,20 +72,6 @@ func Scale(ctx context.Context, pause time.Duration) time.Duration {
 		return max(time.Millisecond, time.Duration(float64(pause)*float64(limit)/float64(DefaultLimit)))
 	}
 	return pause
-}
-
-// ForCleanup returns a context that ends grace after ctx. So the release of a lock outlasts an outage while the run is
-// alive, and still gets a short time after the run was stopped.
-func ForCleanup(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
-	cleanup, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	unlink := context.AfterFunc(ctx, func() {
-		sleep.For(cleanup, grace)
-		cancel()
-	})
-	return cleanup, func() {
-		unlink()
-		cancel()
-	}
 }
 
 // NameCluster makes a second cluster a side of its own in the run of ctx.

@@ -34,3 +34,17 @@ func OrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// WithGrace returns a context that ends grace after ctx. So a request whose outcome must be known, or the release of a
+// lock, has no time limit while its caller is alive, and still gets a short time after that was stopped.
+func WithGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	unlink := context.AfterFunc(ctx, func() {
+		For(lasting, grace)
+		cancel()
+	})
+	return lasting, func() {
+		unlink()
+		cancel()
+	}
+}

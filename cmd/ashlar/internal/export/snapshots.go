@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/export/lastrun"
 	"github.com/ashlar/ashlar/internal/exportaccess"
 	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -106,7 +107,7 @@ func (w *writer) warnOfUserSnapshots(ctx context.Context, bucket string) error {
 }
 
 func (w *writer) releaseSnapshot(ctx context.Context, bucket, name string) {
-	ctx, cancel := outage.ForCleanup(ctx, releaseTimeout)
+	ctx, cancel := sleep.WithGrace(ctx, releaseTimeout)
 	defer cancel()
 	_, err := outage.Idempotent(ctx, w.Client, func() (client.Snapshot, error) {
 		return w.Client.DeleteSnapshot(ctx, bucket, name)

@@ -215,12 +215,8 @@ func (r *record) save(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	// An order cancels ctx, and then reads the record. A write that was given up could be applied after that reading.
-	saving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	saving, cancel := sleep.WithGrace(ctx, maxSaveDelay)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		sleep.For(saving, maxSaveDelay)
-		cancel()
-	})()
 	content, _ := json.Marshal(r) // It has only numbers and text.
 	condition := client.IfAbsent()
 	if !r.version.IsZero() {

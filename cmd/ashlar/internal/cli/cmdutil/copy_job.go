@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,9 +40,8 @@ func (j *CopyJob) Run(
 ) (_ *client.PrefixJob, err error) {
 	// Let the start request outlive a signal for a short time: the command needs the job's id to cancel the job or to
 	// print the id.
-	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	lasting, stop := sleep.WithGrace(ctx, cancelTimeout)
 	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(cancelTimeout, stop) })()
 	if j.ID, err = start(lasting); err != nil {
 		if lasting.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) {
 			j.App.Screen.Notef("ashlar: the job may have started anyway; see `ashlar job list --ended`")

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/outage"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -130,7 +130,7 @@ func (s *store) Sync(ctx context.Context) error {
 
 func (s *store) unlock() (err error) {
 	if s.lockName != "" {
-		ctx, cancel := outage.ForCleanup(s.lockContext, cleanupTimeout)
+		ctx, cancel := sleep.WithGrace(s.lockContext, cleanupTimeout)
 		defer cancel()
 		err = s.remove(ctx, s.lockName)
 	}

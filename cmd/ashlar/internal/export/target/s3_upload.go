@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/internal/outage"
 	"github.com/ashlar/ashlar/internal/remote"
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 const (
@@ -149,7 +149,7 @@ func (s *store) upload(ctx context.Context, file File, addParts func(*remote.Upl
 	if err = addParts(u); err == nil {
 		err = u.Complete(ctx)
 	}
-	ctx, cancel := outage.ForCleanup(ctx, cleanupTimeout)
+	ctx, cancel := sleep.WithGrace(ctx, cleanupTimeout)
 	defer cancel()
 	if err == nil || u.Abort(ctx) == nil {
 		_ = s.remove(ctx, record) // Likewise.
