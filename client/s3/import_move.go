@@ -79,10 +79,10 @@ func nameCopier(move *moving.Move, bucket string) moving.Copier {
 
 // copyOriginal imports or verifies all versions of o. It fails if anything of them would be lost.
 func copyOriginal(ctx context.Context, move *moving.Move, bucket string, o miniofolder.Object, verifies bool) error {
-	var problems []error
+	var problem error
 	note := func(p ImportProblem) {
-		if !p.Warning && len(problems) == 0 {
-			problems = append(problems, errors.New(p.What))
+		if !p.Warning && problem == nil {
+			problem = errors.New(p.What)
 		}
 	}
 	b := &bucketImport{
@@ -96,12 +96,12 @@ func copyOriginal(ctx context.Context, move *moving.Move, bucket string, o minio
 	if err != nil {
 		return err
 	}
-	if err := b.bringListedName(ctx, remote.ListVersions(o, b.listing()), ours); err != nil || problems == nil {
+	if err := b.bringListedName(ctx, remote.ListVersions(o, b.listing()), ours); err != nil || problem == nil {
 		return err
 	}
 	return protocol.Errorf(protocol.Unavailable, "%w", &protocol.Obstacle{
 		Why:  "the object is still in MinIO's files, and cannot be copied completely, which this request needs",
-		Next: "`ashlar doctor` and the server's log say why", Lasting: true, Err: problems[0],
+		Next: "`ashlar doctor` and the server's log say why", Lasting: true, Err: problem,
 	})
 }
 

@@ -80,7 +80,7 @@ func (s *Store) Read(ctx context.Context, v Version) (io.ReadCloser, error) {
 // each shard, and on any parity of each part's first block. FS mode has neither, so there a read from the start checks the ETag.
 func (s *Store) ReadFrom(ctx context.Context, v Version, offset int64) (io.ReadCloser, error) {
 	if v.Err == nil && v.stored != nil && v.stored.hasDoubtfulInline() {
-		if err := s.checkContent(ctx, v); err != nil {
+		if err := s.Check(ctx, v); err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +97,11 @@ func (s *stored) fitsInline(inline span) bool {
 	return len(s.parts) == 1 && inline.size == s.coding.framedSize(s.parts[0].Size)
 }
 
-func (s *Store) checkContent(ctx context.Context, v Version) error {
+// Check reads a version as Read does, and discards the content. A delete marker has none.
+func (s *Store) Check(ctx context.Context, v Version) error {
+	if v.Marker {
+		return v.Err
+	}
 	content, err := s.Read(ctx, v)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func (r *run) checkCopy(ctx context.Context, name objectName) error {
 // dropBadCopy deletes the copies of o if all its versions can be copied again. It adds to cause what became of them.
 func (r *run) dropBadCopy(ctx context.Context, o miniofolder.Object, cause error) error {
 	for _, v := range o.Versions {
-		if err := r.newCopyChecker().checkOriginal(ctx, v); err != nil {
+		if err := r.store.Check(ctx, v); err != nil {
 			return fmt.Errorf("%w; the copy stays, because its original is damaged too: %v", cause, err)
 		}
 	}

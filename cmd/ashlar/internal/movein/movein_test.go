@@ -2,7 +2,6 @@ package movein
 
 import (
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,7 +34,7 @@ func TestCheckRefusesOnlyWhatCannotBeServed(t *testing.T) {
 	check := func(folder string) error {
 		m, err := New(Config{Source: s3.MinIOFolders{Folders: []string{folder}}, HasMinIOData: true})
 		must(t, err)
-		return m.Check(t.Context(), slog.New(slog.DiscardHandler))
+		return m.Check(t.Context())
 	}
 	must(t, check(large))
 	err := check(drives[0])

@@ -127,7 +127,7 @@ func (m *Mover) refuseUnreadable(ctx context.Context, err error) error {
 func (m *Mover) NeedsCheck() bool { return m.cfg.HasMinIOData && !disks.HasAnyStore(m.disks()) }
 
 // Check refuses a move that cannot begin. It changes nothing, and reads only a sample of the objects.
-func (m *Mover) Check(ctx context.Context, _ *slog.Logger) error {
+func (m *Mover) Check(ctx context.Context) error {
 	store, _, err := open(ctx, m.cfg.Source)
 	if err != nil {
 		return m.refuseUnreadable(ctx, err)

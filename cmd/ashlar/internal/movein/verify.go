@@ -218,20 +218,6 @@ func (v *verifier) hashOriginal(ctx context.Context, original miniofolder.Versio
 	return hashOf(content)
 }
 
-// checkOriginal reads a version as an import does, with the check of its ETag.
-func (v *verifier) checkOriginal(ctx context.Context, original miniofolder.Version) error {
-	if original.Marker {
-		return original.Err
-	}
-	content, err := v.store.Read(ctx, original)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	_, err = io.Copy(io.Discard, content)
-	return err
-}
-
 // hashOf uses BLAKE3. Without the CPU's help, SHA-256 would take a third of a move that frees on the way.
 func hashOf(content io.Reader) ([]byte, error) {
 	h := protocol.NewHasher()

@@ -84,7 +84,7 @@ type Provisioner interface {
 	Mover
 	// Check runs before any disk is written, if NeedsCheck is true.
 	NeedsCheck() bool
-	Check(context.Context, *slog.Logger) error
+	Check(context.Context) error
 	// Obstacle says why clients must wait for Check or Provision, or is nil.
 	Obstacle() *protocol.Obstacle
 	// Provision runs before S3 requests are served, and is retried while the cluster is unavailable.
@@ -172,7 +172,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	if p := s.cfg.Provisioner; p != nil && p.NeedsCheck() {
-		err := s.waitBehindPlaceholder(ctx, address, func(ctx context.Context) error { return p.Check(ctx, s.logger) })
+		err := s.waitBehindPlaceholder(ctx, address, p.Check)
 		if err != nil || ctx.Err() != nil {
 			return err
 		}
