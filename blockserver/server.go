@@ -141,7 +141,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
 	disks := store.Config{
 		Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, ReadOnly: cfg.ReadOnly, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger,
-		HoldsClients: cfg.HoldsClients,
+		NeedsAllSpace: cfg.NeedsAllSpace,
 	}
 	var issued *join.File
 	disks.Admit = func(identity protocol.ID) (err error) {

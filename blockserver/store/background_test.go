@@ -74,10 +74,10 @@ func TestBackgroundWorkWaitsWhileClientsAreRefused(t *testing.T) {
 	}
 }
 
-func TestBackgroundWorkLeavesNoSpaceForClientsThatAreNotServed(t *testing.T) {
+func TestBackgroundWorkOfAMoveLeavesNoSpaceForClients(t *testing.T) {
 	dir := store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{Capacity: 1 << 30}), Capacity: 1 << 20}
 	holds := false
-	f := newFiller(t, store.Config{Dirs: []store.Dir{dir}, Marks: store.DefaultMarks, HoldsClients: func() bool { return holds }}, 2000)
+	f := newFiller(t, store.Config{Dirs: []store.Dir{dir}, Marks: store.DefaultMarks, NeedsAllSpace: func() bool { return holds }}, 2000)
 	f.fillInBackground(true)
 	holds = true
 	if f.store.Disk(0).NearlyFull {

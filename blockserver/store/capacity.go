@@ -243,7 +243,7 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 }
 
 func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
-	if why == forOrder && d.holdsClients != nil && d.holdsClients() {
+	if why == forOrder && d.needsAllSpace != nil && d.needsAllSpace() {
 		why = forClient
 	}
 	high, low := d.marks.limits(why)

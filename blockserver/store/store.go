@@ -103,9 +103,9 @@ type Config struct {
 	ReadOnly bool
 	// Marks are the watermarks that bound how full the disks may become.
 	Marks Marks
-	// HoldsClients may be nil. While it returns true, no client is served, so background work leaves no space for them.
-	// An import into a nearly full disk needs that, because it relies on erasure coding to make space.
-	HoldsClients func() bool
+	// NeedsAllSpace may be nil. While it returns true, background work leaves no space for clients.
+	// A move from MinIO on a nearly full disk needs that, because it relies on erasure coding to make space.
+	NeedsAllSpace func() bool
 	// Journal bounds each of the two files of a disk's journal, in bytes; 0 is
 	// DefaultJournal.
 	Journal int64

@@ -19,7 +19,7 @@ func (p *planningState) listRepairNodes(obs *Observation, h protocol.Hash, b *re
 	nodes = slices.DeleteFunc(nodes, func(node uint32) bool { return !p.isMember(node) || p.isAway(node) || copyOn(b, node) != nil })
 	takesCopy := func(node uint32) bool {
 		n := obs.node(node)
-		return n != nil && n.Reachable && !n.LacksSpace() && !n.Missing && copyOn(b, node) == nil
+		return n != nil && n.Reachable && !n.lacksSpace() && !n.Missing && copyOn(b, node) == nil
 	}
 	if !p.allowsSubstitutes() || slices.ContainsFunc(nodes, takesCopy) {
 		return nodes

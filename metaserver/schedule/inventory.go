@@ -195,7 +195,7 @@ func (w *walker) recopySuspect(h protocol.Hash, b *record.Block, n *Node) bool {
 // chooseRecopyTarget returns the first node that has space, or nil. An urgent block may use a reserve, and last that of a
 // node which refuses clients. Such nodes take turns, because any may have used up its reserve.
 func (w *walker) chooseRecopyTarget(h protocol.Hash, targets []*Node, isUrgent bool) *Node {
-	if at := slices.IndexFunc(targets, func(n *Node) bool { return !n.LacksSpace() }); at >= 0 {
+	if at := slices.IndexFunc(targets, func(n *Node) bool { return !n.lacksSpace() }); at >= 0 {
 		return targets[at]
 	}
 	if !isUrgent || len(targets) == 0 {
@@ -212,7 +212,7 @@ func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) 
 	if w.isPaused(state.ClassRebuild) {
 		return false
 	}
-	if n.LacksSpace() && !w.isLastShard(&w.obs, s) {
+	if n.lacksSpace() && !w.isLastShard(&w.obs, s) {
 		w.out.LacksSpace = true
 		return false
 	}

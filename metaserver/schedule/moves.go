@@ -155,7 +155,7 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 		switch n := p.obs.node(node); {
 		case n == nil || !n.Reachable:
 			silent = append(silent, fmt.Sprint(node))
-		case n.LacksSpace():
+		case n.lacksSpace():
 			full = append(full, fmt.Sprint(node))
 		}
 	}

@@ -223,7 +223,7 @@ func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
 		switch n := p.obs.node(node); {
 		case n == nil || !n.Reachable:
 			silent = append(silent, fmt.Sprint(node))
-		case n.LacksSpace():
+		case n.lacksSpace():
 			filled = append(filled, fmt.Sprint(node))
 		}
 	}

@@ -13,14 +13,14 @@ import (
 // writes. The rest of its space is its reserve. The node enforces this for each order (Order.CanWait), because the
 // leader's view of its space is seconds old.
 
-// LacksSpace reports whether the node has no space for background work that can wait.
-func (n *Node) LacksSpace() bool { return n.Full || n.NearlyFull }
+// lacksSpace reports whether the node has no space for background work that can wait.
+func (n *Node) lacksSpace() bool { return n.Full || n.NearlyFull }
 
-func respondsWithoutSpace(n Node) bool { return n.Reachable && n.LacksSpace() }
+func respondsWithoutSpace(n Node) bool { return n.Reachable && n.lacksSpace() }
 
 func (p *planner) lacksSpace(node uint32) bool {
 	n := p.obs.node(node)
-	return n != nil && n.LacksSpace()
+	return n != nil && n.lacksSpace()
 }
 
 func (p *planner) refusesClients(node uint32) bool {
@@ -28,7 +28,7 @@ func (p *planner) refusesClients(node uint32) bool {
 	return n != nil && n.Full
 }
 
-// lacksSpaceFor is LacksSpace for work that may free space. Such work goes on until clients are refused.
+// lacksSpaceFor is lacksSpace for work that may free space. Such work goes on until clients are refused.
 func (n *Node) lacksSpaceFor(freesSpace bool) bool { return n.Full || n.NearlyFull && !freesSpace }
 
 // freesSpace reports whether the work on a stripe lets deleted blocks go: it ends with such blocks, or it is forming to

@@ -35,7 +35,7 @@ func (o *Observation) skipsTarget(node uint32, isLost bool) bool {
 	if n == nil {
 		return isLost
 	}
-	return n.LacksSpace() || isLost && !n.Reachable
+	return n.lacksSpace() || isLost && !n.Reachable
 }
 
 // allowsSubstitutes reports whether, at the cluster's feature level, a copy on a fallback node (used while the target

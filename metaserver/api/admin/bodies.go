@@ -22,7 +22,7 @@ const (
 	PathRemoveMember  = "/v1/admin/remove-member"
 	PathGeneration    = "/v1/admin/start-generation"
 	PathBackup        = "/v1/admin/backup"
-	PathBackupParts   = "/v1/admin/backup-parts"
+	pathBackupParts   = "/v1/admin/backup-parts"
 	PathAuthority     = "/v1/admin/make-authority"
 	PathTakeAuthority = "/v1/admin/take-authority"
 	PathRecoveryKey   = "/v1/admin/recovery-key"

@@ -171,7 +171,7 @@ func (s *server) routes() *http.ServeMux {
 	handleVerb(s, mux, "POST "+PathRemoveMember, s.removeMember)
 	handleVerb(s, mux, "POST "+PathGeneration, s.startGeneration)
 	handle(mux, "GET "+PathBackup, s.backup)
-	handle(mux, "POST "+PathBackupParts, s.sendBackupParts)
+	handle(mux, "POST "+pathBackupParts, s.sendBackupParts)
 	handle(mux, "GET "+PathHealth, func(w http.ResponseWriter, _ *http.Request) { writePlain(w, http.StatusOK, "ok\n") })
 	handle(mux, "GET "+PathReady, s.ready)
 	handle(mux, "GET "+PathMetrics, promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: s.cfg.Timeout}).ServeHTTP)

@@ -23,7 +23,7 @@ var Roles = trust.Table{
 	PathAnnounce: trust.Meta,
 	PathMeet:     trust.Meta,
 
-	PathBackupParts: trust.Meta,
+	pathBackupParts: trust.Meta,
 
 	// The holder of a join token has no certificate yet.
 	join.PathEnroll: trust.Open,

@@ -180,7 +180,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
 	if p := s.cfg.Provisioner; p != nil {
-		s.cfg.Machine.HoldsClients = p.NeedsAllSpace
+		s.cfg.Machine.NeedsAllSpace = p.NeedsAllSpace
 	}
 	if err := s.openMachine(ctx, address); err != nil {
 		return err

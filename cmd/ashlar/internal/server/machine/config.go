@@ -69,8 +69,8 @@ type Config struct {
 	// of all together, and may be nil.
 	NodeMemory  int64
 	BlockMemory *blockserver.SharedMemory
-	// HoldsClients is as in blockserver.Config.
-	HoldsClients func() bool
+	// NeedsAllSpace is as in blockserver.Config.
+	NeedsAllSpace func() bool
 	// LogInSegments chooses the kind of Raft log, as in replica.Config.
 	LogInSegments bool
 	// CertificateLifetime replaces the default, for tests.

@@ -252,7 +252,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disks.Disk) (*blockse
 			Data:          []store.Dir{{Path: dir, Capacity: d.Capacity, Watcher: &d.Watcher}},
 			MaxMemory:     m.cfg.NodeMemory,
 			SharedMemory:  m.cfg.BlockMemory,
-			HoldsClients:  m.cfg.HoldsClients,
+			NeedsAllSpace: m.cfg.NeedsAllSpace,
 			Logger:        m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
