@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -44,17 +45,15 @@ func showFindingHistory(ctx context.Context, a *app.App, input string) error {
 	}
 	defer c.Close()
 	r := diagnosis.ReadCluster(ctx, c, readFindingHistory)
-	switch {
-	case r.Err != nil:
+	if r.Err != nil {
 		return r.Err
-	case r.Value.GetSinceUnixMs() != 0:
-	case r.Value == nil || r.Status.GetFeatureLevel() < 8:
+	}
+	if r.Value == nil || r.Status.GetFeatureLevel() < 8 {
 		return protocol.Errorf(protocol.Unsupported,
 			"the history of findings begins when the upgrade to feature level 8 is finalized; until then, see the logs of the servers")
-	default:
-		return protocol.Errorf(protocol.Unavailable, "the history of findings has not begun yet; try again in a few seconds")
 	}
-	h := findingHistory{KnownSinceUnixMs: r.Value.GetSinceUnixMs(), IsCurrent: r.IsCurrent, Findings: []pastFinding{}}
+	begins := cmp.Or(r.Value.GetSinceUnixMs(), time.Now().UnixMilli()) // A new cluster has none yet.
+	h := findingHistory{KnownSinceUnixMs: begins, IsCurrent: r.IsCurrent, Findings: []pastFinding{}}
 	for _, f := range r.Value.GetFindings() {
 		if f.EndedUnixMs == 0 || f.EndedUnixMs >= since.UnixMilli() {
 			h.Findings = append(h.Findings, pastFinding{
