@@ -1,5 +1,6 @@
 // Package audit has the console's page for the audit log: what was deleted or changed, by whom and why. It is for
-// operators, and words each row as `ashlar audit` does.
+// operators, and words each row as `ashlar audit` does. A bucket's tab Changes sums the rows up by sender, and leads
+// from there to revoking a key and to a restore.
 //
 // The page shows the newest audit rows first, but the metaservers list them only oldest first. So it reads successive
 // ranges of metadata versions, from the newest range to the oldest. Each page load sends a bounded number of requests,
@@ -29,6 +30,8 @@ func Section() web.Section {
 	return web.Section{Files: files, Routes: []web.Route{
 		{Pattern: "GET /audit", Handle: showAudit, Operator: true},
 		{Pattern: "GET /audit/before", Handle: showBefore, Operator: true},
+		{Pattern: "GET /buckets/{bucket}/changes", Handle: showChanges, Operator: true},
+		{Pattern: "GET /buckets/{bucket}/changes/restore", Handle: leadToRestore, Operator: true},
 	}}
 }
 

@@ -108,7 +108,7 @@ func revokeKey(r *web.Request) error {
 	if err := r.Admin.RevokeKey(r.Context(), k.ID); err != nil {
 		return err
 	}
-	return r.Done("/keys", "Revoked the key "+k.Title())
+	return r.Done(r.Next("/keys"), "Revoked the key "+k.Title())
 }
 
 func readTrimmed(r *web.Request, field string) string {

@@ -36,10 +36,13 @@ type Link struct {
 	Current   bool
 }
 
-// BucketPage returns the page for one tab of a bucket: objects, sizes, trash, snapshots or settings.
+// BucketPage returns the page for one tab of a bucket: objects, sizes, trash, snapshots, changes or settings.
 func (r *Request) BucketPage(bucket, tab string) Page {
 	p := Page{Title: bucket, Nav: "buckets", Crumbs: []Link{{Text: "Buckets", URL: "/buckets"}}}
-	for _, text := range []string{"Objects", "Sizes", "Trash", "Snapshots", "Settings"} {
+	for _, text := range []string{"Objects", "Sizes", "Trash", "Snapshots", "Changes", "Settings"} {
+		if text == "Changes" && !r.Who.Operator {
+			continue
+		}
 		name := strings.ToLower(text)
 		p.Tabs = append(p.Tabs, Link{Text: text, URL: BucketURL(bucket, strings.TrimSuffix("/"+name, "/objects")), Current: name == tab})
 	}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -102,6 +103,11 @@ func (r *Request) Confirm(text string) error {
 		return protocol.Errorf(protocol.InvalidArgument, "type %s to confirm", protocol.Quote(text))
 	}
 	return nil
+}
+
+// Next returns the address to which a form wants to return, or else fallback.
+func (r *Request) Next(fallback string) string {
+	return localAddress(cmp.Or(r.PostFormValue("next"), fallback))
 }
 
 // Done completes a successful form submission. It redirects the browser to address, where the message toast is shown
