@@ -3,7 +3,7 @@
 // -tools, its tests are skipped. `make sign-in` signs in at a real Keycloak.
 //
 // The Go side owns the processes. A script in scripts/ drives the browser with Playwright, and asks the Go side to start
-// a machine, to kill one, or to run a command: one line of JSON on its standard output, one line back.
+// a machine, to kill one, to run a command, or to attack a bucket: one line of JSON on its standard output, one line back.
 //
 // Invariants, by name:
 //

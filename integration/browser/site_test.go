@@ -20,7 +20,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// request is what a script asks for. Do is "start", "kill", "run" or "keycloak".
+// request is what a script asks for. Do is "start", "kill", "run", "keycloak", or a step of an attack.
 type request struct {
 	Do, Machine string
 	Args        []string
@@ -33,6 +33,9 @@ type site struct {
 	certificate string
 	first       *server.Machine
 	machines    map[string]*server.Machine
+	// endpoint is the gateway of the machine that has started last.
+	endpoint string
+	attack   *server.Attack
 }
 
 func newSite(t *testing.T) *site {
@@ -49,6 +52,12 @@ func (s *site) serve(r request) any {
 		return s.first.Run(r.Args...)
 	case "keycloak":
 		return s.startKeycloak(r.Args[0])
+	case "attack":
+		s.strike(r.Args[0], r.Args[1], r.Args[2])
+	case "await-refusal":
+		s.attack.AwaitRefusal()
+	case "check-restored":
+		s.attack.CheckRestored()
 	default:
 		s.t.Fatalf("the script asks for %q", r.Do)
 	}
@@ -66,7 +75,9 @@ func (s *site) start(name string, args []string) server.Started {
 			args = append(args, s.first.JoinWords()...)
 		}
 	}
-	return s.machines[name].Start(args...)
+	started := s.machines[name].Start(args...)
+	s.endpoint = started.Endpoint
+	return started
 }
 
 // writeCertificate writes a self-signed certificate for loopback and its key into one file.

@@ -21,6 +21,12 @@ export const kill = (machine) => ask({ do: "kill", machine });
 // startKeycloak returns the issuer and the file with its CA.
 export const startKeycloak = (console) => ask({ do: "keycloak", args: [console] });
 
+// attack fills a bucket, and lets a new key of that name damage it. The key goes on until it is revoked.
+export const attack = (bucket, key, objects) => ask({ do: "attack", args: [bucket, key, String(objects)] });
+// awaitRefusal waits until the attacker is refused, and then stops the other writer.
+export const awaitRefusal = () => ask({ do: "await-refusal" });
+export const checkRestored = () => ask({ do: "check-restored" });
+
 // ashlar runs a command on the first machine, and returns its result.
 export async function ashlar(...args) {
   const text = await ask({ do: "run", args: [...args, "-o", "json"] });

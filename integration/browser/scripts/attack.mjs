@@ -1,0 +1,68 @@
+// An operator recovers from ransomware as docs/recover/attack.md says: on a desktop, on a phone, and without scripts.
+import assert from "node:assert/strict";
+import { desktop, Tab, withBrowser } from "./browser.mjs";
+import { inspect, isFull, keepPicture, phone } from "./inspect.mjs";
+import { ashlar, attack, awaitRefusal, checkRestored, start, until } from "./site.mjs";
+
+const manyObjects = 10_000;
+const stories = [
+  { bucket: "locked", settings: ["--lock", "--retention", "compliance:30d"], objects: isFull ? manyObjects : 60, viewport: desktop, timezoneId: "America/New_York" },
+  { bucket: "with-trash", settings: ["--trash", "7d"], objects: 60, viewport: phone, timezoneId: "Asia/Kathmandu" },
+  { bucket: "no-scripts", settings: ["--versioning", "enabled"], objects: 60, viewport: phone, timezoneId: "Europe/Berlin", javaScriptEnabled: false },
+];
+
+async function recover(tab, { bucket, settings, objects, javaScriptEnabled = true }) {
+  const look = async (step) => {
+    if (javaScriptEnabled) await inspect(tab); // axe-core is a script
+    await keepPicture(tab, `attack-${bucket}-${step}`);
+  };
+  const key = `<b>laptop</b>-of-${bucket}`;
+  await ashlar("bucket", "create", bucket, ...settings);
+  await ashlar("gc", "set", "--audit-rows", String(Math.max(20, objects / 10)));
+  await attack(bucket, key, objects);
+
+  await tab.go("/buckets");
+  await tab.follow(tab.link(bucket));
+  await tab.follow(tab.link("Changes"));
+  const thief = tab.page.locator("main section").first();
+  assert.equal(await thief.locator("h2").innerText(), `Key ${key}`);
+  await thief.getByText(`delete: ${(objects / 2).toLocaleString("en-US")}`).waitFor();
+  await thief.getByText("Revoke the key…").click();
+  await look("changes");
+  await tab.follow(tab.button("Revoke key", thief));
+  await thief.getByText("revoked", { exact: true }).waitFor();
+  await awaitRefusal();
+  await look("revoked");
+
+  await tab.follow(tab.link("Show the bucket just before this", thief));
+  await tab.see("00001.jpg");
+  await tab.page.goBack();
+  if (objects < manyObjects) {
+    await tab.follow(tab.link("Show in the audit log", thief));
+    await look("audit");
+    await tab.follow(tab.link("Show the bucket just before this").last());
+    await tab.see("00001.jpg");
+    await tab.go(`/buckets/${bucket}/changes`);
+  }
+  await tab.follow(tab.link("Preview a restore to before this", thief));
+  await tab.see(objects < manyObjects ? `${objects} to restore` : /\d to restore/); // a long comparison may end early
+  await look("preview");
+  await tab.page.getByLabel(/to confirm/).fill(bucket);
+  await tab.follow(tab.button("Restore"));
+  await until("the restore has ended", async () => !(await ashlar("job", "list"))?.some(({ kind, state }) => kind === "restore" && state === "running"));
+  await checkRestored();
+}
+
+await withBrowser(async (browser) => {
+  const { console: origin } = await start("host1", "disk");
+  const first = await Tab.open(browser, origin);
+  await first.signInByLink((await ashlar("console", "link", origin)).link);
+  const storageState = await first.page.context().storageState();
+  await first.page.close();
+  for (const story of stories) {
+    const { viewport, timezoneId, javaScriptEnabled } = story;
+    const tab = await Tab.open(browser, origin, { viewport, timezoneId, javaScriptEnabled, storageState });
+    await recover(tab, story);
+    await tab.page.close();
+  }
+});
