@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -68,14 +69,9 @@ func (m *model) coverFrom(v protocol.Version, buckets ...string) {
 }
 
 func (w *world) save() {
-	now := moment{w.m.Version(), w.now, map[string]map[string]object{}}
+	now := moment{w.m.Version(), w.now + w.skew, map[string]map[string]object{}}
 	for _, bucket := range buckets {
-		now.buckets[bucket] = map[string]object{}
-		for _, name := range names {
-			if o, err := w.lookUp(bucket, name, nil); err == nil {
-				now.buckets[bucket][name] = o
-			}
-		}
+		now.buckets[bucket] = w.readAll(bucket, nil)
 	}
 	w.moments = append(w.moments, now)
 }
@@ -226,6 +222,10 @@ func (w *world) checkDate(bucket string, unixMs int64) {
 	}
 	from, hasTrash := w.covered[bucket]
 	switch {
+	case err == nil && dated.Is(state.VersionFromPB(ans.At)):
+		if w.Counts["date found in versions"]++; !w.isOneOf(bucket, ans.At, then.buckets[bucket]) {
+			w.Fail("date", "%s at %d is %+v; it was %+v", bucket, unixMs, w.readAll(bucket, ans.At), then.buckets[bucket])
+		}
 	case err == nil:
 		found := w.momentAt(state.VersionFromPB(ans.At))
 		if w.Counts["date found"]++; !maps.Equal(found.buckets[bucket], then.buckets[bucket]) || ans.UnixMs != second || !w.checkMoment(bucket, found) {

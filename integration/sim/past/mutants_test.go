@@ -25,3 +25,8 @@ func TestMutants(t *testing.T) {
 		})
 	}
 }
+
+func TestMutantsOfSeconds(t *testing.T) {
+	open := func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, state.LossLeavesGap) }
+	seeded.CatchMutant(t, past.RunSeconds, open, mutantSeeds)
+}

@@ -1,21 +1,23 @@
 package past_test
 
 import (
+	"cmp"
 	"flag"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim/past"
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 var (
-	seeds = flag.Uint64("past.seeds", 0, "how many seeds TestEveryMomentEqualsTheModel runs; 0 means those of the tier")
+	seeds = flag.Uint64("past.seeds", 0, "how many seeds each test runs; 0 means those of the tier")
 	first = flag.Uint64("past.first", 1, "the first seed")
 )
 
 func TestEveryMomentEqualsTheModel(t *testing.T) {
 	events := []string{
-		"moment read", "moment refused", "date found", "lost version", "object only in snapshots",
+		"moment read", "moment refused", "date found", "date found in versions", "lost version", "object only in snapshots",
 		"commit", "append-upload", "copy-page", "delete", "delete-versions", "undelete", "copy-prefix-step", "delete-prefix-step",
 		"update-bucket", "create-snapshot", "delete-snapshot", "empty-trash", "trim-past", "unreference", "start-generation",
 		"restore done", "restore of a deleted bucket done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",
@@ -24,5 +26,26 @@ func TestEveryMomentEqualsTheModel(t *testing.T) {
 	}
 	for _, event := range seeded.RunSeeds(t, past.Run, *first, *seeds, events) {
 		t.Errorf("never happened: %s", event)
+	}
+}
+
+func TestEverySecondEqualsTheModelOrIsRefused(t *testing.T) {
+	read, refused := 0, 0
+	run := func(seed uint64, open seeded.Open) seeded.Result {
+		r := past.RunSeconds(seed, open)
+		read += r.Counts["second read"]
+		refused += r.Counts["second refused"]
+		return r
+	}
+	events := []string{
+		"second read", "second incomplete", "second from the trash", "second restored", "version expired", "clock set",
+		"delete-versions", "undelete", "create-snapshot", "import",
+	}
+	for _, event := range seeded.RunSeeds(t, run, *first, cmp.Or(*seeds, tier.Pick[uint64](8, 120, 2000)), events) {
+		t.Errorf("never happened: %s", event)
+	}
+	// These are seconds of which every object is left. A removed marker, a wrong clock or a merged gap can still hide them.
+	if refused > read/5 {
+		t.Errorf("%d seconds were refused although their objects are left, and only %d were read", refused, read)
 	}
 }

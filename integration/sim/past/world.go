@@ -20,6 +20,8 @@
 //   - freed: when all snapshots and objects are deleted and the time has passed, nothing is left.
 //   - state: the invariants of package state hold.
 //
+// [RunSeconds] reads a bucket by time from its object versions, also imported ones, while versions expire and clocks are wrong.
+//
 // Package sim simulates the nodes' disks and the network. Here the only node's write acknowledgements are always true.
 package past
 
@@ -52,10 +54,10 @@ type world struct {
 	table *table.Memory
 	m     *state.Machine
 
-	// now is the true time, which every clock shows. The leader of term has led since ledFrom.
-	now, ledFrom int64
-	term         uint64
-	generation   uint32
+	// now is the true time, and the clocks are ahead of it by skew. The leader of term has led since ledFrom.
+	now, skew, ledFrom int64
+	term               uint64
+	generation         uint32
 	// level is the feature level that the upgrade brings.
 	level uint32
 	// numbers counts the blocks, uploads, sessions and snapshots that were named.
@@ -74,15 +76,14 @@ type backup struct {
 	model
 }
 
-// Run runs one seed. It counts how often each command has changed something, and some events.
-func Run(seed uint64, open seeded.Open) seeded.Result {
+// newWorld returns a cluster with one node, at feature level 2.
+func newWorld(seed uint64, open seeded.Open) *world {
 	w := &world{
 		rng: rand.New(rand.NewPCG(seed, 0x70617374)), open: open,
 		Result: seeded.Result{Counts: map[string]int{}}, now: epoch, ledFrom: epoch, term: 1, generation: 1,
 	}
 	w.model, w.level = newModel(), []uint32{3, state.FeatureLevel, 4, state.FeatureLevel}[seed%4]
 	w.load(nil)
-	upgradeAt, restores := seeded.Pick(w.rng, 0, 0, 0, 60), w.chance(0.3)
 	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
 		Cluster: seeded.IDOf("cluster"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: 2},
 	}}})
@@ -90,6 +91,13 @@ func Run(seed uint64, open seeded.Open) seeded.Result {
 		Identity: seeded.IDOf("node"), Address: "node:1", Start: seeded.IDOf("start"),
 		Disks: []*pb.DiskInfo{{Disk: seeded.IDOf("disk"), CapacityBytes: 1 << 30}},
 	}}})
+	return w
+}
+
+// Run runs one seed. It counts how often each command has changed something, and some events.
+func Run(seed uint64, open seeded.Open) seeded.Result {
+	w := newWorld(seed, open)
+	upgradeAt, restores := seeded.Pick(w.rng, 0, 0, 0, 60), w.chance(0.3)
 	w.setTrash(buckets[0], true)
 	for step := 0; step < steps && w.Failure == ""; step++ {
 		w.passTime()
@@ -128,7 +136,7 @@ func (w *world) apply(c *record.Command) *record.Result {
 	if w.Failure != "" {
 		return &record.Result{Kind: uint32(protocol.Internal)}
 	}
-	c = &record.Command{Body: c.Body, NowUnixMs: w.now, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom)}
+	c = &record.Command{Body: c.Body, NowUnixMs: w.now + w.skew, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom)}
 	before := w.m.Version()
 	r := w.Apply(w.m, w.term, w.now-epoch, c)
 	if r == nil {

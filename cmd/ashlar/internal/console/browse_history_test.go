@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 func TestVersions(t *testing.T) {
@@ -89,4 +90,34 @@ func TestSnapshots(t *testing.T) {
 	s.Get("/buckets/published").Expect(200, "read-only", "same").ExpectNo("Upload")
 	s.Get("/buckets/published/object?name=same").Expect(200, "then")
 	s.Post(s.url("/snapshots/delete", "name", "monday")).Expect(200, "published as published").ExpectNo("snapshot-monday")
+}
+
+func TestRestoreFromVersions(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled})
+	purged := s.put("purged", "then")
+	s.put("changed", "then")
+	then := time.Now().Truncate(time.Second).Add(time.Second)
+	wait.Until(t, "the next second", func() bool { return time.Now().After(then) })
+	at := then.Format(time.RFC3339)
+	s.put("changed", "now")
+	s.put("new", "now")
+
+	s.Get(s.url("/snapshots")).Expect(200, "The object versions cover every second since")
+	listing := s.Get(s.url("", "at", at)).Expect(200, "as of", "changed").ExpectNo("name=new", "incomplete", "Fork the bucket…")
+	s.Get(s.link(s.Get(s.link(listing, "name=changed")), "/content")).Expect(200, "then")
+	review := s.Get(s.url("/restore", "at", at)).Expect(200, "1 to restore 1 to delete 1 unchanged", "only adds versions")
+	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(200)
+	s.awaitJobs()
+	s.expect("changed", "then", "purged", "then")
+
+	s.put("changed", "again")
+	must(t, s.Client.Delete(t.Context(), "docs", "purged", client.WithVersionID(purged.VersionID)))
+	s.Get(s.url("", "at", at)).Expect(200, "may be incomplete")
+	review = s.Get(s.url("/restore", "at", at)).Expect(200, "may be incomplete", "Restore what is left")
+	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(404, "may be incomplete")
+	s.expect("changed", "again")
+	s.Post(s.link(review, "/restore"), "confirm", "docs", "accept-incomplete", "on").Expect(200, "the versions that are left")
+	s.awaitJobs()
+	s.expect("changed", "then")
 }
