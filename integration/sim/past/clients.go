@@ -28,15 +28,9 @@ func (w *world) act() {
 	case n < 42:
 		w.deleteItems(bucket, &pb.DeleteItem{Name: name}, &pb.DeleteItem{Name: seeded.Pick(w.rng, names...)})
 	case n < 52:
-		if v := seeded.Pick(w.rng, w.versions(bucket)...); v != nil {
-			w.deleteItems(bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
-		}
+		w.purge(bucket)
 	case n < 64:
-		if t := seeded.Pick(w.rng, w.trashed(bucket)...); t != nil {
-			w.apply(&record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{
-				Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, Precondition: &pb.Precondition{}, KeepId: w.chance(0.4),
-			}}})
-		}
+		w.undelete(bucket)
 	case n < 69:
 		w.apply(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{
 			Bucket: bucket, Prefix: "a/", ToBucket: buckets[1-slices.Index(buckets, bucket)], ToPrefix: "a/", Moves: w.chance(0.7),
@@ -45,10 +39,7 @@ func (w *world) act() {
 		w.apply(&record.Command{Body: &record.Command_DeletePrefix{DeletePrefix: &pb.DeletePrefixRequest{Bucket: bucket, Prefix: "a"}}})
 	case n < 73:
 		if bucket == buckets[0] || w.chance(0.1) {
-			versioning := seeded.Pick(w.rng, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_SUSPENDED)
-			w.apply(&record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{
-				Bucket: bucket, Change: &pb.BucketChange{Versioning: versioning},
-			}}})
+			w.setVersioning(bucket)
 		}
 	case n < 76:
 		w.setTrash(bucket, w.chance(0.6))
@@ -67,6 +58,27 @@ func (w *world) act() {
 	case len(w.snapshots) > 0:
 		w.deleteSnapshot(w.rng.IntN(len(w.snapshots)))
 	}
+}
+
+func (w *world) purge(bucket string) {
+	if v := seeded.Pick(w.rng, w.versions(bucket)...); v != nil {
+		w.deleteItems(bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
+	}
+}
+
+func (w *world) undelete(bucket string) {
+	if t := seeded.Pick(w.rng, w.trashed(bucket)...); t != nil {
+		w.apply(&record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{
+			Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, Precondition: &pb.Precondition{}, KeepId: w.chance(0.4),
+		}}})
+	}
+}
+
+func (w *world) setVersioning(bucket string) {
+	versioning := seeded.Pick(w.rng, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_SUSPENDED)
+	w.apply(&record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{
+		Bucket: bucket, Change: &pb.BucketChange{Versioning: versioning},
+	}}})
 }
 
 // put stores content that no other object has: inline, in a block, or in the page of an upload.

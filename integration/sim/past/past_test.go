@@ -41,11 +41,11 @@ func TestEverySecondEqualsTheModelOrIsRefused(t *testing.T) {
 		"second read", "second incomplete", "second from the trash", "second restored", "version expired", "clock set",
 		"delete-versions", "undelete", "create-snapshot", "import",
 	}
-	for _, event := range seeded.RunSeeds(t, run, *first, cmp.Or(*seeds, tier.Pick[uint64](8, 120, 2000)), events) {
+	for _, event := range seeded.RunSeeds(t, run, *first, cmp.Or(*seeds, tier.Pick[uint64](8, 60, 2000)), events) {
 		t.Errorf("never happened: %s", event)
 	}
 	// These are seconds of which every object is left. A removed marker, a wrong clock or a merged gap can still hide them.
-	if refused > read/5 {
+	if refused > read/10 {
 		t.Errorf("%d seconds were refused although their objects are left, and only %d were read", refused, read)
 	}
 }

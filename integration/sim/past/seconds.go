@@ -121,15 +121,21 @@ func (w *secondsWorld) step() {
 	case w.history == mixed && n < 72:
 		w.expire()
 		w.lead()
+	case w.history == mixed && n < 74:
+		w.setVersioning(w.bucket)
+	case w.history == mixed && n < 76:
+		w.setTrash(w.bucket, w.chance(0.6))
+	case w.history == mixed && n < 80:
+		w.undelete(w.bucket)
+	case w.history == mixed && n < 83:
+		w.purge(w.bucket)
 	case w.history == mixed:
 		w.act()
 	case w.history == expiring && n < 76:
 		w.now += w.rng.Int64N(12 * hour)
 		w.expire()
 	case w.history == skewed && n < 68:
-		if v := seeded.Pick(w.rng, w.versions(w.bucket)...); v != nil {
-			w.deleteItems(w.bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
-		}
+		w.purge(w.bucket)
 	case w.history == skewed && n < 80 && w.m.Level() >= dated.Level:
 		late := w.rng.Int64N(3000)
 		w.skew -= late

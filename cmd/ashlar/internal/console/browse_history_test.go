@@ -115,7 +115,7 @@ func TestRestoreFromVersions(t *testing.T) {
 	must(t, s.Client.Delete(t.Context(), "docs", "purged", client.WithVersionID(purged.VersionID)))
 	s.Get(s.url("", "at", at)).Expect(200, "may be incomplete")
 	review = s.Get(s.url("/restore", "at", at)).Expect(200, "may be incomplete", "Restore what is left")
-	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(404, "may be incomplete")
+	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(410, "may be incomplete")
 	s.expect("changed", "again")
 	s.Post(s.link(review, "/restore"), "confirm", "docs", "accept-incomplete", "on").Expect(200, "the versions that are left")
 	s.awaitJobs()
