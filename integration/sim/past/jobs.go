@@ -138,6 +138,8 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 	case row.Copy.Lapsed && !j.isPinned:
 		w.Counts["job lapsed"]++
 		return true
+	case row.State == record.PrefixJob_CANCELED && w.hasComeBack(j.to, j.id):
+		return true
 	case row.State != record.PrefixJob_DONE || row.Copy.Failed > 0:
 		w.Fail("job", "%+v has ended as %v", j, row)
 	default:
@@ -155,4 +157,12 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 		}
 	}
 	return true
+}
+
+// hasComeBack reports whether an undelete has recreated a deleted bucket since a version. The rules of access that return
+// with it end its jobs.
+func (w *world) hasComeBack(bucket string, since protocol.Version) bool {
+	row, err := state.BucketRow(w.table, bucket)
+	w.Require(err)
+	return row.Returned != nil && since.Less(state.VersionFromPB(row.Created))
 }
