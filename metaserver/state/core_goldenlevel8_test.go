@@ -11,6 +11,7 @@ import (
 func sampleLevel8() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleAudit()...)
+	all = append(all, sampleGaps()...)
 	return all
 }
 
@@ -18,6 +19,7 @@ func sampleLevel8() []*record.Command {
 func sampleRowsLevel8() []sample {
 	var all []sample
 	all = append(all, sampleRowsOfAudit()...)
+	all = append(all, sampleRowsOfGaps()...)
 	return all
 }
 
