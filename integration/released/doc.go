@@ -26,7 +26,7 @@
 //	integration/testdata/released/server.py make bin/ashlar DIR
 //	integration/testdata/released/record DIR
 //
-// Then copy the chart's values.yaml and the last routes.txt to DIR, and add the new paths of docs/reference/roles.md.
+// Then copy the chart's values.yaml and the last routes.txt to DIR, and add the new paths of docs/internals/roles.md.
 // Remove api.zip.zst of the release before, and add the commit to cluster.Releases. Raise release.Number and the
 // chart's version, and check that release.Previous names the release. Leave featurelevel.Automatic, so that a cluster
 // that skips a release keeps its way back. Change nothing else in the folder of a release.

@@ -51,7 +51,7 @@ func TestRolesReferenceIsFresh(t *testing.T) {
 		return []string{""}
 	})
 	b.WriteString("\n## Metaserver, Raft port\n\nAll connections need the role meta.\n")
-	checkPage(t, "roles.md", b.String())
+	checkPage(t, "../internals/roles.md", b.String())
 }
 
 // writeRoles writes one row for all paths that have the same roles and further cells.
