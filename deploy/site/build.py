@@ -1,7 +1,7 @@
 """Builds the manual as a website, for `make site`.
 
 The pages are written for GitHub. This script adapts a copy of them, adds the help of the commands, runs Zensical,
-and checks the links of the result.
+and checks the links and the search of the result.
 """
 
 import argparse
@@ -123,6 +123,13 @@ def make_navigation(pages):
     return top + [{title: sections[title]} for title in titles]
 
 
+def wrap_search(site):
+    """Puts search.js in the place of Zensical's search worker, which search.js then loads as engine.js."""
+    [worker] = site.glob("assets/javascripts/workers/search.*.js")
+    worker.rename(worker.with_name("engine.js"))
+    shutil.copyfile(HERE / "search.js", worker)
+
+
 class BuiltPage(HTMLParser):
     """The anchors and links of an HTML file."""
 
@@ -170,8 +177,13 @@ def main():
         (work / "mkdocs.yml").write_text(yaml.safe_dump(config), "utf-8")
         subprocess.run([Path(sys.executable).with_name("zensical"), "build"], cwd=work, check=True)
         shutil.copytree(work / "site", args.site)
+    wrap_search(args.site)
     if broken := list(find_broken_links(args.site.resolve())):
         sys.exit("\n".join(broken))
+    if not shutil.which("node"):
+        print("The search was not checked, because Node.js is not installed.", file=sys.stderr)
+        return
+    sys.exit(subprocess.run(["node", HERE / "check-search.js", args.site], check=False).returncode)
 
 
 if __name__ == "__main__":
