@@ -32,8 +32,8 @@ func LoginCommand(a *app.App) *cobra.Command {
 		Short: "Log in to a cluster from another machine, with a join token",
 		Long: "login gets a certificate from a metaserver and stores it in your configuration folder. All later\n" +
 			"commands use it, and the cluster that it belongs to, unless --endpoints or --tls-cert name another.\n" +
-			"It is valid for 30 days. Commands and programs that use it renew it long before that.\n\n" +
-			"On the machine of a metaserver, --dir can replace the token. It names the folder of that\n" +
+			"It is valid for 30 days. Commands and programs that use it renew it automatically.\n\n" +
+			"On the machine of a metaserver, you need no token: give --dir with the folder of that\n" +
 			"metaserver, which only its user can read.\n\n" +
 			"If the servers run with --peers, their shared secret can replace the token, as for a job in Kubernetes.\n" +
 			"The address is then a list of hosts as in --peers, and the role is admin.",

@@ -27,13 +27,13 @@ func DuCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "du [BUCKET[/PREFIX]]",
 		Short: "Show the usage of buckets, and the sizes of folders",
-		Long: "du shows what each bucket holds, or what the usage of one bucket consists of. The numbers are\n" +
+		Long: "du shows the usage of each bucket, or a breakdown of the usage of one bucket. The numbers are\n" +
 			"exact, and take constant time for a bucket of any size. They are the sizes of the objects, before\n" +
 			"deduplication, compression and replication; `ashlar status` shows the space on the disks.\n\n" +
 			"With a PREFIX, du lists the current objects whose names begin with it, and adds them up.\n" +
 			"With --depth, it also shows their folders, the largest first. Each includes its subfolders.\n\n" +
 			"With --unique, du shows what deleting a bucket, a prefix or a snapshot would free: the space on the\n" +
-			"disks that nothing else holds, after compression and with copies or parity. It scans the metadata of\n" +
+			"disks that nothing else uses, after compression and with copies or parity. It scans the metadata of\n" +
 			"the objects. Above " + strconv.Itoa(estimate.MaxExactBlocks) + " blocks it samples, and prints margins of error. Only operators may use it.",
 		Example: "  ashlar du\n  ashlar du docs\n  ashlar du --depth 1 docs\n  ashlar du docs/2024/\n" +
 			"  ashlar du --unique docs\n  ashlar du --unique docs --snapshot monday",

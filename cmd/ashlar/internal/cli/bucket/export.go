@@ -41,12 +41,12 @@ func ExportCommand(a *app.App) *cobra.Command {
 			"https://HOST/BUCKET[/PREFIX] of an S3 store. Each bucket is copied from a snapshot, while writers go on.\n" +
 			"Current objects become the files TARGET/BUCKET/NAME. TARGET/.ashlar has the older versions, and a catalog\n" +
 			"with ids, checksums, metadata, tags, locks and settings. `ashlar import TARGET` restores them.\n" +
-			"Snapshots hold only current objects, so tags, locks and noncurrent versions are read during the run.\n" +
+			"Snapshots contain only current objects, so tags, locks and noncurrent versions are read during the run.\n" +
 			"If they change meanwhile, export takes a new snapshot, or says that they may be newer.\n\n" +
 			"A later run sends only what has changed. What was deleted or replaced stays restorable for --keep. You can\n" +
 			"stop export at any time: the previous run stays restorable, and the same command resumes. If a bucket or an\n" +
 			"object cannot be read, export copies the rest and exits with 10.\n\n" +
-			"The export remembers --keep. Bucket policies do not stop an operator's export; the audit log records it.\n" +
+			"Later runs remember --keep. Bucket policies do not stop an operator's export; the audit log records it.\n" +
 			"With --age-identity, all files are encrypted with age, and their names are hidden.",
 		Example: "  ashlar export /mnt/usb/ashlar\n" +
 			"  ashlar export /mnt/nas/photos --bucket photos --keep 90d\n" +

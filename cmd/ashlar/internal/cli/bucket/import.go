@@ -45,13 +45,14 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
 			"CORS rules, tags, its quota in MinIO, and the notification rules of webhooks that are registered here.\n" +
 			"import only reads the source, and checks the content against its ETag or checksum.\n\n" +
-			"You can stop import at any time. The same command resumes it, and later copies what has changed. It\n" +
-			"ends with a list of what it could not copy, and then exits with 10.\n\n" +
+			"You can stop import at any time. The same command resumes it, and later copies what has changed. If it\n" +
+			"could not copy something, it lists that at the end, and exits with 10.\n\n" +
 			"--verify changes no object and no setting. It records the differences that it finds in the bucket, so\n" +
 			"`ashlar doctor` warns of them, and a run without differences clears that record.\n\n" +
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
-			"A bucket records its sources. `ashlar import --forget BUCKET` clears that, and deletes no object.\n\n" +
+			"A bucket records where it was imported from, and what was left out. `ashlar import --forget BUCKET` clears\n" +
+			"that record and the warnings of `ashlar doctor`. It deletes no object.\n\n" +
 			"EXPORT is the folder, or the URL with a bucket, that `ashlar export` has written. import then restores\n" +
 			"owners, ACLs and all settings too. A new bucket admits only operators until it is complete. In a bucket\n" +
 			"that is in use, import replaces and hides nothing without --overwrite.\n\n" +
@@ -60,8 +61,8 @@ func ImportCommand(a *app.App) *cobra.Command {
 			"MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY from --source-key, or else the environment.\n\n" +
 			"With --identities there is no URL. import then reads the archive of `mc admin cluster iam export`, and\n" +
 			"creates MinIO's policies, groups, users and service accounts, with their secrets. It translates the\n" +
-			"policies, so that they have the same effect as in MinIO, and lists what cannot be imported. What exists\n" +
-			"here with other content stays, unless you give --overwrite.",
+			"policies, so that they have the same effect as in MinIO, and lists what cannot be imported. An existing\n" +
+			"user, group, policy or key that differs is kept, unless you give --overwrite.",
 		Example: "  ashlar import http://127.0.0.1:9000 --source-key /etc/default/minio --dry-run\n" +
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
 			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify\n" +

@@ -19,7 +19,8 @@ func NodeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
 		Short: "Show, drain, maintain and remove blockservers",
-		Long: "A node is a blockserver. Its state is joining, up, down, maintenance, draining, drained or\n" +
+		Long: "A node is a blockserver, the process that stores the content of objects. With `ashlar server`, each\n" +
+			"disk is a node. Its state is joining, up, down, maintenance, draining, drained or\n" +
 			"removed. The cluster notices by itself when a node is down, up again, or drained. The commands\n" +
 			"below start the other states. A new node in a cluster with data gets blocks only after\n" +
 			"`ashlar layout apply --add`.\n\n" +

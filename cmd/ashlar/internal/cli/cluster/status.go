@@ -32,9 +32,9 @@ func StatusCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health, activity and usage of the cluster",
-		Long: "status shows what is wrong with the cluster and what you can do, then its current work, the loss\n" +
-			"of which disks and machines it survives, how much it stores, and how much more fits.\n\n" +
-			"It asks the leader. With --stale it asks any metaserver, which also works\n" +
+		Long: "status shows the cluster's problems and how to fix them, its background work, which failures of disks\n" +
+			"and machines it can survive, how much it stores, and how much more it can store.\n\n" +
+			"It asks the leading metaserver. With --stale it asks any metaserver, which also works\n" +
 			"without a leader. --watch repeats the status until you stop it: on a terminal, each update\n" +
 			"replaces the previous one; a file or pipe gets one line per update.",
 		Example: "  ashlar status\n  ashlar status --watch\n  ashlar status -o json | jq .counters.logical_bytes",

@@ -18,8 +18,8 @@ import (
 
 // FilterHelp describes --include and --exclude in a command's help.
 const FilterHelp = "--include and --exclude choose names by rclone's patterns: `*.jpg` matches at any depth, `/a.txt` only at\n" +
-	"the top, and `cache/` a folder with all below it. The last one that matches decides. If the first is\n" +
-	"--include, names that none matches are left out."
+	"the top, and `cache/` a folder with all below it. The last pattern that matches decides. If the first is\n" +
+	"--include, names that match no pattern are left out."
 
 // FilterFlags holds --include and --exclude, which select the files or objects that a command works on, and --dry-run.
 type FilterFlags struct {

@@ -26,7 +26,7 @@ type KeyFlags struct {
 func (k *KeyFlags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.Root.File, "root-key-file", "", "`file` with the root key of encrypted folders")
 	cmd.Flags().StringVar(&k.Root.Command, "root-key-command", "", "`command` that prints that root key")
-	cmd.Flags().StringVar(&k.RecoveryFile, "recovery-key-file", "", "`file` with the cluster's recovery key, which opens them too; - reads standard input")
+	cmd.Flags().StringVar(&k.RecoveryFile, "recovery-key-file", "", "`file` with the cluster's recovery key, which also opens encrypted folders; - reads standard input")
 }
 
 // Load reads the keys. The command is interactive, so a key command that fails is not retried.

@@ -57,12 +57,12 @@ func CpCommand(a *app.App) *cobra.Command {
 			"compares the bytes instead of the times.\n\n" +
 			"A name that begins with \"/\", \"./\" or \"../\" is a local file. A name that begins with \"ashlar://\" is\n" +
 			"in the cluster. If neither FROM nor TO begins like this, cp checks which files and objects exist.\n" +
-			"If it still cannot decide, it copies nothing and asks you to be exact.\n\n" +
+			"If it still cannot decide, it copies nothing and asks you to add \"./\" or \"ashlar://\".\n\n" +
 			"If both begin with \"ashlar://\", cp copies within the cluster, without moving any bytes. With -r it copies\n" +
 			"every object whose name begins with FROM/, and skips those that TO has already. The cluster does this\n" +
 			"as a job (`ashlar job list`), which replaces nothing that is written after it began. Ctrl-C cancels\n" +
 			"the job; the same command then copies the rest. With a filter or --dry-run, there is no job.\n\n" +
-			"--at copies from an earlier point in time, also onto the same name.\n" + cmdutil.MomentHelp + "\n\n" + cmdutil.FilterHelp,
+			"--at copies from an earlier point in time. FROM and TO may then be the same name.\n" + cmdutil.MomentHelp + "\n\n" + cmdutil.FilterHelp,
 		Example: "  ashlar cp -r \"$(go env GOROOT)\" src/go\n  ashlar cp -r src/go ./back\n  ashlar cp -r ashlar://src/go ashlar://archive/go",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -36,8 +36,8 @@ func LsCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [BUCKET[/PREFIX]]",
 		Short: "List buckets or objects",
-		Long: "ls lists all buckets, or the objects of one bucket whose names begin with PREFIX, sorted by their\n" +
-			"bytes. Without -r it shows names only up to the next \"/\". With -o json it prints one object per\n" +
+		Long: "ls lists all buckets, or the objects of one bucket whose names begin with PREFIX, sorted by name in byte\n" +
+			"order. Without -r it shows names only up to the next \"/\". With -o json it prints one object per\n" +
 			"line. If the bucket does not exist, ls fails. If there are no objects, it prints nothing.\n\n" +
 			"--deleted lists the trash: all buckets with objects in the trash, or the objects in the trash of\n" +
 			"one bucket whose names begin with PREFIX. The newest version of each object comes first. For each\n" +
@@ -59,7 +59,7 @@ func LsCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "list all names below the prefix")
 	cmd.Flags().BoolVar(&f.deleted, "deleted", false, "list the trash")
-	cmd.Flags().BoolVar(&f.former, "former", false, "with --deleted: list what deleted buckets of this name have left (operators)")
+	cmd.Flags().BoolVar(&f.former, "former", false, "with --deleted: list the trash of deleted buckets that had this name (operators)")
 	cmd.Flags().BoolVar(&f.versions, "versions", false, "list all versions and delete markers")
 	cmd.MarkFlagsMutuallyExclusive("deleted", "versions")
 	f.at.Bind(cmd, "list the bucket", "deleted", "versions")

@@ -31,7 +31,7 @@ func MvCommand(a *app.App) *cobra.Command {
 		Short: "Rename or move objects",
 		Long: "mv gives an object another name, or moves it to another bucket. With -r it moves every object whose\n" +
 			"name begins with FROM/. No bytes are copied, so this is fast for large objects too.\n\n" +
-			"Readers see each object under its old or its new name at any time. An object that has the new name\n" +
+			"Each rename is atomic: readers find the object under its old or its new name. An object that has the new name\n" +
 			"already is replaced.\n\n" +
 			"With -r, the cluster does the work as a job (`ashlar job list`), and not all objects move at the same\n" +
 			"moment. Objects that are written after the job began are neither moved nor replaced. Ctrl-C cancels\n" +

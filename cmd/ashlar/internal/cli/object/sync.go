@@ -23,8 +23,8 @@ func SyncCommand(a *app.App) *cobra.Command {
 			"It reads and writes times as rclone does. Begin a folder with \"/\", \"./\" or \"../\", or a name in the\n" +
 			"cluster with \"ashlar://\". Within the cluster, both begin with \"ashlar://\", and no bytes move.\n\n" +
 			"--delete then deletes what only TARGET has, except what the filters exclude. It does so only if\n" +
-			"everything was copied, and never if SOURCE is missing. A SOURCE without one file to sync, such as a new\n" +
-			"disk with lost+found, deletes nothing unless you add --force.\n\n" + cmdutil.FilterHelp,
+			"everything was copied, and never if SOURCE is missing. If SOURCE has no file to sync, such as a new\n" +
+			"disk with only lost+found, nothing is deleted unless you add --force.\n\n" + cmdutil.FilterHelp,
 		Example: "  ashlar sync ./photos ashlar://backup/photos --delete --dry-run\n" +
 			"  ashlar sync ashlar://backup/photos ./photos --include '*.jpg' --bwlimit 10MiB\n" +
 			"  ashlar sync ashlar://backup ashlar://archive --exclude /tmp/",

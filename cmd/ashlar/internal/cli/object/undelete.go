@@ -34,8 +34,8 @@ func UndeleteCommand(a *app.App) *cobra.Command {
 			"If an object with that name exists, undelete changes nothing. With --replace or --if-version, it\n" +
 			"replaces the existing object, which goes to the trash.\n\n" +
 			"In a bucket with versioning, undelete makes a copy of the newest noncurrent version, or of the one\n" +
-			"that --version-id names. If that version is in the trash, it gets its id and its place back.\n\n" +
-			"A deleted bucket comes back with the object, with its owner and its settings. For all its objects,\n" +
+			"that --version-id names. If that version is in the trash, it is restored with its original id and order.\n\n" +
+			"If the bucket was deleted, it is restored too, with its owner and settings. To restore all its objects,\n" +
 			"use `ashlar snapshot restore`.",
 		Example: "  ashlar undelete docs/notes.txt\n  ashlar undelete docs/notes.txt --version 1.204 --replace",
 		Args:    cobra.ExactArgs(1),

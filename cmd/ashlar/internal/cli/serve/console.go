@@ -51,9 +51,9 @@ func ConsoleCommand(a *app.App) *cobra.Command {
 		Use:   "console",
 		Short: "Serve the web console, and print a link that signs you in",
 		Long: "console serves the web console for the cluster that your commands use, until you stop it. It prints a\n" +
-			"one-time link, which signs a browser in with your rights. Enter prints another. If the cluster has TLS,\n" +
+			"one-time link, which signs a browser in with your rights. Press Enter for another. If the cluster has TLS,\n" +
 			"others can sign in with their keys, and by single sign-on if you are an operator.\n\n" +
-			"`ashlar server` and `ashlar dev` have a console already; `ashlar console link` signs you in to that of a server.",
+			"`ashlar server` and `ashlar dev` have a console already; `ashlar console link` signs you in to a server's console.",
 		Example: "  ashlar console\n  ashlar console --listen :7490 --https-cert console.pem --gateway https://s3.example.com",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), a) },

@@ -39,13 +39,13 @@ func ServerCommands(a *app.App) (plain, minio *cobra.Command) {
 		Long: "server runs all that one machine needs: a blockserver for each disk, the S3 gateway, the console,\n" +
 			"backups of the metadata, and metaservers where the cluster needs them. Name one empty folder on each disk.\n" +
 			"The first start prints the addresses and a key. `ashlar` commands of the same user need no login.\n\n" +
-			"It listens on loopback until --listen names this machine. Then it serves HTTPS, and prints the command\n" +
+			"Without --listen, only this machine can connect. With --listen, the server uses HTTPS, and prints the command\n" +
 			"that adds a machine. To add a disk, start again with one more folder. The replication factor follows\n" +
 			"the number of disks, up to three; copies go to different machines where there are enough.\n\n" +
 			"With --peers and a shared secret, all machines use the same command line, and need no token. The first\n" +
-			"of the list bootstraps the cluster when all others have reported that they are empty. They discover each\n" +
+			"machine in the list creates the cluster once all others have reported that they are empty. They discover each\n" +
 			"other on port 7470.\n\n" +
-			"Restarting with the same command line is always safe. An empty folder where a disk was is not used: the\n" +
+			"Restarting with the same command line is always safe. If a disk's folder is suddenly empty, it is not used: the\n" +
 			"disk may only be unmounted. If a disk or machine fails, or the server does not start, `ashlar doctor`\n" +
 			"names the cause and prints the steps.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
