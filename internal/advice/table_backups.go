@@ -20,16 +20,16 @@ var (
 	BackupUnusable = define(Kind{
 		code: "backup-unusable", severity: warning, topic: topicBackups,
 		cause:  "The last backup cannot be found or decrypted, or the backups have lost blocks. This is a note if automatic backups are off.",
-		remedy: "Make a new one.",
+		remedy: "Make a new backup with `ashlar cluster backup --into-blocks`.",
 	})
 	BackupHoldsGarbage = define(Kind{
 		code: "backup-holds-garbage", severity: warning, topic: topicBackups,
-		cause:  "Backups fail, and garbage collection keeps all blocks that the last one references.",
+		cause:  "Backups fail, so garbage collection cannot free the blocks that the last backup references.",
 		remedy: "Remove the cause of the failure, then run `ashlar gc run`.",
 	})
 	BackupShortOfSpace = define(Kind{
 		code: "backup-short-of-space", severity: warning, topic: topicBackups,
-		cause:  "The blockservers have less free space than twice the backups take. After the loss of a metaserver, a full backup may have to fit beside them.",
+		cause:  "The free space of the blockservers is less than twice the size of the backups. After the loss of a metaserver, a new full backup may need that space.",
 		remedy: "Add disks, or delete objects and run `ashlar gc run`.",
 	})
 	BackupWithoutSecrets = define(Kind{

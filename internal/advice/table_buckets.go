@@ -24,18 +24,18 @@ var (
 	})
 	FolderInTwoForms = define(Kind{
 		code: "folder-in-two-forms", severity: warning, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",
-		cause:  "A bucket that drops leading slashes has a folder both with and without one, so S3 clients cannot list it with the slash.",
+		cause:  "A bucket that drops leading slashes has the same folder twice, as in `/a/` and `a/`. S3 clients cannot list the one with the slash.",
 		remedy: "Take a snapshot, and merge the two with `ashlar mv -r`, which replaces objects of the same name.",
 	})
 	NamesInTwoForms = define(Kind{
 		code: "names-in-two-forms", severity: note, topic: topicBuckets, page: "reference/s3-differences.md#names-that-begin-with-a-slash",
-		cause:  "A bucket that drops leading slashes has names with and without one. Release 0.7 may have stored one application's objects in both forms.",
+		cause:  "A bucket that drops leading slashes has some object names with a leading slash, and some without. Release 0.7 may have stored one application's objects in both forms.",
 		remedy: "If an application lists the prefix `/`, rename its objects, and make it list without a prefix.",
 	})
 	FeedReaderBehind = define(Kind{
 		code: "feed-reader-behind", severity: note, topic: topicBuckets, page: "use/watch.md",
 		cause:  "A registered reader of a change feed is a day behind, and lifecycle rules wait for it.",
-		remedy: "Start the reader, or release it.",
+		remedy: "Start the reader, or remove it with `ashlar feed release`.",
 	})
 	FeedsFull = define(Kind{
 		code: "feeds-full", severity: note, topic: topicBuckets, page: "use/watch.md",

@@ -9,8 +9,8 @@ var (
 	})
 	BlockserverSilent = define(Kind{
 		code: "blockserver-silent", severity: warning, topic: topicDisks, page: "recover/disk.md",
-		cause:  "A blockserver does not respond: it is stopped, its link fails, or its disk does.",
-		remedy: "Remove the cause that the finding names. A replacement is offered only while all data can be read without the disk.",
+		cause:  "A blockserver does not respond: it is stopped, or its network link or its disk has failed.",
+		remedy: "Remove the cause that the finding names. `ashlar doctor` suggests replacing the disk only if all data can be read without it.",
 	})
 	DiskFailed = define(Kind{
 		code: "disk-failed", severity: warning, topic: topicDisks, page: "recover/disk.md",
@@ -64,7 +64,7 @@ var (
 	})
 	BlockserverDrained = define(Kind{
 		code: "blockserver-drained", severity: note, topic: topicDisks,
-		cause:  "A drain is complete, and the blockserver holds nothing.",
+		cause:  "A drain is complete, and the blockserver stores no blocks any more.",
 		remedy: "Remove it.",
 	})
 	ZoneRefused = define(Kind{
@@ -74,7 +74,7 @@ var (
 	})
 	Inventory = define(Kind{
 		code: "inventory", severity: note, topic: topicDisks,
-		cause:  "A blockserver lists its blocks, because the cluster cannot be sure that it has them all.",
+		cause:  "A blockserver is sending a list of its blocks to the leader, which checks that none is missing.",
 		remedy: "Nothing.",
 	})
 	InventoryStuck = define(Kind{

@@ -20,6 +20,6 @@ var (
 	BucketShrunk = define(Kind{
 		code: "bucket-shrunk", severity: warning, topic: topicBackups, page: "recover/export.md",
 		cause:  "In the last 15 days, a bucket has lost more than half of its objects between two runs of an export.",
-		remedy: "If that was a mistake or an attack, import the named run before it expires.",
+		remedy: "If that was a mistake or an attack, restore the bucket from the run that the finding names, before that run expires.",
 	})
 )

@@ -4,8 +4,8 @@ package advice
 var (
 	OtherStore = define(Kind{
 		code: "other-store", severity: warning, topic: topicServer, page: "reference/servers.md#empty-folders",
-		cause:  "A new store has begun at the address of another, whose folders still exist. A folder's name may be mistyped.",
-		remedy: "Start the server with the right folders. If the new store is meant, delete the file that the finding names.",
+		cause:  "A new, empty store was created at the address of another store, whose folders still exist. A folder's name may be mistyped.",
+		remedy: "Start the server with the right folders. If you want the new store, delete the file that the finding names.",
 	})
 	FilesSetAside = define(Kind{
 		code: "files-set-aside", severity: note, topic: topicDisks,

@@ -4,8 +4,8 @@ package advice
 var (
 	DiskMissing = define(Kind{
 		code: "disk-missing", severity: warning, topic: topicDisks, page: "recover/disk.md",
-		cause:  "A disk is not in its folder: it is unmounted, emptied, or left out of the command line.",
-		remedy: "Mount it. A replacement is offered only if the store can do without it.",
+		cause:  "A disk is missing: it is unmounted, was emptied, or was left out of the command line.",
+		remedy: "Mount it. `ashlar doctor` suggests replacing the disk only if the store can do without it.",
 	})
 	DiskHung = define(Kind{
 		code: "disk-hung", severity: warning, topic: topicDisks, page: "recover/disk.md",
@@ -30,7 +30,7 @@ var (
 	WrongOwner = define(Kind{
 		code: "wrong-owner", severity: warning, topic: topicServer,
 		cause:  "The server may not open its files, for example after it was run once as root.",
-		remedy: "Give the folder back to the server's user.",
+		remedy: "Make the server's user the owner of the folder again, with `chown -R`.",
 	})
 	NoAccess = define(Kind{
 		code: "no-access", severity: warning, topic: topicServer,
@@ -59,7 +59,7 @@ var (
 	})
 	MetaserverLeftBehind = define(Kind{
 		code: "metaserver-left-behind", severity: warning, topic: topicMetadata, page: "recover/machine.md",
-		cause:  "A member last ran at another address, for example in a clone. Its machine now runs a new metaserver.",
+		cause:  "A machine runs a new metaserver, but its former metaserver is still a member. That one last ran at another address, for example in a cloned VM.",
 		remedy: "Remove the former member.",
 	})
 	ServerStopped = define(Kind{
@@ -70,7 +70,7 @@ var (
 	TokenNeeded = define(Kind{
 		code: "token-needed", severity: warning, topic: topicServer, page: "operate/large-clusters.md",
 		cause:  "A metaserver, blockserver or gateway has no usable certificate, and its join token is missing, expired or refused.",
-		remedy: "Create a token for its role, and start it with that.",
+		remedy: "Create a token for the server's role, and start the server with `--token`.",
 	})
 	NoLogin = define(Kind{
 		code: "no-login", severity: note, topic: topicServer,
@@ -80,7 +80,7 @@ var (
 	ServerWaits = define(Kind{
 		code: "server-waits", severity: critical, topic: topicServer,
 		cause:  "The server runs and its disks work, but no metaserver responds.",
-		remedy: "Wait for the end of its start. Its log says what it waits for.",
+		remedy: "Wait until the server has started. Its log says what it waits for.",
 	})
 	ServerIsClone = define(Kind{
 		code: "server-is-clone", severity: warning, topic: topicServer, page: "recover/machine.md",
@@ -89,7 +89,7 @@ var (
 	})
 	MachineUnreachable = define(Kind{
 		code: "machine-unreachable", severity: warning, topic: topicServer, page: "recover/machine.md",
-		cause:  "No port of a machine responds: it is switched off, cut off, or has another address.",
+		cause:  "No port of a machine responds: it is switched off, is disconnected from the network, or has another address.",
 		remedy: "Switch it on, and check the network.",
 	})
 	LeaderUnreachable = define(Kind{
@@ -110,6 +110,6 @@ var (
 	AddressChanged = define(Kind{
 		code: "address-changed", severity: warning, topic: topicServer, page: "recover/machine.md",
 		cause:  "A machine has another name or address than the cluster knows.",
-		remedy: "Start it with its new `--listen`. If several have moved, tell the others one new address with `--join`.",
+		remedy: "Start it with its new `--listen`. If several have moved, give the other machines one of the new addresses with `--join`.",
 	})
 )

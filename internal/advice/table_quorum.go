@@ -19,7 +19,7 @@ var (
 	})
 	NotTheLeader = define(Kind{
 		code: "not-the-leader", severity: note, topic: topicMetadata,
-		cause:  "A follower has responded. Only the leader monitors the blockservers.",
+		cause:  "The response came from a metaserver that is not the leader. Only the leader monitors the blockservers.",
 		remedy: "Unless you have asked with `--stale`, check the link to the leader.",
 	})
 	MetadataFull = define(Kind{
@@ -34,12 +34,12 @@ var (
 	})
 	MetaserverSilent = define(Kind{
 		code: "metaserver-silent", severity: warning, topic: topicMetadata, page: "recover/machine.md",
-		cause:  "A metaserver does not respond: it is stopped, its link fails, or its disk does.",
+		cause:  "A metaserver does not respond: it is stopped, or its network link or its disk has failed.",
 		remedy: "Remove the cause that the finding names. Replace the server only if it will not return.",
 	})
 	MetaserverUnreachable = define(Kind{
 		code: "metaserver-unreachable", severity: warning, topic: topicMetadata, page: "operate/monitor.md",
-		cause:  "Two voters cannot connect to each other, although both respond. Without a third, they may elect no leader.",
+		cause:  "Two voters cannot connect to each other, although both respond. If a third voter fails, they may be unable to elect a leader.",
 		remedy: "Check the firewalls, the MTU and DNS on the links that the finding names. Stop no metaserver until then.",
 	})
 	MachineSilent = define(Kind{
@@ -54,7 +54,7 @@ var (
 	})
 	HandedOver = define(Kind{
 		code: "handed-over", severity: note, topic: topicMetadata,
-		cause:  "A leader has given way to another metaserver, for the reason that the finding names.",
+		cause:  "The leader has handed leadership to another metaserver, for the reason that the finding names.",
 		remedy: "Nothing, unless it happens often.",
 	})
 )

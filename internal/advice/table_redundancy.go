@@ -10,7 +10,7 @@ var (
 	BlocksUnreadable = define(Kind{
 		code: "blocks-unreadable", severity: critical, topic: topicRedundancy, page: "recover/heal.md",
 		cause:  "All copies of some blocks are on disks that do not respond.",
-		remedy: "Bring those disks back, and give up none of them. An export can supply the blocks meanwhile.",
+		remedy: "Bring those disks back, and do not erase or remove any of them. An export can supply the blocks meanwhile.",
 	})
 	BlocksAtRisk = define(Kind{
 		code: "blocks-at-risk", severity: warning, topic: topicRedundancy,
@@ -59,7 +59,7 @@ var (
 	})
 	ParityUnchecked = define(Kind{
 		code: "parity-unchecked", severity: warning, topic: topicRedundancy,
-		cause:  "Too many new stripes wait for a check of their parity, so gateways write copies.",
+		cause:  "Too many new stripes wait for a check of their parity, so gateways replicate new blocks instead of coding them.",
 		remedy: "Resume the checks, or remove what they wait for.",
 	})
 	CodeNeedsNodes = define(Kind{
@@ -74,7 +74,7 @@ var (
 	})
 	CodeNotInForce = define(Kind{
 		code: "code-not-in-force", severity: warning, topic: topicRedundancy, page: "use/erasure-coding.md",
-		cause:  "The default erasure code does not fit the cluster, so new buckets get copies. With the code `auto`, this is a note.",
+		cause:  "The cluster cannot use the default erasure code, usually for lack of blockservers or zones, so new buckets use replication. With the code `auto`, this is a note.",
 		remedy: "Add disks or machines, or choose another code.",
 	})
 	Converting = define(Kind{

@@ -9,7 +9,7 @@ var (
 	})
 	ReplacedFirstKey = define(Kind{
 		code: "replaced-first-key", severity: warning, topic: topicSecurity, page: "use/keys.md",
-		cause:  "The server has a new first key, and the former one still works.",
+		cause:  "The access key in the server's settings was changed, and the former key still works.",
 		remedy: "Revoke it, or rename it to keep it.",
 	})
 	KeysNotRequired = define(Kind{
@@ -39,7 +39,7 @@ var (
 	})
 	RoleWithoutProvider = define(Kind{
 		code: "role-without-provider", severity: warning, topic: topicSecurity, page: "operate/identity.md",
-		cause:  "A trust policy names an issuer that no provider has.",
+		cause:  "A trust policy names an issuer that is not registered as an OIDC provider.",
 		remedy: "Correct the policy, or add the provider.",
 	})
 	MirrorWithoutPath = define(Kind{
@@ -85,7 +85,7 @@ var (
 	LastResort = define(Kind{
 		code: "last-resort", severity: warning, topic: topicSecurity,
 		cause:  "Break-glass mode is on: operators can destroy the blocks of locked versions.",
-		remedy: "See who began it, and end it.",
+		remedy: "Look up in the audit log who turned it on, and turn it off.",
 	})
 	PlainFolders = define(Kind{
 		code: "plain-folders", severity: warning, topic: topicSecurity, page: "operate/encryption.md",

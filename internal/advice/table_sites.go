@@ -60,11 +60,11 @@ var (
 	MoveBlocked = define(Kind{
 		code: "move-blocked", severity: warning, topic: topicSites, page: "start/from-minio.md#if-the-move-is-blocked", losesData: true,
 		cause:  "The move from MinIO lacks space, a drive or a key, or cannot read some objects. Clients are served.",
-		remedy: "Mend the cause, or make one of the offered choices with `ashlar minio move`.",
+		remedy: "Fix the cause, or make one of the offered choices with `ashlar minio move`.",
 	})
 	ImportClosed = define(Kind{
 		code: "import-closed", severity: note, topic: topicSites, page: "recover/export.md",
-		cause:  "The import of an export has not finished a bucket, which only operators can use until then.",
+		cause:  "A bucket is not completely restored from an export. Until it is, only operators can use it.",
 		remedy: "Repeat the import.",
 	})
 )

@@ -4,7 +4,7 @@ package advice
 var (
 	GatewaySilent = define(Kind{
 		code: "gateway-silent", severity: warning, topic: topicServer, page: "operate/monitor.md",
-		cause:  "A separate gateway has not reported to the leader for a minute, and was not stopped.",
+		cause:  "A separate gateway has not reported to the leader for a minute, and did not shut down cleanly.",
 		remedy: "Start it, or check its link. If it is gone for good, run `ashlar s3 forget`.",
 	})
 	GatewayCutOff = define(Kind{

@@ -54,7 +54,7 @@ func (j *judge) judgeEncryption() {
 			"all folders are encrypted, but an unencrypted server could still join, and S3 clients are refused SSE-S3")
 	}
 	if len(besideKey) > 0 {
-		next := steps{advice.Read("make a key on another disk with `ashlar root-key new`, and start once with it and --old-root-key-file; a deleted key can stay readable, so overwrite the disk before it leaves")}
+		next := steps{advice.Read("make a key on another disk with `ashlar root-key new`, and start once with it and --old-root-key-file; a deleted key can stay readable, so overwrite the disk before you dispose of it")}
 		j.add(advice.RootKeyOnDataDisk, "", next,
 			"the root key is on the same disk as the data, so whoever gets that disk can read it: %s", listServers(besideKey))
 	}

@@ -311,7 +311,7 @@ func (j *judge) judgeService() {
 			"there is no leader: nothing can be written. The rest is what metaserver %s knows", who)
 	case !j.leads:
 		leader := j.Status.GetMembers()[slices.IndexFunc(j.Status.GetMembers(), (*pb.MetaMember).GetLeader)].GetClientAddress()
-		j.add(advice.NotTheLeader, "", steps{advice.OpenLink("unless you have asked with --stale, see that this machine reaches the leader at "+leader, leader)},
+		j.add(advice.NotTheLeader, "", steps{advice.OpenLink("unless you have asked with --stale, check that this machine reaches the leader at "+leader, leader)},
 			"metaserver %s has responded, but it is not the leader and does not monitor the blockservers", who)
 	}
 }
@@ -456,7 +456,7 @@ func (j *judge) judgeKeys() {
 func (j *judge) judgeBreakGlass() {
 	if left := time.UnixMilli(j.Status.GetLocks().GetLastResortUntilUnixMs()).Sub(j.Now); left > 0 {
 		next := steps{
-			advice.Show("see who began it", "audit", "--kind", "last-resort"),
+			advice.Show("see who turned it on", "audit", "--kind", "last-resort"),
 			advice.Read("`ashlar cluster last-resort --end` ends it, with the folder of a metaserver as --dir"),
 		}
 		j.add(advice.LastResort, "", next,
@@ -542,7 +542,7 @@ func (j *judge) notePauses() {
 	case j.Status.GetLocks().GetRestored():
 		next = steps{advice.Read("the restored metadata may lack locked versions. If no newer backup exists, turn on break-glass mode with `ashlar cluster last-resort`, then run `ashlar gc resume`").See("docs/recover/restore.md")}
 	case j.Status.GetPausedClasses()&(1<<state.ClassDelete) != 0:
-		next = steps{advice.Run("resume it, unless you have restored the metadata and still miss objects", "gc", "resume")}
+		next = steps{advice.Run("resume it, unless you have restored the metadata and objects are still missing", "gc", "resume")}
 	}
 	j.add(advice.Paused, "", next, "background work is paused: %s", strings.Join(works, "; "))
 }

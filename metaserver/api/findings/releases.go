@@ -33,7 +33,7 @@ func (j *judge) noteReleases() {
 
 func (j *judge) adviseOnLevel() steps {
 	u := j.Status.GetUpgrade()
-	finalize := advice.Run("turn them on, which ends the way back to release "+u.GetPreviousRelease(), "cluster", "upgrade", "finalize")
+	finalize := advice.Run("turn them on; you then cannot go back to release "+u.GetPreviousRelease(), "cluster", "upgrade", "finalize")
 	switch {
 	case u.GetObstacle() != "":
 		return steps{advice.Read(u.GetObstacle())}

@@ -21,7 +21,7 @@ func (j *judge) noteRepairs() {
 		for _, r := range j.Repairs[m.GetId()] {
 			at := time.UnixMilli(r.GetUnixMs())
 			if r.GetOldFiles() != "" {
-				next = append(next, advice.Read("delete the damaged files in "+text.SafeName(r.GetOldFiles())+" once you miss nothing").On(host))
+				next = append(next, advice.Read("delete the damaged files in "+text.SafeName(r.GetOldFiles())+" once you have checked that no data is missing").On(host))
 			} else if j.Now.Sub(at) > repairShownFor {
 				continue
 			}

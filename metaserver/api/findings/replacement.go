@@ -84,7 +84,7 @@ func (j *judge) repairDisks(b *pb.BlockNode) (r remedy, evidence []string) {
 		id := fmt.Sprintf("%x", d.GetDisk())
 		name := cmp.Or(d.GetPath(), "disk "+shortID(id)) + " on " + host
 		evidence = append(evidence, name+": "+d.GetFailure())
-		r.likely = append(r.likely, advice.CheckDisk("mount or reconnect "+name+", and see that it is writable", d.GetPath()).On(host))
+		r.likely = append(r.likely, advice.CheckDisk("mount or reconnect "+name+", and check that it is writable", d.GetPath()).On(host))
 		if id != "" {
 			r.replacement = append(r.replacement, advice.Run("if "+name+" is dead, continue without it", "disk", "forget", numberOf(b), id))
 		}

@@ -68,14 +68,14 @@ func (j *judge) judgeReplicas() {
 			"replication is behind for %s: %s", text.Count(len(late), "bucket"), nameSome(late, maxNamed))
 	}
 	if len(incomplete) > 0 {
-		j.add(advice.ReplicaIncomplete, "", steps{status("see some of them, and what helps")}, "replication has left out changes: %s", nameSome(incomplete, maxNamed))
+		j.add(advice.ReplicaIncomplete, "", steps{status("see examples, and how to fix them")}, "replication has left out changes: %s", nameSome(incomplete, maxNamed))
 	}
 	// Remove duplicates: each bucket's report repeats the items that concern the whole source cluster.
 	if lacks = slices.Compact(slices.Sorted(slices.Values(lacks))); len(lacks) > 0 {
 		j.add(advice.ReplicaLacks, "", steps{status("list all of it")}, "the second site is incomplete: %s", nameSome(lacks, 1))
 	}
 	if notes = slices.Compact(slices.Sorted(slices.Values(notes))); len(notes) > 0 {
-		j.add(advice.ReplicaLeavesOut, "", steps{status("list all of it")}, "a failover would not bring everything: %s", nameSome(notes, 1))
+		j.add(advice.ReplicaLeavesOut, "", steps{status("list all of it")}, "some things would be missing after a failover: %s", nameSome(notes, 1))
 	}
 	if len(first) > 0 {
 		j.add(advice.ReplicaFirstCopy, "", steps{status("see the progress")}, "the first copy from the source is not finished: %s", nameSome(first, maxNamed))

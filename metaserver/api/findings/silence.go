@@ -123,10 +123,10 @@ func (j *judge) chooseRemedy(s silentServer) remedy {
 	host := cmp.Or(s.machine, hostport.Host(s.address))
 	start, target := "start "+s.name+" again", s.address
 	if s.machine != "" && !j.running[s.machine] {
-		start, target = "see that `ashlar server` runs on "+host, hostport.Host(s.address)
+		start, target = "check that `ashlar server` runs on "+host, hostport.Host(s.address)
 	}
-	disk := "mount or reconnect " + cmp.Or(s.path, "the disk of "+s.name) + " on " + host + ", and see that it is writable"
-	link := "see that the network and the firewall let the other servers reach " + target
+	disk := "mount or reconnect " + cmp.Or(s.path, "the disk of "+s.name) + " on " + host + ", and check that it is writable"
+	link := "check that the network and the firewall let the other servers reach " + target
 	r := remedy{replacement: s.replacement}
 	switch {
 	case s.code == pb.Link_NO_DISK:

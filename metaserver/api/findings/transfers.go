@@ -33,7 +33,7 @@ func (j *judge) judgeMissingGateways() {
 		ids = append(ids, g.ID)
 		shortest = min(cmp.Or(shortest, g.Missed), g.Missed)
 		if host := gatewayrecord.Host(g.ID); len(start) < maxNamed {
-			start = append(start, advice.StartServer("see that `ashlar s3` runs on "+host+"; if it does, `ashlar doctor` there finds the cause").On(host))
+			start = append(start, advice.StartServer("check that `ashlar s3` runs on "+host+"; if it does, `ashlar doctor` there finds the cause").On(host))
 		}
 	}
 	if len(ids) == 0 {
@@ -176,7 +176,7 @@ func mendLink(l badLink, common string) (next steps) {
 		case pb.Link_REJECTED, pb.Link_REPLACED:
 			return steps{advice.Show("look for a wrong clock or certificate on "+l.from, "doctor").On(l.from)}
 		default:
-			return steps{advice.OpenLink("see that the network and the firewalls let "+l.from+" reach "+l.GetAddress(), l.GetAddress()).On(host)}
+			return steps{advice.OpenLink("check that the network and the firewalls let "+l.from+" reach "+l.GetAddress(), l.GetAddress()).On(host)}
 		}
 	}
 	return next

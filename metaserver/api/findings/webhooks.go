@@ -35,7 +35,7 @@ func (j *judge) judgeWebhooks() {
 	if len(lost) > 0 {
 		next := steps{
 			advice.Read("let the receiver list the bucket again"),
-			advice.Show("see which events it lacks, once it accepts others", "audit", "--kind", "webhook-gap"),
+			advice.Show("once the receiver works again, see which events it has missed", "audit", "--kind", "webhook-gap"),
 		}
 		j.add(advice.WebhookGap, "", next,
 			"the change feed has deleted events before these webhooks had them: %s", nameSome(lost, maxNamed))

@@ -123,7 +123,7 @@ func (j *judge) mendDisk(d Disk) []advice.Step {
 	case d.Fault == DamagedMetadata:
 		return j.fetchMetadata()
 	case d.Fault == Missing:
-		step = advice.CheckDisk("mount "+disk+", and see that the server's settings name that folder", d.Path)
+		step = advice.CheckDisk("mount "+disk+", and check that the server's settings name that folder", d.Path)
 	case d.Fault == Hung:
 		step = advice.CheckDisk("check the cable, the power and the kernel's log; "+d.Path+" is used again when it responds", d.Path)
 	case d.Fault == Full:

@@ -247,7 +247,7 @@ func (j *judge) addMoved(gone []Link) {
 	if !slices.ContainsFunc(j.Disks, Disk.hasWorkingMetadata) {
 		steps = []advice.Step{advice.Read("restart this server with the new address of a machine that has a metaserver in --join")}
 	}
-	steps = append(steps, advice.Read("if they have not moved, see that they run; if this machine is a clone, stop it").See("docs/recover/quorum.md").Else())
+	steps = append(steps, advice.Read("if they have not moved, check that they run; if this machine is a clone, stop it").See("docs/recover/quorum.md").Else())
 	what := fmt.Sprintf("this machine has moved from %s to %s, and does not find the others at their former addresses", j.findFormerHost(), j.Host)
 	j.add(advice.AddressChanged.New(j.subject(), what, steps...), evidence...)
 }
@@ -280,5 +280,5 @@ func (j *judge) judgeInbound() {
 	j.explainServer()
 	j.add(advice.LinkBlocked.New(j.subject(), j.command()+" and its disks work, but the leader cannot connect to "+address,
 		openLinkTo(address),
-		advice.FixDNS("if no firewall is in the way, see that "+host+" leads to this machine on the others", address).Else()), why)
+		advice.FixDNS("if no firewall is in the way, check that "+host+" leads to this machine on the others", address).Else()), why)
 }

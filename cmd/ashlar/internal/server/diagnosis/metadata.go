@@ -68,7 +68,7 @@ func (j *judge) fetchMetadata() []advice.Step {
 	// A single role cannot see whether the others are intact.
 	if j.isSingleRole() && !j.hasLeader() {
 		steps = append(steps,
-			advice.Read("if too few are left for a leader, keep the folder, and run `ashlar doctor` beside an intact one").Else(),
+			advice.Read("if too few are left for a leader, keep the folder, and run `ashlar doctor` on the machine of an intact metaserver").Else(),
 			advice.Read("if none is intact, "+restoreFromBlocks).See("docs/recover/restore.md").Else())
 	}
 	return steps

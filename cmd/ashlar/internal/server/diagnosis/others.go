@@ -41,11 +41,11 @@ func (s OtherStore) Judge() *pb.Finding {
 	if s.IsNewer {
 		f := advice.OtherStore.New("store "+folders, "a new store in "+folders+" has run at this address, and has whatever clients wrote meanwhile",
 			advice.Read("if its name was mistyped, serve it with another --base-port, copy its objects here, and delete its folders"),
-			advice.Read("if both stores are meant, "+dismiss).Else())
+			advice.Read("if you want both stores, "+dismiss).Else())
 		f.Severity = pb.Finding_NOTE
 		return f
 	}
 	return advice.OtherStore.New("store "+folders, "this store began empty, but the store in "+folders+" was served at this address before",
 		advice.Read("if a folder's name is mistyped, stop the server before clients write, and start it with "+folders),
-		advice.Read("if the new store is meant, "+dismiss).Else())
+		advice.Read("if you want the new store, "+dismiss).Else())
 }

@@ -114,7 +114,7 @@ func (j *judge) chooseOriginal() []advice.Step {
 	if j.isSingleRole() || !j.IsFromLeader() || len(j.Peers) == 0 {
 		return steps
 	}
-	steps = append(steps, advice.Read("if it is the original, switch the clone off for good, and see that the other machines still have a leader").Else())
+	steps = append(steps, advice.Read("if it is the original, switch the clone off for good, and check that the other machines still have a leader").Else())
 	for _, d := range filter(j.Disks, Disk.hasWorkingMetadata) {
 		folder := filepath.Join(d.Path, "meta")
 		steps = append(steps, advice.RunProgram("set this machine's outdated metadata aside", "mv", folder, folder+".cloned-"+d.Member))

@@ -93,7 +93,7 @@ func (f Facts) findLeader() *pb.MetaMember {
 }
 
 func openLinkTo(address string) advice.Step {
-	return advice.OpenLink("allow TCP to "+address+" and the cluster's other ports in the firewalls of both machines, and see that they and their switch ports have the same MTU", address)
+	return advice.OpenLink("allow TCP to "+address+" and the cluster's other ports in the firewalls of both machines, and check that they and their switch ports have the same MTU", address)
 }
 
 func (j *judge) judgeService() {
