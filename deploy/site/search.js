@@ -40,19 +40,27 @@ function findKeywords(input) {
   return keywords.length > 0 ? keywords : words;
 }
 
-function countMatches(keywords, text) {
+function hasAll(text, keywords) {
   const words = splitWords(text);
-  return keywords.filter((keyword) => words.some((word) => word.startsWith(keyword))).length;
+  return keywords.every((keyword) => words.some((word) => word.startsWith(keyword)));
 }
 
-// rank returns a lower number for a better result. The reference precedes a guide only if its heading has all
-// keywords and the guide's has not, as in a search for "exit codes".
-function rank(keywords, section) {
+// The groups of results, from first to last. A result is "about" a query if its heading has all keywords. So the
+// reference precedes a guide only in a search such as "exit codes".
+const GROUPS = ["guide page about", "guide section about", "reference about", "guide", "reference", "internals"];
+
+function findGroup(keywords, section) {
   if (INTERNALS.test(section.location)) {
-    return 4;
+    return "internals";
   }
-  const isTopic = countMatches(keywords, section.title) === keywords.length;
-  return (isTopic ? 0 : 2) + (REFERENCE.test(section.location) ? 1 : 0);
+  const isAbout = hasAll(section.title, keywords);
+  if (REFERENCE.test(section.location)) {
+    return isAbout ? "reference about" : "reference";
+  }
+  if (!isAbout) {
+    return "guide";
+  }
+  return section.level === 1 ? "guide page about" : "guide section about";
 }
 
 async function search(query) {
@@ -71,7 +79,7 @@ async function search(query) {
     items.push(...more.data.items);
     pagination.next = more.data.pagination.next;
   }
-  const ranks = new Map(items.map((item) => [item, rank(keywords, index.items[item.id])]));
+  const ranks = new Map(items.map((item) => [item, GROUPS.indexOf(findGroup(keywords, index.items[item.id]))]));
   items.sort((a, b) => ranks.get(a) - ranks.get(b));
   return first;
 }
