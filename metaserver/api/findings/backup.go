@@ -54,7 +54,7 @@ func (j *judge) judgeBackupSpace() {
 	}
 	if fit.GetBytes() < backupSpaceFactor*size {
 		j.add(advice.BackupShortOfSpace, "", j.freeSpace(),
-			"the backups of the metadata take %s, and the blockservers have space for only %s more; after the loss of a metaserver, a new full backup needs space too",
+			"the backups of the metadata take %s, and only %s more fits on the blockservers; after the loss of a metaserver, a full backup must fit too",
 			text.Size(size), text.Size(fit.GetBytes()))
 	}
 }
