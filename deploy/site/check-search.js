@@ -32,7 +32,9 @@ function startWorker() {
 async function main() {
   const index = JSON.parse(fs.readFileSync(path.join(site, "search.json"), "utf8"));
   const send = startWorker();
-  await send({ type: 0, data: index });
+  // In a browser, the page makes the locations absolute.
+  const absolute = index.items.map((item) => ({ ...item, location: `https://example.com/manual/${item.location}` }));
+  await send({ type: 0, data: { ...index, items: absolute } });
 
   const lines = fs.readFileSync(searches, "utf8").split("\n").filter((line) => line && !line.startsWith("#"));
   let passed = 0;

@@ -15,8 +15,9 @@ const MAX_REORDERED = 100;
 const FILLER = new Set(["a", "an", "the", "my", "i", "how", "do", "to", "is", "of", "for", "on", "in", "with"]);
 const SPELLINGS = new Map([["lets", "let's"], ["letsencrypt", "let's encrypt"], ["k8s", "kubernetes"]]);
 
-const INTERNALS = /^internals\//;
-const REFERENCE = /^(reference\/|commands\/|operate\/upgrade\/#from-|#|$)/;
+// These parts of the navigation, which begin the path of a section, count as reference. So do the upgrade notes.
+const REFERENCE = new Set(["Reference", "Commands", "The Ashlar manual"]);
+const UPGRADE_NOTES = "/upgrade/#from-";
 
 const engine = self.onmessage;
 const respond = self.postMessage.bind(self);
@@ -50,11 +51,11 @@ function hasAll(text, keywords) {
 const GROUPS = ["guide page about", "guide section about", "reference about", "guide", "reference", "internals"];
 
 function findGroup(keywords, section) {
-  if (INTERNALS.test(section.location)) {
+  if (section.path[0] === "Internals") {
     return "internals";
   }
   const isAbout = hasAll(section.title, keywords);
-  if (REFERENCE.test(section.location)) {
+  if (REFERENCE.has(section.path[0]) || section.location.includes(UPGRADE_NOTES)) {
     return isAbout ? "reference about" : "reference";
   }
   if (!isAbout) {
