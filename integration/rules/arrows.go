@@ -174,7 +174,7 @@ var rooms = []room{
 	{"internal/moving", []string{"client", "protocol"}},
 	{"internal/exportaccess", nil},
 	{"internal/exportrecord", []string{"protocol/pb"}},
-	{"internal/dated", []string{"protocol", "internal/text"}},
+	{"internal/dated", []string{"protocol"}},
 	{"internal/featurelevel", []string{"protocol"}},
 	{"internal/metadamage", []string{"protocol", "protocol/pb"}},
 	{"internal/fingerprint", []string{"protocol", "protocol/pb"}},

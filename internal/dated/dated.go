@@ -11,7 +11,6 @@ package dated
 import (
 	"time"
 
-	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -62,12 +61,4 @@ func (t Time) String() string {
 		return IncompletePrefix + word
 	}
 	return word
-}
-
-// Describe returns "version 1.4711" for a log version, and the time in UTC for a version that stands for one.
-func Describe(v protocol.Version) string {
-	if t, ok := Parse(v); ok {
-		return text.Time(time.Unix(t.Second, 0).UTC())
-	}
-	return "version " + v.String()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -27,6 +28,14 @@ func Time(t time.Time) string {
 		t = t.UTC()
 	}
 	return t.Format(timeLayout)
+}
+
+// Moment returns "version 1.4711" for a log version, and the time in UTC for a version that stands for one (package dated).
+func Moment(v protocol.Version) string {
+	if t, ok := dated.Parse(v); ok {
+		return Time(time.Unix(t.Second, 0).UTC())
+	}
+	return "version " + v.String()
 }
 
 // ParseTime reads a date, which may be followed by a time of day and by a zone: an offset, Z or UTC. Without one, it is

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -171,7 +172,7 @@ func CheckReadable(r Reader, c *record.Cluster, bucket string, at protocol.Versi
 	case at.Less(from) && dated.Is(at):
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"only its object versions have bucket %s as of %s, and a snapshot or a fork needs the trash or another snapshot; copy that state with `ashlar cp -r --at`, or restore it",
-			bucket, dated.Describe(at))
+			bucket, text.Moment(at))
 	case at.Less(from) && HasVersioning(row):
 		return protocol.Errorf(protocol.BeyondHorizon,
 			"neither a snapshot nor the trash of bucket %s has log version %s; give a time instead, which its object versions can serve", bucket, at)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -83,7 +84,7 @@ func findReadableAt(r Reader, c *record.Cluster, bucket, name string, at *pb.Ver
 	o, err := FindAt(r, bucket, name, VersionFromPB(at))
 	if o == nil {
 		return nil, cmp.Or(err,
-			error(protocol.Errorf(protocol.NotFound, "bucket %s had no object %s at %s", bucket, protocol.Quote(name), dated.Describe(VersionFromPB(at)))))
+			error(protocol.Errorf(protocol.NotFound, "bucket %s had no object %s at %s", bucket, protocol.Quote(name), text.Moment(VersionFromPB(at)))))
 	}
 	o.Lock = nil
 	return &Stored{Bucket: bucket, Name: name, Area: AreaSnapshot, Object: o}, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -82,7 +83,7 @@ func checkPast(r Reader, c *record.Cluster, bucket string, at protocol.Version) 
 	row, err := BucketRow(r, bucket)
 	if err != nil || !HasVersioning(row) {
 		return cmp.Or(err, error(protocol.Errorf(protocol.BeyondHorizon,
-			"bucket %s has no versioning, so it has no versions of %s; give the time itself, not %s", bucket, dated.Describe(at), at)))
+			"bucket %s has no versioning, so it has no versions of %s; give the time itself, not %s", bucket, text.Moment(at), at)))
 	}
 	if t.AcceptsIncomplete {
 		return nil
@@ -124,7 +125,7 @@ func incompleteError(explanation string, t dated.Time) error {
 
 // explain says in whole sentences why a second lies in a gap, and which times near it are complete.
 func (gaps gapList) explain(bucket string, second int64) string {
-	describe := func(second int64) string { return dated.Describe(dated.Time{Second: second}.Version()) }
+	describe := func(second int64) string { return text.Moment(dated.Time{Second: second}.Version()) }
 	out := fmt.Sprintf("the versions of bucket %s may be incomplete for %s, because %s.", bucket, describe(second), gaps.covering(second).describeCauses())
 	before, after := gaps.around(second)
 	if before != 0 {
@@ -151,9 +152,9 @@ var gapCauses = [...]string{
 
 func (gaps gapList) describeCauses() string {
 	var causes []string
-	for cause, text := range gapCauses {
+	for cause, words := range gapCauses {
 		if slices.ContainsFunc(gaps, func(g *record.VersionGap) bool { return int(g.Cause) == cause }) {
-			causes = append(causes, text)
+			causes = append(causes, words)
 		}
 	}
 	return strings.Join(causes, ", and ")

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -85,7 +85,7 @@ func prefixJob(j *record.PrefixJob) *pb.JobInfo {
 	}
 	if c := j.Copy; c != nil {
 		if c.At != nil {
-			from += " as of " + dated.Describe(state.VersionFromPB(c.At))
+			from += " as of " + text.Moment(state.VersionFromPB(c.At))
 		}
 		out.About = fmt.Sprintf("%s to %s: %d objects done, %d skipped, %d kept, %d failed",
 			from, protocol.Quote(c.ToBucket+"/"+c.ToPrefix), j.Objects, c.Skipped, j.Kept, c.Failed)

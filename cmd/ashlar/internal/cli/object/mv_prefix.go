@@ -67,7 +67,7 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 			j.Name, j.Verb.Did, amountText(s), skippedText(s), j.Verb.Does)
 	case !at.IsZero() && s.Files+s.Skipped+s.Kept+s.Failed == 0:
 		return protocol.Errorf(protocol.NotFound, "no object began with %s at %s; `ashlar ls` with the same --at lists what was there",
-			protocol.Quote(source.Bucket+"/"+source.Below()), dated.Describe(at))
+			protocol.Quote(source.Bucket+"/"+source.Below()), text.Moment(at))
 	}
 	return printCopies(a, s, target)
 }

@@ -76,14 +76,22 @@ func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
 // awaitJobs reports whether the jobs complete within jobWait. ids must be jobs that this request started, because
 // r.Client sees the jobs of all keys.
 func awaitJobs(r *web.Request, ids ...client.Version) bool {
+	_, isComplete := awaitLastJob(r, ids...)
+	return isComplete
+}
+
+// awaitLastJob is awaitJobs, and also returns the last of the jobs.
+func awaitLastJob(r *web.Request, ids ...client.Version) (last client.PrefixJob, isComplete bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), jobWait)
 	defer cancel()
 	for _, id := range ids {
-		if job, err := r.Client.WaitPrefix(ctx, id, nil); err != nil || !(jobRow{job}).isComplete() {
-			return false
+		job, err := r.Client.WaitPrefix(ctx, id, nil)
+		if err != nil || !(jobRow{job}).isComplete() {
+			return job, false
 		}
+		last = job
 	}
-	return true
+	return last, true
 }
 
 func cancelJob(r *web.Request) error {

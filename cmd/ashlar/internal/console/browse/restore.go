@@ -102,7 +102,11 @@ func restorePrefix(r *web.Request) error {
 		}
 	}
 	job, err := r.Client.RestorePrefix(ctx, p.Bucket, prefix, p.Moment.Version, client.Restore{KeepNew: r.PostFormValue("keep-new") != "", Undo: undo})
-	isDone := err == nil && awaitJobs(r, job)
+	var ended client.PrefixJob
+	var isDone bool
+	if err == nil {
+		ended, isDone = awaitLastJob(r, job)
+	}
 	if isSpare && (isDone || err != nil) {
 		_, _ = r.Client.DeleteSnapshot(ctx, p.Bucket, kept) // otherwise it stays in the list of snapshots
 	}
@@ -112,7 +116,7 @@ func restorePrefix(r *web.Request) error {
 	said := "Began to restore"
 	if isDone {
 		said = "Restored"
-		if j, err := r.Client.WaitPrefix(ctx, job, nil); err == nil && j.Objects+j.Copy.Deleted == 0 && j.Copy.BucketReturn == nil {
+		if ended.Objects+ended.Copy.Deleted == 0 && ended.Copy.BucketReturn == nil && p.Moment.Incomplete == "" {
 			return r.Done(web.BucketURL(p.Bucket, "", "prefix", prefix), "Nothing was changed, because no object needed a restore")
 		}
 	}
