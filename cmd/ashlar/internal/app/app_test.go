@@ -47,7 +47,7 @@ func TestExitCodesOfOtherErrors(t *testing.T) {
 		want int
 	}{
 		{nil, 0},
-		{&Partial{1, 2}, ExitPartial},
+		{&Partial{Failed: 1, All: 2}, ExitPartial},
 		{os.ErrNotExist, ExitNotFound},
 		{context.Canceled, ExitCanceled},
 		{fmt.Errorf("other"), ExitFailed},
@@ -65,7 +65,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	a, stderr = newApp(t, "-o", "json")
-	a.PrintError(&Partial{1, 3})
+	a.PrintError(&Partial{Failed: 1, All: 3})
 	const want = `{"error":{"kind":"partial","detail":"1 of 3 failed","exit_code":10}}` + "\n"
 	if got := stderr.String(); got != want {
 		t.Errorf("got %q", got)
