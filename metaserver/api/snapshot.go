@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -92,7 +93,8 @@ func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id s
 		}
 		return stored, err
 	}
-	if state.PresentVersion(d.cluster).Less(at) { // apply may know that version, and find a newer object
+	// Apply may find a newer object: it may know a later log version, and a time may not have passed yet.
+	if state.PresentVersion(d.cluster).Less(at) || dated.Is(at) {
 		if _, err := findStored(""); err != nil {
 			return "", nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,6 +41,11 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 	at := VersionFromPB(q.At)
 	if err := cmp.Or(checkPast(a, a.cluster, q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
 		return a.refuseWith(err)
+	}
+	// The sources of such a job could still change, and it would copy its own copies.
+	if t, ok := dated.Parse(at); ok && t.Second > a.nowUnixMs/1000 {
+		return a.refuse(protocol.InvalidArgument, "%s is in the future, because the cluster's time is %s; give an earlier time",
+			text.Moment(at), text.Moment(dated.At(a.nowUnixMs).Version()))
 	}
 	job := &record.PrefixJob{
 		Bucket: q.Bucket, Prefix: q.Prefix,

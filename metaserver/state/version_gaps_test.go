@@ -120,3 +120,14 @@ func TestTimeBeforeFinalizationCanBeReadOnRequest(t *testing.T) {
 		t.Errorf("got %v", r)
 	}
 }
+
+func TestJobRefusesTimeInFuture(t *testing.T) {
+	m, _ := newVersionedDocs(t, dated.Level)
+	m.mustApply(atSecond(110, inlineCommit("docs", "a", "x")))
+	for _, at := range []dated.Time{{Second: 121}, {Second: 121, AcceptsIncomplete: true}} {
+		if r := m.applyOne(atSecond(120, restoreSecondCommand("docs", at))); protocol.Kind(r.Kind) != protocol.InvalidArgument {
+			t.Errorf("%s: got %v", at, r)
+		}
+	}
+	m.mustApply(atSecond(120, restoreSecondCommand("docs", dated.Time{Second: 120})))
+}
