@@ -167,7 +167,11 @@ func (s carrySite) runWithin(path *carry.Path, source carriedVersion, target, co
 	s.checkVersion(command, path, source, arrived, unmet...)
 	for _, p := range carry.VersionProperties {
 		isLost := p.Has(source.Object) && !p.Same(source.Object, arrived.Object) && carry.Counter(&client.LeftOut{}, p) != nil
-		if strings.Contains(said, "left out the "+p.Name+" of 1 object") != isLost {
+		note := "left out the " + p.Name + " of 1 object"
+		if path == carry.Restore && (p == carry.Retention || p == carry.LegalHold) {
+			note = "the " + p.Name + " of 1 object stays on the old versions"
+		}
+		if strings.Contains(said, note) != isLost {
 			s.Errorf("%s: the %s is lost: %v. It says: %s", command, p.Name, isLost, said)
 		}
 	}
