@@ -117,7 +117,8 @@ func (v *victim) stopAttack() string {
 func (v *victim) restore() {
 	v.t.Helper()
 	result := fmt.Sprintf("%d objects restored", v.attack.objects)
-	expect(v.t, v.follow("4. Preview the restore"), "restore  2026/00000.jpg", "delete   "+ransomNote, "delete   uploads/0.jpg", result)
+	expect(v.t, v.follow("4. Preview the restore"), "restore  2026/00000.jpg", "delete   "+ransomNote, "delete   uploads/0.jpg", result,
+		"from the hour before that time")
 	v.finish(v.follow("5. Restore"))
 }
 

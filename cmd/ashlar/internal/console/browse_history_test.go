@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/url"
 	"testing"
 	"time"
 
@@ -107,6 +108,10 @@ func TestRestoreFromVersions(t *testing.T) {
 	listing := s.Get(s.url("", "at", at)).Expect(200, "as of", "changed").ExpectNo("name=new", "incomplete", "Fork the bucket…")
 	s.Get(s.link(s.Get(s.link(listing, "name=changed")), "/content")).Expect(200, "then")
 	review := s.Get(s.url("/restore", "at", at)).Expect(200, "1 to restore 1 to delete 1 unchanged", "only adds versions")
+	first, err := s.Client.Stat(t.Context(), "docs", "purged")
+	must(t, err)
+	review.Expect(200, "keeps 2 objects from the hour before")
+	s.Get(s.link(review, "at="+url.QueryEscape(first.Modified.UTC().Format(time.RFC3339)))).Expect(200, "0 to restore 3 to delete")
 	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(200)
 	s.awaitJobs()
 	s.expect("changed", "then", "purged", "then")

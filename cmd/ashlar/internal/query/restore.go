@@ -59,7 +59,7 @@ const (
 )
 
 // PlanRestore calls fn, in name order, for each object below prefix that exists now or existed at the metadata version
-// at. fn receives the object that a restore would bring back, or else the current one. An error from fn stops the
+// at. fn receives the object of that version, or else the current one. An error from fn stops the
 // iteration. opts apply to both the past and the current listing.
 func PlanRestore(
 	ctx context.Context, c *client.Client, bucket, prefix string, at client.Version, fn func(Action, *client.Object) error, opts ...client.Option,
@@ -70,7 +70,7 @@ func PlanRestore(
 		case past == nil:
 			return fn(Delete, current)
 		case current != nil && looksUnchanged(past, current):
-			return fn(Unchanged, current)
+			return fn(Unchanged, past)
 		}
 		return fn(Restore, past)
 	})

@@ -75,7 +75,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		return err
 	}
 	if f.dryRun {
-		return f.preview(ctx, a, c, o, at)
+		return f.preview(ctx, a, c, o, at, m.Found().Time)
 	}
 	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot, Incomplete: m.Found().Incomplete}
 	goal, again := cmp.Or(out.Snapshot, "version "+out.Version), cmp.Or(out.Snapshot, out.Version)
@@ -192,10 +192,12 @@ func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, na
 	a.Screen.Notef("ashlar: a snapshot keeps that moment until you run `ashlar snapshot rm %s %s`", bucket, name)
 }
 
-// preview lists what a restore would do now.
-func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o location.Object, at client.Version) error {
+// preview lists what a restore would do now. when is zero unless the moment was given as a time.
+func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o location.Object, at client.Version, when time.Time) error {
 	var sum report.Restored
+	recent := query.RecentWrites{Before: when}
 	err := query.PlanRestore(ctx, c, o.Bucket, o.Below(), at, func(action query.Action, object *client.Object) error {
+		recent.Add(action, object)
 		switch {
 		case action == query.Unchanged:
 			sum.Unchanged++
@@ -229,7 +231,19 @@ func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client
 		a.Screen.Notef("ashlar: %s: %s", o.Bucket, warning)
 	}
 	if err == nil && !a.Screen.JSON {
+		noteRecentWrites(a, recent)
 		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", restoredText(sum))
 	}
 	return err
+}
+
+func noteRecentWrites(a *app.App, recent query.RecentWrites) {
+	if recent.Count == 0 {
+		return
+	}
+	a.Screen.Notef("ashlar: the restore keeps %s from the hour before that time; to undo one of these too, give its time instead:",
+		text.Count(recent.Count, "object"))
+	for _, o := range recent.Samples() {
+		a.Screen.Notef("  %s  %s", text.Time(o.Modified.Local()), text.SafeName(o.Name))
+	}
 }

@@ -2,6 +2,7 @@ package browse
 
 import (
 	"errors"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
@@ -19,6 +20,7 @@ type restoreView struct {
 	Restored, Deleted, Unchanged int
 	// IsPartial means that the comparison did not reach the end in time.
 	IsPartial bool
+	Recent    query.RecentWrites
 }
 
 type restoreStep struct {
@@ -28,6 +30,11 @@ type restoreStep struct {
 
 // Unlisted returns how many changes were found but are not shown in Steps.
 func (v restoreView) Unlisted() int { return v.Restored + v.Deleted - len(v.Steps) }
+
+// BeforeURL returns the address of the same preview for the time just before o was written.
+func (v restoreView) BeforeURL(o client.Object) string {
+	return web.BucketURL(v.Bucket, "/restore", "prefix", v.Prefix, "at", o.Modified.UTC().Format(time.RFC3339))
+}
 
 func openPast(r *web.Request) (place, error) {
 	p, err := openPlace(r)
@@ -42,7 +49,7 @@ func reviewRestore(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v := restoreView{place: p, Prefix: param(r, "prefix")}
+	v := restoreView{place: p, Prefix: param(r, "prefix"), Recent: query.RecentWrites{Before: p.Moment.Time}}
 	var reached string
 	err = query.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, func(action query.Action, o *client.Object) error {
 		// Stop if either of the two compared listings has run out of time. The remaining entries of the other would
@@ -50,6 +57,7 @@ func reviewRestore(r *web.Request) error {
 		if reached != "" {
 			return errOutOfTime
 		}
+		v.Recent.Add(action, o)
 		switch action {
 		case query.Unchanged:
 			v.Unchanged++
