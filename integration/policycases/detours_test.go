@@ -203,6 +203,12 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 			return errorOf(c.Undelete(ctx, protocol.GatewayBucket, name))
 		},
 	}
+	must(t, errorOf(c.operator.Put(ctx, protocol.GatewayBucket, "setup/host1", strings.NewReader(""), client.WithUserMetadata(map[string]string{"k": "v"}))))
+	for o, err := range clients["own"].List(ctx, protocol.GatewayBucket, client.WithPrefix("setup/")) {
+		if err != nil || len(o.UserMetadata) > 0 {
+			t.Errorf("a key lists the record of a setup with %v: %v", o.UserMetadata, err)
+		}
+	}
 	const refused = protocol.Unauthorized
 	for _, one := range []struct {
 		who, verb, name string
@@ -221,6 +227,11 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		{"gateway", "cp -r to", "copy/", 0},
 		{"historian", "cp -r --at to", "bucket/", refused},
 		{"historian", "cp -r --at to", "past/", 0},
+		{"own", "put", "setup/host2", refused},
+		{"own", "get", "setup/host1", refused},
+		{"own", "rm", "setup/host1", refused},
+		{"gateway", "put", "setup/host1", refused},
+		{"gateway", "cp -r to", "setu", refused},
 		{"own", "put", record("old/a", "1"), 0},
 		{"own", "put", part("1"), 0},
 		{"own", "get", part("1"), 0},

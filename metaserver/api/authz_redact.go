@@ -91,6 +91,11 @@ func removeUnlisted(o *pb.ObjectInfo) {
 func (d *decider) revealsMetadata() bool { return d.effects.MayReveal&access.Metadata != 0 }
 
 func (d *decider) redactObjects(q namesPrefix, objects []*pb.ObjectInfo, mayRead func(*pb.ObjectInfo, *access.Bucket) (bool, error)) error {
+	for _, o := range objects {
+		if d.isBarredFromSetups(access.Request{Action: access.GetObject, Bucket: q.GetBucket(), Name: o.GetName()}) {
+			removeUnlisted(o)
+		}
+	}
 	if !slices.ContainsFunc(objects, hasUnlisted) {
 		return nil
 	}
