@@ -68,7 +68,7 @@ keys:
   # A key without a secret gets one. It is printed once, when the key is made.
   backup:
     allow: ["write,list:backups"]
-    expires: 365d # counted from when the key is made, or this period is changed
+    expires: 365d # counted from when the key is made, or ashlar apply changes this period
     revoked: false # true revokes the key permanently; removing it from the file does not
 
 # The value off removes a limit. Each S3 gateway applies rate limits by itself, and the SDK bypasses them.

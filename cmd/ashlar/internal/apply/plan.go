@@ -80,10 +80,12 @@ type Plan struct {
 type step struct {
 	run     func(context.Context, *Result) error
 	changes []Change
+	// refusalAtStart, unless it is empty, is why Ensure leaves the step to Apply.
+	refusalAtStart string
 }
 
 func (p *Plan) add(run func(context.Context, *Result) error, changes ...Change) {
-	p.steps = append(p.steps, step{run, changes})
+	p.steps = append(p.steps, step{run: run, changes: changes})
 }
 
 // refuse marks the matching changes as refused, for the given reason.
@@ -182,6 +184,11 @@ func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
 func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
 	return s.converge(ctx, c, func(p *Plan) error {
 		p.skipsRefused = true
+		for _, s := range p.steps {
+			if s.refusalAtStart != "" {
+				s.changes[0].Refused = s.refusalAtStart
+			}
+		}
 		for _, change := range p.Changes() {
 			if isRefused(change) {
 				p.Warnings = append(p.Warnings, change.String())
