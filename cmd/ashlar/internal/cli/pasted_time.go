@@ -10,21 +10,36 @@ var (
 	// startOfTime matches a value such as 2026-01-31 or governance:2026-01-31, with a time of day but no zone.
 	startOfTime = regexp.MustCompile(`^(--[a-z-]+=)?([a-zA-Z]+:)?\d{4}-\d\d-\d\d([ T][\d:.]+)?$`)
 	restOfTime  = regexp.MustCompile(`^(\d\d?:\d\d[\d:.]*(Z|[+-][\d:]+)?|UTC|[+-]\d\d:?\d\d)$`)
+	timeFlags   = []string{"--at", "--since", "--until", "--older-than", "--newer-than", "--expires", "--retention"}
 )
 
 // joinPastedTimes makes one argument of a time that was pasted without quotes. Otherwise `get --at DATE TIME` would read
-// the object of midnight into a file with the name TIME. Only flags and `ashlar snapshot` take times, so names of files stay apart.
+// the object of midnight into a file with the name TIME.
 func joinPastedTimes(args []string) []string {
 	joined := make([]string, 0, len(args))
 	for _, arg := range args {
-		if last := len(joined) - 1; last > 0 && startOfTime.MatchString(joined[last]) && restOfTime.MatchString(arg) {
-			isOfFlag := strings.HasPrefix(joined[last], "--") || strings.HasPrefix(joined[last-1], "--") && joined[last-1] != "--"
-			if isOfFlag || slices.Contains(joined, "snapshot") {
-				joined[last] += " " + arg
-				continue
-			}
+		if restOfTime.MatchString(arg) && endsInTime(joined) {
+			joined[len(joined)-1] += " " + arg
+		} else {
+			joined = append(joined, arg)
 		}
-		joined = append(joined, arg)
 	}
 	return joined
+}
+
+// endsInTime reports whether the last argument is a time. Elsewhere than after timeFlags and in `ashlar snapshot restore`, a
+// date may be the name of a file or a bucket.
+func endsInTime(args []string) bool {
+	last := len(args) - 1
+	if last < 1 || !startOfTime.MatchString(args[last]) {
+		return false
+	}
+	if at := slices.Index(args, "snapshot"); at >= 0 && slices.Contains(args[at:], "restore") {
+		return true
+	}
+	flag, _, hasValue := strings.Cut(args[last], "=")
+	if !hasValue {
+		flag = args[last-1]
+	}
+	return slices.Contains(timeFlags, flag)
 }
