@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -130,23 +131,45 @@ func bucketListCommand(a *app.App) *cobra.Command {
 	}
 }
 
+// maxVisibilityReads bounds the concurrent requests of `bucket list`, because a listing lacks the settings of its buckets.
+const maxVisibilityReads = 16
+
 func listBuckets(ctx context.Context, a *app.App, c *client.Client) error {
 	rows := [][]string{{"BUCKET", "STATE", "OWNER", "CREATED", "PUBLIC"}}
+	var batch []client.Bucket
+	flush := func() error {
+		public := make([]string, len(batch))
+		var reads sync.WaitGroup
+		for i, b := range batch {
+			reads.Go(func() { public[i] = report.ReadPublic(ctx, c, b) })
+		}
+		reads.Wait()
+		for i, b := range batch {
+			out := report.BucketOf(b)
+			out.Public = public[i]
+			if !a.Screen.JSON {
+				rows = append(rows, []string{b.Name, report.StateText(b), cmdutil.OwnerText(b.Owner), createdText(b), out.Public})
+			} else if err := a.Screen.PrintJSONLine(out); err != nil {
+				return err
+			}
+		}
+		batch = nil
+		return ctx.Err()
+	}
 	for b, err := range c.ListBuckets(ctx) {
 		if err != nil {
 			return err
 		}
-		out := report.BucketOf(b)
-		out.Public = report.ReadPublic(ctx, c, b)
-		if a.Screen.JSON {
-			if err := a.Screen.PrintJSONLine(out); err != nil {
-				return err
-			}
+		batch = append(batch, b)
+		if len(batch) < maxVisibilityReads {
+			continue
 		}
-		rows = append(rows, []string{b.Name, report.StateText(b), cmdutil.OwnerText(b.Owner), createdText(b), out.Public})
+		if err := flush(); err != nil {
+			return err
+		}
 	}
-	if a.Screen.JSON {
-		return nil
+	if err := flush(); err != nil || a.Screen.JSON {
+		return err
 	}
 	return a.Screen.PrintTable(rows)
 }
