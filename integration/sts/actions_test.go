@@ -250,8 +250,8 @@ func testNoPowers(w *world) {
 	}
 }
 
-// TestSessionsAddNothingToTheLog allows only what a leader writes anyway: the last use of keys once a minute, and its
-// first comparison of digests, which takes two entries and a version.
+// TestSessionsAddNothingToTheLog allows only what a leader writes anyway: the last use of keys once a minute, the
+// beginning of its history of findings, and its first comparison of digests, which takes two entries and a version.
 func TestSessionsAddNothingToTheLog(t *testing.T) {
 	w := newWorld(t, 1)
 	key := w.newKey(&pb.KeyCreateRequest{Grants: w.grants("read:docs")})
@@ -269,7 +269,7 @@ func TestSessionsAddNothingToTheLog(t *testing.T) {
 	w.noError(err)
 	entries := after.GetAppliedIndex() - before.GetAppliedIndex()
 	t.Logf("%d sessions in %s, and %d entries", count, time.Since(begun), entries)
-	if len(ids) != count || after.GetVersion().GetCounter() > before.GetVersion().GetCounter()+1 || entries > 5+uint64(time.Since(begun).Minutes()) {
+	if len(ids) != count || after.GetVersion().GetCounter() > before.GetVersion().GetCounter()+1 || entries > 7+uint64(time.Since(begun).Minutes()) {
 		t.Errorf("%d sessions have %d ids, and have added %d entries from the version %v to %v", count, len(ids), entries, before.GetVersion(), after.GetVersion())
 	}
 }

@@ -21,7 +21,7 @@ const (
 )
 
 // RecordFindings keeps the history of findings while this server leads, until ctx ends. It writes to the log only when
-// a finding begins, worsens or ends. A write that fails is repeated, so the times stay right.
+// a finding begins, worsens or ends. A write that fails or must wait is made later, so the times stay right.
 func (a *API) RecordFindings(ctx context.Context) {
 	var recorder *pastfindings.Recorder
 	var term uint64
@@ -63,10 +63,14 @@ func (a *API) continueHistory(ctx context.Context, recorder *pastfindings.Record
 		return err
 	}
 	recorder.Observe(found.GetFindings(), a.cfg.Now())
-	if proto.Equal(recorder.History, stored) {
+	isDiskFull := a.cfg.Group().Refused != ""
+	if proto.Equal(recorder.History, stored) || !recorder.MayStore(isDiskFull) {
 		return nil
 	}
 	_, err = a.propose(ctx, &record.Command{Body: &record.Command_NoteFindings{NoteFindings: recorder.History}})
+	if err == nil {
+		recorder.NoteStored()
+	}
 	return err
 }
 

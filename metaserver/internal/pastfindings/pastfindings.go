@@ -4,6 +4,7 @@
 // Invariants, by name:
 //   - Quiet while nothing changes: a finding that lasts changes nothing, even if its text does.
 //   - No flood: a change counts when it is seen twice in a row, and a finding that soon returns keeps its entry.
+//   - Cheap: the history always fits into one log entry, and findings that keep changing make it wait to be stored.
 //   - Says what it lacks: the history has a beginning, which moves when old entries are dropped.
 package pastfindings
 
@@ -24,7 +25,13 @@ const (
 	returnsWithin = 10 * time.Minute
 	// maxPresent bounds the findings of one look, so that they leave room for those that have ended.
 	maxPresent = state.MaxPastFindings / 2
-	maxText    = 300
+	// With these lengths, a full history fits into one log entry.
+	maxSubject, maxWhat = 100, 280
+	// Each write has the whole history, and the log is trimmed by its number of entries. So writes get bytesPerLook on
+	// average, and may be maxDebt ahead of that, or maxDebtOnFullDisk.
+	bytesPerLook      = 4 << 10
+	maxDebt           = 2 << 20
+	maxDebtOnFullDisk = 128 << 10
 )
 
 // Recorder continues a history during one leadership.
@@ -33,14 +40,30 @@ type Recorder struct {
 	// previous has the findings of the last look, which was at previousAt.
 	previous   []*pb.PastFinding
 	previousAt int64
+	// debt is how many bytes were stored beyond bytesPerLook.
+	debt int
 }
+
+// MayStore reports whether the history may be written to the log now.
+func (r *Recorder) MayStore(isDiskFull bool) bool {
+	if isDiskFull {
+		return r.debt < maxDebtOnFullDisk
+	}
+	return r.debt < maxDebt
+}
+
+// NoteStored counts one write of the history.
+func (r *Recorder) NoteStored() { r.debt += r.History.SizeVT() }
 
 // Observe takes all present findings, the worst first.
 func (r *Recorder) Observe(found []*pb.Finding, now time.Time) {
+	r.debt = max(r.debt-bytesPerLook, 0)
 	var present []*pb.PastFinding
 	for _, f := range found {
 		if f.GetSeverity() != pb.Finding_NOTE && len(present) < maxPresent {
-			present = append(present, &pb.PastFinding{Severity: f.Severity, Code: f.Code, Subject: clip(f.Subject), What: clip(f.What)})
+			present = append(present, &pb.PastFinding{
+				Severity: f.Severity, Code: f.Code, Subject: clip(f.Subject, maxSubject), What: clip(f.What, maxWhat),
+			})
 		}
 	}
 	if r.previousAt != 0 {
@@ -116,9 +139,9 @@ func findLatest(list []*pb.PastFinding, like *pb.PastFinding) *pb.PastFinding {
 	return nil
 }
 
-func clip(text string) string {
-	if len(text) <= maxText {
-		return text
+func clip(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "…"
 	}
-	return strings.ToValidUTF8(text[:maxText], "") + "…"
+	return strings.ToValidUTF8(text, "")
 }

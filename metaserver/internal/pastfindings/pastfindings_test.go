@@ -2,12 +2,14 @@ package pastfindings
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -59,6 +61,39 @@ func TestAFindingBeginsAndEnds(t *testing.T) {
 	r.NoteGap(time.Time{}, time.Unix(5000, 0))
 	r.NoteGap(time.Unix(9000, 0), time.Unix(9500, 0))
 	r.expect(t, "[a 20-120 CRITICAL 1][a 2000-2020 CRITICAL 0][ 0-5000 NOTE 0][ 9000-9500 NOTE 0]")
+}
+
+// fillHistory has findings with long texts begin and end for a number of looks. It returns the bytes that were stored.
+func fillHistory(r *Recorder, looks int64, isDiskFull bool) (stored int) {
+	long := strings.Repeat("x", 1000)
+	for i := range looks {
+		f := warning(fmt.Sprint(i/2, long), long)
+		f.Code = long[:50]
+		r.look(1_800_000_000+10*i, f)
+		if r.MayStore(isDiskFull) {
+			r.NoteStored()
+			stored += r.History.SizeVT()
+		}
+	}
+	return stored
+}
+
+func TestAFullHistoryFitsIntoAnEntry(t *testing.T) {
+	r := &Recorder{History: &pb.FindingHistory{}}
+	fillHistory(r, 2*state.MaxPastFindings+10, false)
+	if n, size := len(r.History.Findings), r.History.SizeVT(); n != state.MaxPastFindings || size > protocol.MaxEntrySize-4096 {
+		t.Errorf("%d findings have %d bytes", n, size)
+	}
+}
+
+func TestChangingFindingsWriteLittle(t *testing.T) {
+	const looksInADay = 8640
+	for _, isDiskFull := range []bool{false, true} {
+		r := &Recorder{History: &pb.FindingHistory{}}
+		if stored := fillHistory(r, looksInADay, isDiskFull); stored < 30e6 || stored > 40e6 {
+			t.Errorf("full disk: %t; a day has stored %d bytes", isDiskFull, stored)
+		}
+	}
 }
 
 func TestTheHistoryIsBounded(t *testing.T) {
