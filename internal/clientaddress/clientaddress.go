@@ -1,4 +1,4 @@
-// Package clientaddress lets the console tell the metaservers the address of a browser, for the audit log. It is for
+// Package clientaddress lets a console or a gateway tell the metaservers its client's address, for the audit log. It is for
 // requests without a delegation, which has the address among its facts. Earlier releases ignore the header.
 package clientaddress
 

@@ -25,6 +25,8 @@ func (r Audit) Subject() string {
 	switch {
 	case r.ForAnonymous:
 		parts = append(parts, "without a key")
+	case r.ForLocalKey != "": // The gateway chooses this text, so it must not look like a key of the cluster.
+		parts = append(parts, "with the local key "+text.QuoteIfNeeded(id))
 	case id != "":
 		parts = append(parts, "with the key "+nameKey(id, r.ByKeyName))
 	}
@@ -65,7 +67,7 @@ func nameKey(id, name string) string {
 	if name == "" {
 		return text.SafeName(id)
 	}
-	return id + " (" + text.SafeName(name) + ")"
+	return text.SafeName(id) + " (" + text.SafeName(name) + ")"
 }
 
 // About is Subject without the sender. It writes times in zone.

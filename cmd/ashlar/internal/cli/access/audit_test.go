@@ -52,7 +52,8 @@ func TestAuditNamesTheSender(t *testing.T) {
 	for want, row := range map[string]*pb.AuditRow{
 		"with the key ID (laptop); from 10.0.0.77 via 10.0.0.7":          {ByKey: "GATEWAY", ForKey: "ID", ByKeyName: "laptop", ClientFrom: client},
 		"with the key ID; via a gateway at 10.0.0.7":                     {ForKey: "ID"},
-		"with the key local; from 10.0.0.77 via 10.0.0.7":                {ByKey: "GATEWAY", ForLocalKey: "local", ClientFrom: client},
+		"with the local key one; from 10.0.0.77 via 10.0.0.7":            {ByKey: "GATEWAY", ForLocalKey: "one", ClientFrom: client},
+		`with the local key "ID (laptop)"; from 10.0.0.77 via 10.0.0.7`:  {ByKey: "GATEWAY", ForLocalKey: "ID (laptop)", ClientFrom: client},
 		"without a key; from 10.0.0.77 via 10.0.0.7":                     {ByKey: "GATEWAY", ForAnonymous: true, ClientFrom: client},
 		"with the key ID; with the certificate admin/eve; from 10.0.0.7": {ByKey: "ID"},
 	} {

@@ -103,6 +103,8 @@ func nameSender(a report.Audit) string {
 	switch {
 	case a.ForAnonymous:
 		return "anonymous"
+	case a.ForLocalKey != "": // A gateway may give it the id of a key of the cluster.
+		return "local " + a.ForLocalKey
 	case a.Actor != nil && a.SenderKey() == "":
 		return a.Actor.Owner + " " + a.Actor.Name + " " + a.Actor.Subject
 	}
