@@ -54,8 +54,11 @@ func Cut(marked string) (s Sender, delegation string) {
 	return Other, marked
 }
 
+// RecordPrefix begins the names of all objects that a move keeps in protocol.GatewayBucket.
+const RecordPrefix = "minio-"
+
 // Fence is an empty object in protocol.GatewayBucket. The log refuses a write with a fenced mark unless it has the mark's version.
-const Fence = "minio-fence"
+const Fence = RecordPrefix + "fence"
 
 // MarkFenced returns the mover's mark with a version of Fence. A zero version makes the metaserver ask for another.
 func MarkFenced(fence protocol.Version) []byte { return Mover.Mark(fence.AppendBinary(nil)) }
@@ -72,7 +75,7 @@ func FindFence(marked string) (fence protocol.Version, isFenced bool) {
 // A bucket with a trash can be read as of earlier versions of the log, at which the state had only a part of it. So its move leaves
 // an empty object in protocol.GatewayBucket. That has the version at which the move ended, and in its metadata that of the start.
 const (
-	EndedPrefix = "minio-moved/"
+	EndedPrefix = RecordPrefix + "moved/"
 	BegunKey    = "begun"
 )
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 // Each kind has its own object, so a write that arrives late cannot undo another.
 const (
-	markPrefix = "minio-marks/"
+	markPrefix = movemark.RecordPrefix + "marks/"
 	nameKey    = "name"
 
 	// maxMarkBytes bounds the memory of the marks, which is enough for about two million.

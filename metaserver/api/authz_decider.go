@@ -257,8 +257,8 @@ func (d *decider) hasPolicy(rules *access.Bucket) bool {
 func (d *decider) require(requests ...access.Request) error {
 	for _, q := range requests {
 		if q.Bucket == protocol.GatewayBucket {
-			if d.isBarredFromSetups(q) {
-				return protocol.RefusedGrant.Errorf("only operators may use the records of setups in %s", protocol.GatewayBucket)
+			if err := d.guardRecords(q); err != nil {
+				return err
 			}
 			if err := d.guardOldSettings(q); err != nil {
 				return err

@@ -92,7 +92,7 @@ func (d *decider) revealsMetadata() bool { return d.effects.MayReveal&access.Met
 
 func (d *decider) redactObjects(q namesPrefix, objects []*pb.ObjectInfo, mayRead func(*pb.ObjectInfo, *access.Bucket) (bool, error)) error {
 	for _, o := range objects {
-		if d.isBarredFromSetups(access.Request{Action: access.GetObject, Bucket: q.GetBucket(), Name: o.GetName()}) {
+		if d.guardRecords(access.Request{Action: access.GetObject, Bucket: q.GetBucket(), Name: o.GetName()}) != nil {
 			removeUnlisted(o)
 		}
 	}

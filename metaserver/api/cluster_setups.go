@@ -6,7 +6,6 @@ import (
 	"github.com/ashlar/ashlar/internal/setuprecord"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -25,15 +24,4 @@ func readSetupRecords(r state.Reader, _ struct{}) (map[string][]setuprecord.Diff
 		}
 	}
 	return all, err
-}
-
-// isBarredFromSetups reports whether q covers a record of a setup, and the caller is no operator. A wildcard grant reaches
-// their bucket, but they name the keys of all owners, and `ashlar doctor` prints their commands as its advice.
-func (d *decider) isBarredFromSetups(q access.Request) bool {
-	if q.Bucket != protocol.GatewayBucket || !q.Action.IsOnObject() {
-		return false
-	}
-	coversAll := q.IsPrefix && strings.HasPrefix(setuprecord.Prefix, q.Name)
-	isOperator := d.caller.via == nil && d.caller.IsOperator()
-	return !isOperator && (coversAll || strings.HasPrefix(q.Name, setuprecord.Prefix))
 }

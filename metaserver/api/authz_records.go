@@ -1,0 +1,47 @@
+package api
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/exportrecord"
+	"github.com/ashlar/ashlar/internal/gatewayrecord"
+	"github.com/ashlar/ashlar/internal/movemark"
+	"github.com/ashlar/ashlar/internal/setuprecord"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// A wildcard grant reaches protocol.GatewayBucket, for the sake of old gateways. The cluster also keeps records there, which
+// decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change them.
+var recordKinds = []struct {
+	prefix string
+	// isOfGateways admits gateways as well as operators.
+	isOfGateways bool
+	// isPrivate also bars others from reading.
+	isPrivate bool
+}{
+	{prefix: exportrecord.Prefix},
+	{prefix: gatewayrecord.Prefix, isOfGateways: true},
+	{prefix: movemark.RecordPrefix},
+	{prefix: protocol.MissingReplicaPrefix},
+	{prefix: setuprecord.Prefix, isPrivate: true}, // These name the keys of all owners.
+}
+
+// guardRecords refuses a request that covers one of the cluster's records, unless the caller may use it.
+func (d *decider) guardRecords(q access.Request) error {
+	if q.Bucket != protocol.GatewayBucket || !q.Action.IsOnObject() {
+		return nil
+	}
+	sender, reads := d.caller.sender(), q.Action.Verbs()&access.Read != 0
+	for _, kind := range recordKinds {
+		covers := strings.HasPrefix(q.Name, kind.prefix) || q.IsPrefix && strings.HasPrefix(kind.prefix, q.Name)
+		switch {
+		case !covers, reads && !kind.isPrivate:
+		case kind.isOfGateways && sender.IsGateway():
+		case sender.IsOperator() && (d.caller.via == nil || !kind.isPrivate):
+		default:
+			return protocol.RefusedGrant.Errorf("%s/%s has records of the cluster, so this request needs an operator", q.Bucket, kind.prefix)
+		}
+	}
+	return nil
+}
