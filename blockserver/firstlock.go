@@ -48,7 +48,12 @@ func (s *Server) checkLockedLoss(ctx context.Context, disk protocol.ID) error {
 		return nil
 	}
 	err := s.checkLastCopies(ctx, disk)
-	if protocol.KindOf(err) == protocol.PreconditionFailed {
+	switch protocol.KindOf(err) {
+	case protocol.Unavailable: // Its text would advise --accept-loss.
+		return protocol.Errorf(protocol.Unavailable,
+			"the metaservers do not know yet whether disk %s holds the last copy of a block, and object lock forbids accepting that risk; "+
+				"try again when `ashlar status` shows no suspect node", disk)
+	case protocol.PreconditionFailed:
 		return protocol.Errorf(protocol.Locked,
 			"disk %s may hold the last copy of some blocks, and object lock forbids accepting that loss. Start the nodes and disks that still work first; "+
 				"otherwise `ashlar cluster last-resort` on the machine of a metaserver allows it (break-glass mode) for an hour", disk)
