@@ -41,7 +41,8 @@ func listAllowances(age time.Duration, got measures) measures {
 		"references": references, "bytes of backups": backups, "bytes of files": copies * backups,
 		"rows p": references/protocol.MaxBlocksPerPage + 3,
 
-		"rows !": 1, "rows a": auditRows, "rows +": protocol.MaxAuditSummaries, "rows =": protocol.MaxAuditSummaries,
+		"rows !": 1, "rows a": auditRows,
+		"rows +": protocol.MaxAuditSummaries, "rows -": protocol.MaxAuditSummaries, "rows =": protocol.MaxAuditSummaries,
 		// A row for each second, minute and hour in which a bucket with a trash has changed.
 		"rows D": int(age/time.Second+age/time.Minute+age/time.Hour) + 3,
 		"rows d": protocol.MaxEndedPrefixJobs,

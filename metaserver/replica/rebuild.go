@@ -205,7 +205,8 @@ func copyRows(ctx context.Context, to state.Table, from state.Reader) (failed er
 // Finish applies start, and makes the folder that of the only voter of a new group, at this Raft address. Later changes
 // of Table do not reach it.
 func (d *Draft) Finish(address string, start *record.StartGeneration) (err error) {
-	entry, err := (&record.Entry{Commands: []*record.Command{{Body: &record.Command_StartGeneration{StartGeneration: start}}}}).MarshalVT()
+	command := &record.Command{NowUnixMs: time.Now().UnixMilli(), Body: &record.Command_StartGeneration{StartGeneration: start}}
+	entry, err := (&record.Entry{Commands: []*record.Command{command}}).MarshalVT()
 	if err != nil {
 		return err
 	}

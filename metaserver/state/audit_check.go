@@ -33,9 +33,10 @@ func checkAuditRows(w *world) error {
 // checkAuditSummaries checks that the summaries are counted and bounded, that they are older than all rows, and that
 // every burst has its newest summary, which bounds the bursts too.
 func checkAuditSummaries(w *world) error {
-	count, open := uint32(0), map[string]bool{}
+	count, open, bySender := uint32(0), map[string]bool{}, map[string]uint32{}
 	for summary := range w.auditSummaries.all {
 		count++
+		bySender[string(keyAuditSender(summary.row)[1:])]++
 		open[string(summary.key)] = summary.row.Omitted != nil
 		if bytes.Compare(append([]byte{tableAudit}, summary.key...), w.cluster.AuditFirst) >= 0 {
 			return brokenInvariant("audit", "the summary at %x is not older than the oldest row", summary.key)
@@ -43,6 +44,15 @@ func checkAuditSummaries(w *world) error {
 	}
 	if count != w.cluster.AuditSummaries || count > protocol.MaxAuditSummaries {
 		return brokenInvariant("audit", "there are %d summaries, and the cluster counts %d", count, w.cluster.AuditSummaries)
+	}
+	for sender := range w.auditSenders.all {
+		if n := bySender[string(sender.key)]; n == 0 || n != sender.row.Summaries {
+			return brokenInvariant("audit", "the sender %x has %d summaries, and counts %d", sender.key, n, sender.row.Summaries)
+		}
+		count -= sender.row.Summaries
+	}
+	if count != 0 {
+		return brokenInvariant("audit", "no sender counts %d of the summaries", count)
 	}
 	for burst := range w.auditBursts.all {
 		if len(burst.row.Open) == 0 || !open[string(burst.row.Open[1:])] {

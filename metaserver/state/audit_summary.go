@@ -30,8 +30,11 @@ const (
 	evictionSample = 16
 	// weightOfChange is the number of objects that an operator's change is worth.
 	weightOfChange = 1000
-	// rowsOfSummary is the most rows that summarize touches: it adds one, merges two and evicts one, with two bursts.
-	rowsOfSummary = 6
+	// senderShare is the number of summaries beyond which a sender evicts only its own.
+	senderShare = protocol.MaxAuditSummaries / 4
+	// rowsOfSummary is the most rows that summarize touches: it adds one, merges two and evicts one, with two bursts
+	// and two senders.
+	rowsOfSummary = 8
 )
 
 // formsBursts reports whether programs write rows of this kind all day.
@@ -79,8 +82,7 @@ func (a *applier) closeWindow(burst *record.AuditBurst, open *pb.AuditRow) {
 	if follows(last, merged) && !beginsSurge {
 		mergeSummary(merged, last)
 		a.store(burst.Merged, merged)
-		a.delete(burst.Last)
-		a.cluster.AuditSummaries--
+		a.deleteSummary(burst.Last, last)
 	} else {
 		burst.Merged = burst.Last
 	}
@@ -139,18 +141,41 @@ func weighSummary(row *pb.AuditRow) uint64 {
 
 func (a *applier) addSummary(key []byte, row *pb.AuditRow) {
 	a.store(key, row)
-	a.cluster.AuditSummaries++
-	if a.cluster.AuditSummaries > protocol.MaxAuditSummaries {
-		a.evictSummary()
+	ofSender := a.countSummary(row, 1)
+	switch {
+	case a.cluster.AuditSummaries <= protocol.MaxAuditSummaries:
+	case ofSender > senderShare:
+		a.evictSummary(func(other *pb.AuditRow) bool { return shareOf(other) == shareOf(row) })
+	default:
+		a.evictSummary(func(*pb.AuditRow) bool { return true })
 	}
 }
 
-// evictSummary deletes the lightest of the next few summaries, and of equals the latest. The cursor goes round the table,
+func (a *applier) deleteSummary(key []byte, row *pb.AuditRow) {
+	a.delete(key)
+	a.countSummary(row, ^uint32(0))
+}
+
+// countSummary adds a summary to the counts, or subtracts it if sign is ^0. It returns the count of its sender.
+func (a *applier) countSummary(row *pb.AuditRow, sign uint32) uint32 {
+	key, sender := keyAuditSender(row), &record.AuditSender{}
+	a.load(key, sender)
+	a.cluster.AuditSummaries += sign
+	sender.Summaries += sign
+	if sender.Summaries == 0 {
+		a.delete(key)
+	} else {
+		a.store(key, sender)
+	}
+	return sender.Summaries
+}
+
+// evictSummary deletes the lightest of the next few candidates, and of equals the latest. The cursor goes round the table,
 // so small bursts thin out with age, and a large one yields only to neighbors that are all larger.
-func (a *applier) evictSummary() {
-	sample := a.sampleSummaries(a.cluster.AuditEvictionCursor)
+func (a *applier) evictSummary(isCandidate func(*pb.AuditRow) bool) {
+	sample := a.sampleSummaries(a.cluster.AuditEvictionCursor, isCandidate)
 	if len(sample) < evictionSample {
-		sample = a.sampleSummaries(nil)
+		sample = a.sampleSummaries(nil, isCandidate)
 	}
 	if a.err != nil {
 		return
@@ -158,32 +183,53 @@ func (a *applier) evictSummary() {
 	a.cluster.AuditEvictionCursor = append(slices.Clone(sample[len(sample)-1].key), 0)
 	slices.Reverse(sample)
 	victim := slices.MinFunc(sample, func(x, y keyed[*pb.AuditRow]) int { return cmp.Compare(weighSummary(x.row), weighSummary(y.row)) })
-	a.delete(victim.key)
-	a.cluster.AuditSummaries--
+	a.deleteSummary(victim.key, victim.row)
 	burstKey, burst := keyAuditBurst(victim.row), &record.AuditBurst{}
 	if a.load(burstKey, burst) && bytes.Equal(burst.Open, victim.key) {
 		a.delete(burstKey)
 	}
 }
 
-func (a *applier) sampleSummaries(from []byte) (sample []keyed[*pb.AuditRow]) {
+func (a *applier) sampleSummaries(from []byte, isCandidate func(*pb.AuditRow) bool) (sample []keyed[*pb.AuditRow]) {
 	table := []byte{tableAuditSummaries}
 	if len(from) == 0 {
 		from = table
 	}
 	a.noteError(scanRowsBetween(a, from, prefixEnd(table), func(key []byte, row *pb.AuditRow) bool {
-		sample = append(sample, keyed[*pb.AuditRow]{slices.Clone(key), row})
+		if isCandidate(row) {
+			sample = append(sample, keyed[*pb.AuditRow]{slices.Clone(key), row})
+		}
 		return len(sample) < evictionSample
 	}))
 	return sample
 }
 
-// keyAuditBurst leaves out the address and the STS session, of which a sender can have any number.
-func keyAuditBurst(row *pb.AuditRow) []byte {
-	sender := cmp.Or(row.ForLocalKey, auditlog.SenderKey(row), row.ByCertificate)
+// nameSender leaves out the address and the STS session, of which a sender can have any number.
+func nameSender(row *pb.AuditRow) string {
 	if x := row.Actor; x != nil && x.Key == "" {
-		sender = x.Owner + " " + x.Parent + " " + x.Subject
+		return x.Owner + " " + x.Parent + " " + x.Subject
 	}
-	sum := protocol.HashOf(fmt.Appendf(nil, "%d %t %s %s", int32(row.Kind), row.ForAnonymous, row.Bucket, sender))
+	return cmp.Or(row.ForLocalKey, auditlog.SenderKey(row), row.ByCertificate)
+}
+
+// share names the summaries that count together. A sender's changes and bursts count apart, so that a stolen key cannot
+// bury its deletes under changes of settings.
+type share struct {
+	sender               string
+	isAnonymous, isBurst bool
+}
+
+func shareOf(row *pb.AuditRow) share {
+	return share{nameSender(row), row.ForAnonymous, row.Omitted != nil}
+}
+
+func keyAuditSender(row *pb.AuditRow) []byte {
+	s := shareOf(row)
+	sum := protocol.HashOf(fmt.Appendf(nil, "%t %t %s", s.isAnonymous, s.isBurst, s.sender))
+	return append([]byte{tableAuditSenders}, sum[:]...)
+}
+
+func keyAuditBurst(row *pb.AuditRow) []byte {
+	sum := protocol.HashOf(fmt.Appendf(nil, "%d %t %s %s", int32(row.Kind), row.ForAnonymous, row.Bucket, nameSender(row)))
 	return append([]byte{tableAuditBursts}, sum[:]...)
 }

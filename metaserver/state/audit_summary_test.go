@@ -34,6 +34,7 @@ func sampleRowsOfAudit() []sample {
 	return []sample{
 		{"Cluster with summaries", &record.Cluster{AuditSummaries: 1, AuditEvictionCursor: []byte("cursor")}},
 		{"AuditBurst", &record.AuditBurst{Merged: []byte("m"), Last: []byte("l"), Open: []byte("o"), HasSurged: true}},
+		{"AuditSender", &record.AuditSender{Summaries: 1}},
 		{"PrefixJob with a sender", &record.PrefixJob{Sender: &pb.AuditRow{ByKey: "by"}}},
 		{"AuditRow with names", &pb.AuditRow{
 			ByKeyName: "by", KeyName: "key", ClientFrom: []byte{10, 0, 0, 7}, ForAnonymous: true, ForLocalKey: "local",
@@ -197,6 +198,36 @@ func TestSummariesAreBounded(t *testing.T) {
 	rows := c.list(&pb.AuditRequest{Who: "laptop"})
 	if len(rows) != 2 || rows[0].Kind != pb.AuditKind_AUDIT_KIND_KEY_CREATED || state.VersionFromPB(rows[1].Version) != first {
 		t.Errorf("the key has the rows %v", rows)
+	}
+}
+
+// TestChangesOfOneKeyEvictOnlyEachOther: the key's own deletes, and the small bursts of another key, all stay.
+func TestChangesOfOneKeyEvictOnlyEachOther(t *testing.T) {
+	const nights = 100
+	c := newAuditedCluster(t, 8, 10)
+	c.send("", commitCommand(inlineRequest("a", 1)), createBucketCommand("own", nil))
+	for range nights {
+		c.overwrite(otherKey, "a", 1)
+		c.overwrite(stolenKey, "a", 1)
+		c.pass(24 * time.Hour)
+	}
+	for range (protocol.MaxAuditSummaries + 3000) / 20 {
+		var commands []*record.Command
+		for range 10 {
+			commands = append(commands,
+				updateBucketCommand("own", &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED}),
+				updateBucketCommand("own", &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_SUSPENDED}))
+		}
+		c.send(stolenKey, commands...)
+	}
+	c.checkNow()
+	if n := len(c.list(&pb.AuditRequest{})); n != protocol.MaxAuditSummaries+10 {
+		t.Errorf("the log has %d rows", n)
+	}
+	for _, who := range []string{"app", "laptop"} {
+		if n := countObjects(c.list(&pb.AuditRequest{Who: who, Bucket: "limits"})); n != nights {
+			t.Errorf("%s has %d of %d overwrites left", who, n, nights)
+		}
 	}
 }
 

@@ -42,6 +42,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 		a.cluster.RecoveredAt = VersionToPB(a.version())
 	}
 	a.endGenerationOfPast()
+	a.noteLostTimes(q.Lossless)
 	a.cluster.Generation, a.cluster.Counter = q.Generation, 0
 	first := VersionToPB(a.takeVersion())
 	if a.m.enforces(GenerationFloor) {
@@ -87,6 +88,7 @@ func (a *applier) pauseIfRecoveryLost(seen protocol.Version) {
 		a.cluster.RecoveredAt = nil
 		a.pauseClasses(HeldByRestore, VersionToPB(a.takeVersion()))
 		a.pauseForLocks()
+		a.confirmLostTimes()
 	}
 }
 

@@ -167,6 +167,9 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	before := a.version()
 	result := k.run(a, c)
 	a.noteDate(before)
+	if a.version() != before {
+		a.noteChangeDate()
+	}
 	a.auditRemoved()
 	// If this command has just raised the feature level to 2, start counting elapsed time in the log. For any other
 	// command, this call adds no time.

@@ -53,6 +53,7 @@ type world struct {
 	audit          tableRows[*pb.AuditRow]
 	auditSummaries tableRows[*pb.AuditRow]
 	auditBursts    tableRows[*record.AuditBurst]
+	auditSenders   tableRows[*record.AuditSender]
 	joinTokens     []keyed[*record.JoinToken]
 	revokedKeys    tableRows[[]byte]
 	clientKeys     tableRows[*record.Key]
@@ -113,6 +114,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.rowSource, &w.audit, key, value, protocol.VersionSize+4)
 	case tableAuditSummaries:
 		return addRow(&w.rowSource, &w.auditSummaries, key, value, protocol.VersionSize+4)
+	case tableAuditSenders:
+		return addRow(&w.rowSource, &w.auditSenders, key, value, protocol.HashSize)
 	case tableAuditBursts:
 		return addRow(&w.rowSource, &w.auditBursts, key, value, protocol.HashSize)
 	case tableFindings:

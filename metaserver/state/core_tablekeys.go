@@ -15,6 +15,7 @@ import (
 //	'$' account number               record.Owner
 //	'%' owner                        record.OwnerUsage
 //	'+' version(12) sequence uint32  pb.AuditRow: a summary of dropped rows (audit_summary.go)
+//	'-' hash                         record.AuditSender
 //	'=' hash                         record.AuditBurst
 //	'@' id                           record.Identity
 //	'A'                              record.Authorities
@@ -80,6 +81,7 @@ const (
 	tableOwners         = '$'
 	tableOwnerUsage     = '%'
 	tableAuditSummaries = '+'
+	tableAuditSenders   = '-'
 	tableAuditBursts    = '='
 	tableIdentityRows   = '@'
 	tableAuthorities    = 'A'

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -125,7 +126,11 @@ func resolveByTrash(r Reader, cluster *record.Cluster, q *pb.PastVersionRequest)
 		if VersionFromPB(at).Less(VersionFromPB(horizon.GetVersion())) {
 			break
 		}
-		return &pb.PastVersionAnswer{At: at, UnixMs: date, Version: present}, nil
+		incomplete, err := listLostTimes(cluster, unit).admit(r, q, dated.At(date))
+		if err != nil {
+			return nil, err
+		}
+		return &pb.PastVersionAnswer{At: at, UnixMs: date, Version: present, Incomplete: incomplete}, nil
 	}
 	return nil, nil
 }

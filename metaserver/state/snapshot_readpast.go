@@ -75,12 +75,9 @@ func keyAfterName(table byte, bucket, name string) []byte {
 	return append(keyOfName(table, bucket, name), 1)
 }
 
-// findReadableAt is FindAt, after checking that the point in time is still readable. The result has no object lock
-// settings, because their history is not kept.
-func findReadableAt(r Reader, c *record.Cluster, bucket, name string, at *pb.Version) (*Stored, error) {
-	if err := checkPast(r, c, bucket, VersionFromPB(at)); err != nil {
-		return nil, err
-	}
+// findStoredAt is FindAt, but fails with NotFound if there was no object. The result has no object lock settings, because
+// their history is not kept.
+func findStoredAt(r Reader, bucket, name string, at *pb.Version) (*Stored, error) {
 	o, err := FindAt(r, bucket, name, VersionFromPB(at))
 	if o == nil {
 		return nil, cmp.Or(err,
@@ -95,7 +92,11 @@ func (a *applier) findSource(bucket, name, id string, at *pb.Version) *Stored {
 	if at == nil {
 		return a.findReadable(bucket, name, id)
 	}
-	v, err := findReadableAt(a, a.cluster, bucket, name, at)
+	var v *Stored
+	err := a.guardPast(bucket, VersionFromPB(at))
+	if err == nil {
+		v, err = findStoredAt(a, bucket, name, at)
+	}
 	if protocol.KindOf(err) == protocol.Corrupt {
 		a.noteError(err)
 	}

@@ -39,7 +39,7 @@ func (f *request) addCopyPast(q *pb.CopyPastRequest) {
 // write falls between the snapshot and the start of the job.
 func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 	at := VersionFromPB(q.At)
-	if err := cmp.Or(checkPast(a, a.cluster, q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
+	if err := cmp.Or(a.guardPast(q.Bucket, at), a.guardForkSnapshot(q.Bucket, at)); err != nil {
 		return a.refuseWith(err)
 	}
 	// The sources of such a job could still change, and it would copy its own copies.
@@ -121,7 +121,7 @@ func (a *applier) hasLostItsPast(job *record.PrefixJob) bool {
 		row := a.bucketRow(job.Bucket)
 		return row.Shows == nil || VersionFromPB(job.Upto).Less(VersionFromPB(row.Created))
 	}
-	err := checkPast(a, a.cluster, c.PastBucket, VersionFromPB(c.At))
+	err := a.guardPast(c.PastBucket, VersionFromPB(c.At))
 	if err != nil && protocol.KindOf(err) != protocol.BeyondHorizon {
 		a.noteError(err)
 	}

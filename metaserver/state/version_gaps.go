@@ -57,7 +57,7 @@ func (a *applier) followVersioning(bucket string, row *record.Bucket) {
 	if HasVersioning(row) {
 		t.Versions = &record.VersionsPast{FirstSecond: now + 1, LatestSecond: now}
 		if a.hasRows(keyObject(bucket, "")) { // Imports can lower the first second, but cannot close this gap.
-			addGap(t.Versions, record.VersionGap_UNVERSIONED, 0, a.nowUnixMs)
+			t.Versions.Gaps = addGap(t.Versions.Gaps, record.VersionGap_UNVERSIONED, 0, a.nowUnixMs)
 		}
 	}
 	a.storeTimeline(bucket, t)
@@ -87,7 +87,7 @@ func (a *applier) dateChange(bucket string) int64 {
 	}
 	a.changeVersionsPast(bucket, func(p *record.VersionsPast) {
 		p.LatestSecond = now
-		addGap(p, record.VersionGap_CLOCK, a.nowUnixMs, latest*1000) // It is empty unless the clock has gone back.
+		p.Gaps = addGap(p.Gaps, record.VersionGap_CLOCK, a.nowUnixMs, latest*1000) // It is empty unless the clock has gone back.
 	})
 	return a.nowUnixMs
 }
@@ -118,10 +118,10 @@ func (a *applier) dateImport(bucket, name string, o *record.Object, now int64) i
 	a.changeVersionsPast(bucket, func(p *record.VersionsPast) {
 		p.Imported, p.FirstSecond = true, min(p.FirstSecond, date/1000+1)
 		if o.Imported.Id == "" { // A null version may have replaced others in its source.
-			addGap(p, record.VersionGap_UNVERSIONED, 0, date)
+			p.Gaps = addGap(p.Gaps, record.VersionGap_UNVERSIONED, 0, date)
 		}
 		if newest != nil && dateOf(newest.Object)/1000 > date/1000 {
-			addGap(p, record.VersionGap_REORDERED, date, now)
+			p.Gaps = addGap(p.Gaps, record.VersionGap_REORDERED, date, now)
 			date = now
 		}
 	})
@@ -149,20 +149,25 @@ func (a *applier) noteRelease(v *Stored, why pb.TrashCause) {
 
 func (a *applier) noteGap(bucket string, cause record.VersionGap_Cause, fromMs, toMs int64) {
 	if a.recordsGaps(bucket) && a.m.enforces(LossLeavesGap) {
-		a.changeVersionsPast(bucket, func(p *record.VersionsPast) { addGap(p, cause, fromMs, toMs) })
+		a.changeVersionsPast(bucket, func(p *record.VersionsPast) { p.Gaps = addGap(p.Gaps, cause, fromMs, toMs) })
 	}
 }
 
 // addGap adds the seconds that begin after fromMs, and no later than toMs.
-func addGap(p *record.VersionsPast, cause record.VersionGap_Cause, fromMs, toMs int64) {
+func addGap(gaps gapList, cause record.VersionGap_Cause, fromMs, toMs int64) gapList {
 	added := &record.VersionGap{Cause: cause, First: fromMs/1000 + 1, Last: toMs / 1000}
 	if added.First > added.Last {
-		return
+		return gaps
 	}
-	var same, others []*record.VersionGap
-	for _, g := range p.Gaps {
+	return mergeGap(gaps, added)
+}
+
+// mergeGap adds a gap, and joins it with those of the same cause that it touches.
+func mergeGap(gaps gapList, added *record.VersionGap) gapList {
+	var same, others gapList
+	for _, g := range gaps {
 		switch {
-		case g.Cause != cause:
+		case g.Cause != added.Cause:
 			others = append(others, g)
 		case g.First <= added.Last+1 && added.First <= g.Last+1:
 			added.First, added.Last = min(added.First, g.First), max(added.Last, g.Last)
@@ -182,20 +187,19 @@ func addGap(p *record.VersionsPast, cause record.VersionGap_Cause, fromMs, toMs 
 		same[closest].Last = same[closest+1].Last
 		same = slices.Delete(same, closest+1, closest+2)
 	}
-	p.Gaps = append(others, same...)
+	return append(others, same...)
 }
 
 // endOfTime is the last second of a gap that has no end yet.
 const endOfTime = 1 << 62
 
-// gapList has all gaps of a bucket, also those that are not stored.
 type gapList []*record.VersionGap
 
-// readGaps returns the gaps of a bucket with versioning.
+// readGaps returns all gaps of a bucket with versioning, also those that its record does not store.
 func readGaps(r Reader, c *record.Cluster, bucket string) (gapList, error) {
 	t, err := readTimeline(r, bucket)
 	p := versionsPastOf(c, t)
-	gaps := append(p.Gaps, &record.VersionGap{Cause: record.VersionGap_BEFORE, Last: p.FirstSecond - 1})
+	gaps := slices.Concat(p.Gaps, c.Past.GetLost(), gapList{{Cause: record.VersionGap_BEFORE, Last: p.FirstSecond - 1}})
 	if c.Settings.GetFeatureLevel() < dated.Level {
 		gaps = gapList{{Cause: record.VersionGap_NOT_FINALIZED, Last: endOfTime}}
 	}

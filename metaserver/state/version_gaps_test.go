@@ -47,6 +47,10 @@ func sampleRowsOfGaps() []sample {
 	return []sample{
 		{"Object with the time from which it counts", &record.Object{DatedUnixMs: 1}},
 		{"Past with the start of gaps", &record.Past{GapsSinceUnixMs: 1}},
+		{"Past with lost times", &record.Past{
+			ChangedUnixMs: 1, RequestedUnixMs: 2, Lost: []*record.VersionGap{{Cause: record.VersionGap_RECOVERED, First: 3, Last: 4}},
+			LostIfRefuted: []*record.VersionGap{{Cause: record.VersionGap_RECOVERED, First: 5, Last: 6}},
+		}},
 		{"Timeline with gaps", &record.Timeline{Versions: &record.VersionsPast{
 			FirstSecond: 1, LatestSecond: 2, Imported: true, Gaps: []*record.VersionGap{{Cause: record.VersionGap_CLOCK, First: 3, Last: 4}},
 		}}},

@@ -108,7 +108,10 @@ func (v *Stored) isAtVersion(id string, seen *pb.Version) bool {
 // findLookedUp returns the object that a lookup asks for. It is a delete marker only if q.Markers is set.
 func findLookedUp(r Reader, cluster *record.Cluster, q *pb.LookupRequest) (v *Stored, err error) {
 	if q.At != nil {
-		v, err = findReadableAt(r, cluster, q.Bucket, q.Name, q.At)
+		if err := checkPast(r, cluster, q.Bucket, VersionFromPB(q.At)); err != nil {
+			return nil, err
+		}
+		v, err = findStoredAt(r, q.Bucket, q.Name, q.At)
 	} else {
 		v, err = FindReadable(r, cluster, q.Bucket, q.Name, q.VersionId)
 	}

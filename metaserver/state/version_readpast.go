@@ -70,11 +70,18 @@ func findDated(r Reader, bucket, name string, at protocol.Version) (*record.Obje
 	return found, err
 }
 
-// checkPast is CheckReadable for requests that also accept a time. A command accepts it only from feature level 8 on.
+// guardPast is checkPast for commands, which accept a time only from feature level 8 on.
+func (a *applier) guardPast(bucket string, at protocol.Version) error {
+	if a.level() < dated.Level {
+		return CheckReadable(a, a.cluster, bucket, at)
+	}
+	return checkPast(a, a.cluster, bucket, at)
+}
+
+// checkPast is CheckReadable for reads that also accept a time.
 func checkPast(r Reader, c *record.Cluster, bucket string, at protocol.Version) error {
 	t, isDated := dated.Parse(at)
-	_, isCommand := r.(*applier)
-	if !isDated || isCommand && c.Settings.GetFeatureLevel() < dated.Level {
+	if !isDated {
 		return CheckReadable(r, c, bucket, at)
 	}
 	if err := validateCreatable(bucket); err != nil {
@@ -103,30 +110,39 @@ func resolveByVersions(r Reader, c *record.Cluster, q *pb.PastVersionRequest) (*
 		return nil, err
 	}
 	t := dated.At(q.UnixMs)
-	answer := &pb.PastVersionAnswer{UnixMs: t.Second * 1000, Version: VersionToPB(PresentVersion(c)), Imported: timeline.Versions.GetImported()}
-	if len(gaps.covering(t.Second)) > 0 {
-		snapshots, err := describeNearSnapshots(r, q.Bucket, q.UnixMs)
-		if err != nil {
-			return nil, err
-		}
-		t.AcceptsIncomplete, answer.Incomplete = true, gaps.explain(q.Bucket, t.Second)+snapshots
-		if !q.AcceptsIncomplete {
-			return nil, incompleteError(answer.Incomplete, t)
-		}
+	incomplete, err := gaps.admit(r, q, t)
+	if err != nil {
+		return nil, err
 	}
-	answer.At = VersionToPB(t.Version())
-	return answer, nil
+	t.AcceptsIncomplete = incomplete != ""
+	return &pb.PastVersionAnswer{
+		At: VersionToPB(t.Version()), UnixMs: t.Second * 1000, Version: VersionToPB(PresentVersion(c)),
+		Incomplete: incomplete, Imported: timeline.Versions.GetImported(),
+	}, nil
+}
+
+// admit refuses a time that lies in a gap, unless the request accepts that. Then it returns why the time is incomplete.
+func (gaps gapList) admit(r Reader, q *pb.PastVersionRequest, t dated.Time) (incomplete string, err error) {
+	if len(gaps.covering(t.Second)) == 0 {
+		return "", nil
+	}
+	snapshots, err := describeNearSnapshots(r, q.Bucket, q.UnixMs)
+	incomplete = gaps.explain(q.Bucket, t.Second) + snapshots
+	if err == nil && !q.AcceptsIncomplete {
+		err = incompleteError(incomplete, t)
+	}
+	return incomplete, err
 }
 
 func incompleteError(explanation string, t dated.Time) error {
 	t.AcceptsIncomplete = true
-	return protocol.Errorf(protocol.BeyondHorizon, "%s To use the versions that are left, give the time as %s", explanation, t)
+	return protocol.Errorf(protocol.BeyondHorizon, "%s To use what is left, give the time as %s", explanation, t)
 }
 
 // explain says in whole sentences why a second lies in a gap, and which times near it are complete.
 func (gaps gapList) explain(bucket string, second int64) string {
 	describe := func(second int64) string { return text.Moment(dated.Time{Second: second}.Version()) }
-	out := fmt.Sprintf("the versions of bucket %s may be incomplete for %s, because %s.", bucket, describe(second), gaps.covering(second).describeCauses())
+	out := fmt.Sprintf("the history of bucket %s may be incomplete for %s, because %s.", bucket, describe(second), gaps.covering(second).describeCauses())
 	before, after := gaps.around(second)
 	if before != 0 {
 		out += " The last complete time before it is " + describe(before) + "."
@@ -145,6 +161,7 @@ var gapCauses = [...]string{
 	record.VersionGap_REORDERED:     "a version was undeleted or imported out of the order of dates",
 	record.VersionGap_CLOCK:         "a metaserver's clock was set back over that time",
 	record.VersionGap_UNRECORDED:    "deleted and expired versions were not recorded before the upgrade to feature level 8",
+	record.VersionGap_RECOVERED:     "the cluster's metadata was recovered, and may lack the changes of that time",
 	record.VersionGap_BEFORE:        "the bucket had no versioning yet, or did not exist",
 	record.VersionGap_NOT_FINALIZED: "deleted and expired versions are recorded only after `ashlar cluster upgrade finalize`",
 	record.VersionGap_IMPORTING:     "an import or the first replication into the bucket is not complete",

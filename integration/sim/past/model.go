@@ -222,6 +222,10 @@ func (w *world) checkDate(bucket string, unixMs int64) {
 	}
 	from, hasTrash := w.covered[bucket]
 	switch {
+	case slices.ContainsFunc(w.lostTimes, func(p period) bool { return p.from < second && second <= p.to }):
+		if w.Counts["lost date"]++; protocol.KindOf(err) != protocol.BeyondHorizon {
+			w.Fail("date", "%s at %d is lost with the metadata, but is %v, %v", bucket, unixMs, ans, err)
+		}
 	case err == nil && dated.Is(state.VersionFromPB(ans.At)):
 		if w.Counts["date found in versions"]++; !w.isOneOf(bucket, ans.At, then.buckets[bucket]) {
 			w.Fail("date", "%s at %d is %+v; it was %+v", bucket, unixMs, w.readAll(bucket, ans.At), then.buckets[bucket])

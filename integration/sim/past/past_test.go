@@ -17,7 +17,7 @@ var (
 
 func TestEveryMomentEqualsTheModel(t *testing.T) {
 	events := []string{
-		"moment read", "moment refused", "date found", "date found in versions", "lost version", "object only in snapshots",
+		"moment read", "moment refused", "date found", "date found in versions", "lost version", "lost date", "object only in snapshots",
 		"commit", "append-upload", "copy-page", "delete", "delete-versions", "undelete", "copy-prefix-step", "delete-prefix-step",
 		"update-bucket", "create-snapshot", "delete-snapshot", "empty-trash", "trim-past", "unreference", "start-generation",
 		"restore done", "restore of a deleted bucket done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",

@@ -30,6 +30,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/ashlar/ashlar/integration/sim/seeded"
+	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -69,7 +70,12 @@ type world struct {
 	backup *backup
 	// lost has versions that were given out after a backup that was restored.
 	lost []protocol.Version
+	// lostTimes has the periods from the last change in such a backup to its restore, if the feature level records them.
+	lostTimes []period
 }
+
+// period has the dates after from, up to to.
+type period struct{ from, to int64 }
 
 type backup struct {
 	rows []state.Mutation
@@ -172,6 +178,9 @@ func (w *world) backUpOrRestore() {
 	}
 	w.load(w.backup.rows)
 	w.model, w.backup = w.backup.model, nil
+	if w.m.Level() >= dated.Level {
+		w.lostTimes = append(w.lostTimes, period{w.moments[len(w.moments)-1].unixMs, w.now})
+	}
 	// The state remembers only the last gap between generations.
 	w.coverFrom(state.VersionFromPB(w.cluster().First), buckets...)
 	w.term, w.ledFrom, w.generation = w.term+1, w.now, w.generation+1

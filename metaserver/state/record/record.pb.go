@@ -3087,6 +3087,51 @@ func (x *Cluster) GetAuditEvictionCursor() []byte {
 	return nil
 }
 
+// AuditSender counts the summaries of one sender. Its changes and its bursts are counted apart.
+type AuditSender struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Summaries     uint32                 `protobuf:"varint,1,opt,name=summaries,proto3" json:"summaries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditSender) Reset() {
+	*x = AuditSender{}
+	mi := &file_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditSender) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditSender) ProtoMessage() {}
+
+func (x *AuditSender) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditSender.ProtoReflect.Descriptor instead.
+func (*AuditSender) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AuditSender) GetSummaries() uint32 {
+	if x != nil {
+		return x.Summaries
+	}
+	return 0
+}
+
 // AuditBurst has the keys of the three newest summaries of one sender, bucket and kind. Each may have been evicted.
 type AuditBurst struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3102,7 +3147,7 @@ type AuditBurst struct {
 
 func (x *AuditBurst) Reset() {
 	*x = AuditBurst{}
-	mi := &file_record_proto_msgTypes[5]
+	mi := &file_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3114,7 +3159,7 @@ func (x *AuditBurst) String() string {
 func (*AuditBurst) ProtoMessage() {}
 
 func (x *AuditBurst) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[5]
+	mi := &file_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3127,7 +3172,7 @@ func (x *AuditBurst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBurst.ProtoReflect.Descriptor instead.
 func (*AuditBurst) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{5}
+	return file_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AuditBurst) GetMerged() []byte {
@@ -3432,7 +3477,9 @@ const file_record_proto_rawDesc = "" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12(\n" +
 	"\x0faudit_summaries\x18\xe0\b \x01(\rR\x0eauditSummaries\x123\n" +
-	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"k\n" +
+	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"+\n" +
+	"\vAuditSender\x12\x1c\n" +
+	"\tsummaries\x18\x01 \x01(\rR\tsummaries\"k\n" +
 	"\n" +
 	"AuditBurst\x12\x16\n" +
 	"\x06merged\x18\x01 \x01(\fR\x06merged\x12\x12\n" +
@@ -3453,300 +3500,301 @@ func file_record_proto_rawDescGZIP() []byte {
 	return file_record_proto_rawDescData
 }
 
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_record_proto_goTypes = []any{
 	(*Entry)(nil),                       // 0: ashlar.record.v1.Entry
 	(*Command)(nil),                     // 1: ashlar.record.v1.Command
 	(*Result)(nil),                      // 2: ashlar.record.v1.Result
 	(*EffectResult)(nil),                // 3: ashlar.record.v1.EffectResult
 	(*Cluster)(nil),                     // 4: ashlar.record.v1.Cluster
-	(*AuditBurst)(nil),                  // 5: ashlar.record.v1.AuditBurst
-	(*pb.Version)(nil),                  // 6: ashlar.v1.Version
-	(*Bootstrap)(nil),                   // 7: ashlar.record.v1.Bootstrap
-	(*OpenSession)(nil),                 // 8: ashlar.record.v1.OpenSession
-	(*CloseSession)(nil),                // 9: ashlar.record.v1.CloseSession
-	(*pb.CommitRequest)(nil),            // 10: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 11: ashlar.v1.DeleteRequest
-	(*CreateUpload)(nil),                // 12: ashlar.record.v1.CreateUpload
-	(*pb.UploadAppendRequest)(nil),      // 13: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 14: ashlar.v1.UploadAbortRequest
-	(*Unreference)(nil),                 // 15: ashlar.record.v1.Unreference
-	(*pb.ClaimsRequest)(nil),            // 16: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 17: ashlar.v1.RegisterRequest
-	(*PutMetaMember)(nil),               // 18: ashlar.record.v1.PutMetaMember
-	(*RemoveMetaMember)(nil),            // 19: ashlar.record.v1.RemoveMetaMember
-	(*PutSettings)(nil),                 // 20: ashlar.record.v1.PutSettings
-	(*MarkDigest)(nil),                  // 21: ashlar.record.v1.MarkDigest
-	(*CompareDigest)(nil),               // 22: ashlar.record.v1.CompareDigest
-	(*Condemn)(nil),                     // 23: ashlar.record.v1.Condemn
-	(*Drop)(nil),                        // 24: ashlar.record.v1.Drop
-	(*Deleted)(nil),                     // 25: ashlar.record.v1.Deleted
-	(*Reap)(nil),                        // 26: ashlar.record.v1.Reap
-	(*Lost)(nil),                        // 27: ashlar.record.v1.Lost
-	(*RemoveNode)(nil),                  // 28: ashlar.record.v1.RemoveNode
-	(*CleanNode)(nil),                   // 29: ashlar.record.v1.CleanNode
-	(*StartGeneration)(nil),             // 30: ashlar.record.v1.StartGeneration
-	(*InventoryTaken)(nil),              // 31: ashlar.record.v1.InventoryTaken
-	(*Postpone)(nil),                    // 32: ashlar.record.v1.Postpone
-	(*RetryNow)(nil),                    // 33: ashlar.record.v1.RetryNow
-	(*Reindex)(nil),                     // 34: ashlar.record.v1.Reindex
-	(*PutBucket)(nil),                   // 35: ashlar.record.v1.PutBucket
-	(*Expire)(nil),                      // 36: ashlar.record.v1.Expire
-	(*pb.FeedReaderRequest)(nil),        // 37: ashlar.v1.FeedReaderRequest
-	(*TrimFeed)(nil),                    // 38: ashlar.record.v1.TrimFeed
-	(*Webhook)(nil),                     // 39: ashlar.record.v1.Webhook
-	(*pb.WebhookRemoveRequest)(nil),     // 40: ashlar.v1.WebhookRemoveRequest
-	(*AdvanceDelivery)(nil),             // 41: ashlar.record.v1.AdvanceDelivery
-	(*pb.WebhookSkipRequest)(nil),       // 42: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 43: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 44: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 45: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 46: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 47: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 48: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 49: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 50: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 51: ashlar.v1.ImportRequest
-	(*EmptyTrash)(nil),                  // 52: ashlar.record.v1.EmptyTrash
-	(*pb.SnapshotCreateRequest)(nil),    // 53: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 54: ashlar.v1.SnapshotDeleteRequest
-	(*TrimPast)(nil),                    // 55: ashlar.record.v1.TrimPast
-	(*pb.CopyPastRequest)(nil),          // 56: ashlar.v1.CopyPastRequest
-	(*RunSchedule)(nil),                 // 57: ashlar.record.v1.RunSchedule
-	(*pb.BucketForkRequest)(nil),        // 58: ashlar.v1.BucketForkRequest
-	(*CountUsage)(nil),                  // 59: ashlar.record.v1.CountUsage
-	(*CountOwners)(nil),                 // 60: ashlar.record.v1.CountOwners
-	(*pb.DeletePrefixRequest)(nil),      // 61: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixStep)(nil),            // 62: ashlar.record.v1.DeletePrefixStep
-	(*CancelPrefixJob)(nil),             // 63: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 64: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 65: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 66: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 67: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 68: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 69: ashlar.record.v1.Tick
-	(*PutJoinToken)(nil),                // 70: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 71: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 72: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 73: ashlar.record.v1.PutKey
-	(*RotateKey)(nil),                   // 74: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 75: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 76: ashlar.record.v1.NoteKeyUses
-	(*pb.UploadCopyRequest)(nil),        // 77: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 78: ashlar.v1.CertificateRevokeRequest
-	(*ReplaceAuthority)(nil),            // 79: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 80: ashlar.record.v1.DropOldAuthority
-	(*RecoveryKey)(nil),                 // 81: ashlar.record.v1.RecoveryKey
-	(*pb.CopyPrefixRequest)(nil),        // 82: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixStep)(nil),              // 83: ashlar.record.v1.CopyPrefixStep
-	(*pb.HoldRequest)(nil),              // 84: ashlar.v1.HoldRequest
-	(*ReleaseHold)(nil),                 // 85: ashlar.record.v1.ReleaseHold
-	(*BeginBackup)(nil),                 // 86: ashlar.record.v1.BeginBackup
-	(*CompleteBackup)(nil),              // 87: ashlar.record.v1.CompleteBackup
-	(*ReleaseBackup)(nil),               // 88: ashlar.record.v1.ReleaseBackup
-	(*ImportKey)(nil),                   // 89: ashlar.record.v1.ImportKey
-	(*PutStandbyKey)(nil),               // 90: ashlar.record.v1.PutStandbyKey
-	(*NoteKeyExport)(nil),               // 91: ashlar.record.v1.NoteKeyExport
-	(*PutIdentity)(nil),                 // 92: ashlar.record.v1.PutIdentity
-	(*RemoveIdentity)(nil),              // 93: ashlar.record.v1.RemoveIdentity
-	(*EndSessions)(nil),                 // 94: ashlar.record.v1.EndSessions
-	(*BeginEpoch)(nil),                  // 95: ashlar.record.v1.BeginEpoch
-	(*SignIn)(nil),                      // 96: ashlar.record.v1.SignIn
-	(*SetIdentitySettings)(nil),         // 97: ashlar.record.v1.SetIdentitySettings
-	(*SetKey)(nil),                      // 98: ashlar.record.v1.SetKey
-	(*SetRedundancy)(nil),               // 99: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),           // 100: ashlar.record.v1.RequireEncryption
-	(*AddStripes)(nil),                  // 101: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 102: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 103: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 104: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 105: ashlar.record.v1.ConvertStep
-	(*CheckStripes)(nil),                // 106: ashlar.record.v1.CheckStripes
-	(*pb.NewBuckets)(nil),               // 107: ashlar.v1.NewBuckets
-	(*pb.FindingHistory)(nil),           // 108: ashlar.v1.FindingHistory
-	(*AccessCheck)(nil),                 // 109: ashlar.record.v1.AccessCheck
-	(*pb.Actor)(nil),                    // 110: ashlar.v1.Actor
-	(*pb.CommitAnswer)(nil),             // 111: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 112: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 113: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 114: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 115: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 116: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 117: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 118: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 119: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 120: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 121: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 122: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 123: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 124: ashlar.record.v1.PrefixStepResult
-	(*IdentityResult)(nil),              // 125: ashlar.record.v1.IdentityResult
-	(*Settings)(nil),                    // 126: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 127: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 128: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 129: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 130: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 131: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 132: ashlar.v1.CodeUse
-	(*pb.WrongParity)(nil),              // 133: ashlar.v1.WrongParity
-	(*pb.AccessRules)(nil),              // 134: ashlar.v1.AccessRules
+	(*AuditSender)(nil),                 // 5: ashlar.record.v1.AuditSender
+	(*AuditBurst)(nil),                  // 6: ashlar.record.v1.AuditBurst
+	(*pb.Version)(nil),                  // 7: ashlar.v1.Version
+	(*Bootstrap)(nil),                   // 8: ashlar.record.v1.Bootstrap
+	(*OpenSession)(nil),                 // 9: ashlar.record.v1.OpenSession
+	(*CloseSession)(nil),                // 10: ashlar.record.v1.CloseSession
+	(*pb.CommitRequest)(nil),            // 11: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 12: ashlar.v1.DeleteRequest
+	(*CreateUpload)(nil),                // 13: ashlar.record.v1.CreateUpload
+	(*pb.UploadAppendRequest)(nil),      // 14: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 15: ashlar.v1.UploadAbortRequest
+	(*Unreference)(nil),                 // 16: ashlar.record.v1.Unreference
+	(*pb.ClaimsRequest)(nil),            // 17: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 18: ashlar.v1.RegisterRequest
+	(*PutMetaMember)(nil),               // 19: ashlar.record.v1.PutMetaMember
+	(*RemoveMetaMember)(nil),            // 20: ashlar.record.v1.RemoveMetaMember
+	(*PutSettings)(nil),                 // 21: ashlar.record.v1.PutSettings
+	(*MarkDigest)(nil),                  // 22: ashlar.record.v1.MarkDigest
+	(*CompareDigest)(nil),               // 23: ashlar.record.v1.CompareDigest
+	(*Condemn)(nil),                     // 24: ashlar.record.v1.Condemn
+	(*Drop)(nil),                        // 25: ashlar.record.v1.Drop
+	(*Deleted)(nil),                     // 26: ashlar.record.v1.Deleted
+	(*Reap)(nil),                        // 27: ashlar.record.v1.Reap
+	(*Lost)(nil),                        // 28: ashlar.record.v1.Lost
+	(*RemoveNode)(nil),                  // 29: ashlar.record.v1.RemoveNode
+	(*CleanNode)(nil),                   // 30: ashlar.record.v1.CleanNode
+	(*StartGeneration)(nil),             // 31: ashlar.record.v1.StartGeneration
+	(*InventoryTaken)(nil),              // 32: ashlar.record.v1.InventoryTaken
+	(*Postpone)(nil),                    // 33: ashlar.record.v1.Postpone
+	(*RetryNow)(nil),                    // 34: ashlar.record.v1.RetryNow
+	(*Reindex)(nil),                     // 35: ashlar.record.v1.Reindex
+	(*PutBucket)(nil),                   // 36: ashlar.record.v1.PutBucket
+	(*Expire)(nil),                      // 37: ashlar.record.v1.Expire
+	(*pb.FeedReaderRequest)(nil),        // 38: ashlar.v1.FeedReaderRequest
+	(*TrimFeed)(nil),                    // 39: ashlar.record.v1.TrimFeed
+	(*Webhook)(nil),                     // 40: ashlar.record.v1.Webhook
+	(*pb.WebhookRemoveRequest)(nil),     // 41: ashlar.v1.WebhookRemoveRequest
+	(*AdvanceDelivery)(nil),             // 42: ashlar.record.v1.AdvanceDelivery
+	(*pb.WebhookSkipRequest)(nil),       // 43: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 44: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 45: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 46: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 47: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 48: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 49: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 50: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 51: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 52: ashlar.v1.ImportRequest
+	(*EmptyTrash)(nil),                  // 53: ashlar.record.v1.EmptyTrash
+	(*pb.SnapshotCreateRequest)(nil),    // 54: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 55: ashlar.v1.SnapshotDeleteRequest
+	(*TrimPast)(nil),                    // 56: ashlar.record.v1.TrimPast
+	(*pb.CopyPastRequest)(nil),          // 57: ashlar.v1.CopyPastRequest
+	(*RunSchedule)(nil),                 // 58: ashlar.record.v1.RunSchedule
+	(*pb.BucketForkRequest)(nil),        // 59: ashlar.v1.BucketForkRequest
+	(*CountUsage)(nil),                  // 60: ashlar.record.v1.CountUsage
+	(*CountOwners)(nil),                 // 61: ashlar.record.v1.CountOwners
+	(*pb.DeletePrefixRequest)(nil),      // 62: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixStep)(nil),            // 63: ashlar.record.v1.DeletePrefixStep
+	(*CancelPrefixJob)(nil),             // 64: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 65: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 66: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 67: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 68: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 69: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 70: ashlar.record.v1.Tick
+	(*PutJoinToken)(nil),                // 71: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 72: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 73: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 74: ashlar.record.v1.PutKey
+	(*RotateKey)(nil),                   // 75: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 76: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 77: ashlar.record.v1.NoteKeyUses
+	(*pb.UploadCopyRequest)(nil),        // 78: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 79: ashlar.v1.CertificateRevokeRequest
+	(*ReplaceAuthority)(nil),            // 80: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 81: ashlar.record.v1.DropOldAuthority
+	(*RecoveryKey)(nil),                 // 82: ashlar.record.v1.RecoveryKey
+	(*pb.CopyPrefixRequest)(nil),        // 83: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixStep)(nil),              // 84: ashlar.record.v1.CopyPrefixStep
+	(*pb.HoldRequest)(nil),              // 85: ashlar.v1.HoldRequest
+	(*ReleaseHold)(nil),                 // 86: ashlar.record.v1.ReleaseHold
+	(*BeginBackup)(nil),                 // 87: ashlar.record.v1.BeginBackup
+	(*CompleteBackup)(nil),              // 88: ashlar.record.v1.CompleteBackup
+	(*ReleaseBackup)(nil),               // 89: ashlar.record.v1.ReleaseBackup
+	(*ImportKey)(nil),                   // 90: ashlar.record.v1.ImportKey
+	(*PutStandbyKey)(nil),               // 91: ashlar.record.v1.PutStandbyKey
+	(*NoteKeyExport)(nil),               // 92: ashlar.record.v1.NoteKeyExport
+	(*PutIdentity)(nil),                 // 93: ashlar.record.v1.PutIdentity
+	(*RemoveIdentity)(nil),              // 94: ashlar.record.v1.RemoveIdentity
+	(*EndSessions)(nil),                 // 95: ashlar.record.v1.EndSessions
+	(*BeginEpoch)(nil),                  // 96: ashlar.record.v1.BeginEpoch
+	(*SignIn)(nil),                      // 97: ashlar.record.v1.SignIn
+	(*SetIdentitySettings)(nil),         // 98: ashlar.record.v1.SetIdentitySettings
+	(*SetKey)(nil),                      // 99: ashlar.record.v1.SetKey
+	(*SetRedundancy)(nil),               // 100: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),           // 101: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 102: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 103: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 104: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 105: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 106: ashlar.record.v1.ConvertStep
+	(*CheckStripes)(nil),                // 107: ashlar.record.v1.CheckStripes
+	(*pb.NewBuckets)(nil),               // 108: ashlar.v1.NewBuckets
+	(*pb.FindingHistory)(nil),           // 109: ashlar.v1.FindingHistory
+	(*AccessCheck)(nil),                 // 110: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 111: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 112: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 113: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 114: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 115: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 116: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 117: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 118: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 119: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 120: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 121: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 122: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 123: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 124: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 125: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 126: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 127: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 128: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 129: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 130: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 131: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 132: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 133: ashlar.v1.CodeUse
+	(*pb.WrongParity)(nil),              // 134: ashlar.v1.WrongParity
+	(*pb.AccessRules)(nil),              // 135: ashlar.v1.AccessRules
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	6,   // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
-	6,   // 2: ashlar.record.v1.Command.keeps_rights_at:type_name -> ashlar.v1.Version
-	7,   // 3: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
-	8,   // 4: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
-	9,   // 5: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	10,  // 6: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	11,  // 7: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
-	12,  // 8: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	13,  // 9: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	14,  // 10: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
-	15,  // 11: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	16,  // 12: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	17,  // 13: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
-	18,  // 14: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
-	19,  // 15: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
-	20,  // 16: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
-	21,  // 17: ashlar.record.v1.Command.mark_digest:type_name -> ashlar.record.v1.MarkDigest
-	22,  // 18: ashlar.record.v1.Command.compare_digest:type_name -> ashlar.record.v1.CompareDigest
-	23,  // 19: ashlar.record.v1.Command.condemn:type_name -> ashlar.record.v1.Condemn
-	24,  // 20: ashlar.record.v1.Command.drop:type_name -> ashlar.record.v1.Drop
-	25,  // 21: ashlar.record.v1.Command.deleted:type_name -> ashlar.record.v1.Deleted
-	26,  // 22: ashlar.record.v1.Command.reap:type_name -> ashlar.record.v1.Reap
-	27,  // 23: ashlar.record.v1.Command.lost:type_name -> ashlar.record.v1.Lost
-	28,  // 24: ashlar.record.v1.Command.remove_node:type_name -> ashlar.record.v1.RemoveNode
-	29,  // 25: ashlar.record.v1.Command.clean_node:type_name -> ashlar.record.v1.CleanNode
-	30,  // 26: ashlar.record.v1.Command.start_generation:type_name -> ashlar.record.v1.StartGeneration
-	31,  // 27: ashlar.record.v1.Command.inventory_taken:type_name -> ashlar.record.v1.InventoryTaken
-	32,  // 28: ashlar.record.v1.Command.postpone:type_name -> ashlar.record.v1.Postpone
-	33,  // 29: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
-	34,  // 30: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
-	35,  // 31: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
-	36,  // 32: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	37,  // 33: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
-	38,  // 34: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
-	39,  // 35: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	40,  // 36: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
-	41,  // 37: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	42,  // 38: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	43,  // 39: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	44,  // 40: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	45,  // 41: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	46,  // 42: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	47,  // 43: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	11,  // 44: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	48,  // 45: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	49,  // 46: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	50,  // 47: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	51,  // 48: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
-	52,  // 49: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	53,  // 50: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	54,  // 51: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
-	55,  // 52: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	56,  // 53: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
-	57,  // 54: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
-	58,  // 55: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
-	59,  // 56: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	60,  // 57: ashlar.record.v1.Command.count_owners:type_name -> ashlar.record.v1.CountOwners
-	61,  // 58: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
-	62,  // 59: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	63,  // 60: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	64,  // 61: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	65,  // 62: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	66,  // 63: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	67,  // 64: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	68,  // 65: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	69,  // 66: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	70,  // 67: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	71,  // 68: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	72,  // 69: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	73,  // 70: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	74,  // 71: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	75,  // 72: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	76,  // 73: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	77,  // 74: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	78,  // 75: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	79,  // 76: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	80,  // 77: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	81,  // 78: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	82,  // 79: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
-	83,  // 80: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	84,  // 81: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	85,  // 82: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
-	86,  // 83: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
-	87,  // 84: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
-	88,  // 85: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	89,  // 86: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
-	90,  // 87: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
-	91,  // 88: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
-	92,  // 89: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
-	93,  // 90: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
-	94,  // 91: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
-	95,  // 92: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
-	96,  // 93: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
-	97,  // 94: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
-	98,  // 95: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
-	99,  // 96: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	100, // 97: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
-	101, // 98: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	102, // 99: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	103, // 100: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	103, // 101: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	103, // 102: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	104, // 103: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	105, // 104: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	106, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
-	107, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
-	108, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
-	109, // 108: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	110, // 109: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
-	6,   // 110: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	111, // 111: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	112, // 112: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	113, // 113: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	114, // 114: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	115, // 115: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	116, // 116: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	117, // 117: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	7,   // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	7,   // 2: ashlar.record.v1.Command.keeps_rights_at:type_name -> ashlar.v1.Version
+	8,   // 3: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
+	9,   // 4: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
+	10,  // 5: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
+	11,  // 6: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	12,  // 7: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	13,  // 8: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
+	14,  // 9: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	15,  // 10: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	16,  // 11: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
+	17,  // 12: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	18,  // 13: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	19,  // 14: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
+	20,  // 15: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
+	21,  // 16: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
+	22,  // 17: ashlar.record.v1.Command.mark_digest:type_name -> ashlar.record.v1.MarkDigest
+	23,  // 18: ashlar.record.v1.Command.compare_digest:type_name -> ashlar.record.v1.CompareDigest
+	24,  // 19: ashlar.record.v1.Command.condemn:type_name -> ashlar.record.v1.Condemn
+	25,  // 20: ashlar.record.v1.Command.drop:type_name -> ashlar.record.v1.Drop
+	26,  // 21: ashlar.record.v1.Command.deleted:type_name -> ashlar.record.v1.Deleted
+	27,  // 22: ashlar.record.v1.Command.reap:type_name -> ashlar.record.v1.Reap
+	28,  // 23: ashlar.record.v1.Command.lost:type_name -> ashlar.record.v1.Lost
+	29,  // 24: ashlar.record.v1.Command.remove_node:type_name -> ashlar.record.v1.RemoveNode
+	30,  // 25: ashlar.record.v1.Command.clean_node:type_name -> ashlar.record.v1.CleanNode
+	31,  // 26: ashlar.record.v1.Command.start_generation:type_name -> ashlar.record.v1.StartGeneration
+	32,  // 27: ashlar.record.v1.Command.inventory_taken:type_name -> ashlar.record.v1.InventoryTaken
+	33,  // 28: ashlar.record.v1.Command.postpone:type_name -> ashlar.record.v1.Postpone
+	34,  // 29: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
+	35,  // 30: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
+	36,  // 31: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
+	37,  // 32: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
+	38,  // 33: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	39,  // 34: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
+	40,  // 35: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
+	41,  // 36: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	42,  // 37: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
+	43,  // 38: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	44,  // 39: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	45,  // 40: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	46,  // 41: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	47,  // 42: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	48,  // 43: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	12,  // 44: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	49,  // 45: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	50,  // 46: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	51,  // 47: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	52,  // 48: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	53,  // 49: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
+	54,  // 50: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	55,  // 51: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	56,  // 52: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
+	57,  // 53: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	58,  // 54: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
+	59,  // 55: ashlar.record.v1.Command.fork_bucket:type_name -> ashlar.v1.BucketForkRequest
+	60,  // 56: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
+	61,  // 57: ashlar.record.v1.Command.count_owners:type_name -> ashlar.record.v1.CountOwners
+	62,  // 58: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	63,  // 59: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
+	64,  // 60: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	65,  // 61: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	66,  // 62: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	67,  // 63: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	68,  // 64: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	69,  // 65: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	70,  // 66: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	71,  // 67: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	72,  // 68: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	73,  // 69: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	74,  // 70: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	75,  // 71: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	76,  // 72: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	77,  // 73: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	78,  // 74: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	79,  // 75: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	80,  // 76: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	81,  // 77: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	82,  // 78: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	83,  // 79: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	84,  // 80: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	85,  // 81: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	86,  // 82: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	87,  // 83: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
+	88,  // 84: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
+	89,  // 85: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
+	90,  // 86: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	91,  // 87: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
+	92,  // 88: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
+	93,  // 89: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
+	94,  // 90: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
+	95,  // 91: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
+	96,  // 92: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
+	97,  // 93: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
+	98,  // 94: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
+	99,  // 95: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
+	100, // 96: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	101, // 97: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	102, // 98: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	103, // 99: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	104, // 100: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	104, // 101: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	104, // 102: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	105, // 103: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	106, // 104: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	107, // 105: ashlar.record.v1.Command.check_stripes:type_name -> ashlar.record.v1.CheckStripes
+	108, // 106: ashlar.record.v1.Command.set_new_buckets:type_name -> ashlar.v1.NewBuckets
+	109, // 107: ashlar.record.v1.Command.note_findings:type_name -> ashlar.v1.FindingHistory
+	110, // 108: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	111, // 109: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	7,   // 110: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	112, // 111: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	113, // 112: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	114, // 113: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	115, // 114: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	116, // 115: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	117, // 116: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	118, // 117: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
 	3,   // 118: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	118, // 119: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	119, // 120: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	120, // 121: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	121, // 122: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	122, // 123: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	123, // 124: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	124, // 125: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	125, // 126: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
-	6,   // 127: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	6,   // 128: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	126, // 129: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	6,   // 130: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	127, // 131: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	6,   // 132: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	128, // 133: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	126, // 134: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	6,   // 135: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	6,   // 136: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	6,   // 137: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
-	6,   // 138: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	6,   // 139: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	129, // 140: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	6,   // 141: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	130, // 142: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	6,   // 143: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	126, // 144: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	6,   // 145: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	6,   // 146: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	131, // 147: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	132, // 148: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	6,   // 149: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	6,   // 150: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
-	6,   // 151: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
-	107, // 152: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
-	133, // 153: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
-	134, // 154: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
+	119, // 119: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	120, // 120: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	121, // 121: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	122, // 122: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	123, // 123: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	124, // 124: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	125, // 125: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	126, // 126: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	7,   // 127: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	7,   // 128: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	127, // 129: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	7,   // 130: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	128, // 131: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	7,   // 132: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	129, // 133: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	127, // 134: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	7,   // 135: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	7,   // 136: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	7,   // 137: ashlar.record.v1.Cluster.limits_changed:type_name -> ashlar.v1.Version
+	7,   // 138: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	7,   // 139: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	130, // 140: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	7,   // 141: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	131, // 142: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	7,   // 143: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	127, // 144: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	7,   // 145: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	7,   // 146: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	132, // 147: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	133, // 148: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	7,   // 149: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	7,   // 150: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	7,   // 151: ashlar.record.v1.Cluster.keys_shared:type_name -> ashlar.v1.Version
+	108, // 152: ashlar.record.v1.Cluster.new_buckets:type_name -> ashlar.v1.NewBuckets
+	134, // 153: ashlar.record.v1.Cluster.wrong_parity:type_name -> ashlar.v1.WrongParity
+	135, // 154: ashlar.record.v1.Cluster.access_rules:type_name -> ashlar.v1.AccessRules
 	155, // [155:155] is the sub-list for method output_type
 	155, // [155:155] is the sub-list for method input_type
 	155, // [155:155] is the sub-list for extension type_name
@@ -3911,7 +3959,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,25 +34,27 @@ const (
 	VersionGap_REORDERED   VersionGap_Cause = 4
 	VersionGap_CLOCK       VersionGap_Cause = 5
 	VersionGap_UNRECORDED  VersionGap_Cause = 6
+	VersionGap_RECOVERED   VersionGap_Cause = 7
 	// The rest is never stored.
-	VersionGap_BEFORE        VersionGap_Cause = 7
-	VersionGap_NOT_FINALIZED VersionGap_Cause = 8
-	VersionGap_IMPORTING     VersionGap_Cause = 9
+	VersionGap_BEFORE        VersionGap_Cause = 8
+	VersionGap_NOT_FINALIZED VersionGap_Cause = 9
+	VersionGap_IMPORTING     VersionGap_Cause = 10
 )
 
 // Enum value maps for VersionGap_Cause.
 var (
 	VersionGap_Cause_name = map[int32]string{
-		0: "PURGED",
-		1: "EXPIRED",
-		2: "REPLACED",
-		3: "UNVERSIONED",
-		4: "REORDERED",
-		5: "CLOCK",
-		6: "UNRECORDED",
-		7: "BEFORE",
-		8: "NOT_FINALIZED",
-		9: "IMPORTING",
+		0:  "PURGED",
+		1:  "EXPIRED",
+		2:  "REPLACED",
+		3:  "UNVERSIONED",
+		4:  "REORDERED",
+		5:  "CLOCK",
+		6:  "UNRECORDED",
+		7:  "RECOVERED",
+		8:  "BEFORE",
+		9:  "NOT_FINALIZED",
+		10: "IMPORTING",
 	}
 	VersionGap_Cause_value = map[string]int32{
 		"PURGED":        0,
@@ -62,9 +64,10 @@ var (
 		"REORDERED":     4,
 		"CLOCK":         5,
 		"UNRECORDED":    6,
-		"BEFORE":        7,
-		"NOT_FINALIZED": 8,
-		"IMPORTING":     9,
+		"RECOVERED":     7,
+		"BEFORE":        8,
+		"NOT_FINALIZED": 9,
+		"IMPORTING":     10,
 	}
 )
 
@@ -587,8 +590,16 @@ type Past struct {
 	VersionsSince *pb.Version `protobuf:"bytes,220,opt,name=versions_since,json=versionsSince,proto3" json:"versions_since,omitempty"`
 	// When feature level 8 began, if a bucket had versioning by then.
 	GapsSinceUnixMs int64 `protobuf:"varint,1100,opt,name=gaps_since_unix_ms,json=gapsSinceUnixMs,proto3" json:"gaps_since_unix_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// From feature level 8 on, once a bucket has had a trash or versioning (state/snapshot_recovery.go): the dates of the last
+	// change, and of the last one that the leader did not propose by itself.
+	ChangedUnixMs   int64 `protobuf:"varint,1101,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
+	RequestedUnixMs int64 `protobuf:"varint,1102,opt,name=requested_unix_ms,json=requestedUnixMs,proto3" json:"requested_unix_ms,omitempty"`
+	// The times whose changes a recovery may have lost. They apply to all buckets.
+	Lost []*VersionGap `protobuf:"bytes,1103,rep,name=lost,proto3" json:"lost,omitempty"`
+	// What the last recovery has lost if it turns out not to be lossless.
+	LostIfRefuted []*VersionGap `protobuf:"bytes,1104,rep,name=lost_if_refuted,json=lostIfRefuted,proto3" json:"lost_if_refuted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Past) Reset() {
@@ -668,6 +679,34 @@ func (x *Past) GetGapsSinceUnixMs() int64 {
 		return x.GapsSinceUnixMs
 	}
 	return 0
+}
+
+func (x *Past) GetChangedUnixMs() int64 {
+	if x != nil {
+		return x.ChangedUnixMs
+	}
+	return 0
+}
+
+func (x *Past) GetRequestedUnixMs() int64 {
+	if x != nil {
+		return x.RequestedUnixMs
+	}
+	return 0
+}
+
+func (x *Past) GetLost() []*VersionGap {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *Past) GetLostIfRefuted() []*VersionGap {
+	if x != nil {
+		return x.LostIfRefuted
+	}
+	return nil
 }
 
 // VersionsPast says for which times the versions of a bucket are complete (state/version_gaps.go). Seconds are Unix time.
@@ -838,7 +877,7 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\bversions\x18\xcc\b \x01(\v2\x1e.ashlar.record.v1.VersionsPastR\bversions\"O\n" +
 	"\x06Moment\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
-	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xaf\x02\n" +
+	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xff\x03\n" +
 	"\x04Past\x12.\n" +
 	"\x05since\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\x05since\x125\n" +
 	"\fprevious_end\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\vpreviousEnd\x12\x1c\n" +
@@ -846,17 +885,21 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\x05dates\x18\x04 \x03(\x04R\x05dates\x12\"\n" +
 	"\rdated_unix_ms\x18\x05 \x01(\x03R\vdatedUnixMs\x12:\n" +
 	"\x0eversions_since\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\rversionsSince\x12,\n" +
-	"\x12gaps_since_unix_ms\x18\xcc\b \x01(\x03R\x0fgapsSinceUnixMs\"\xa4\x01\n" +
+	"\x12gaps_since_unix_ms\x18\xcc\b \x01(\x03R\x0fgapsSinceUnixMs\x12'\n" +
+	"\x0fchanged_unix_ms\x18\xcd\b \x01(\x03R\rchangedUnixMs\x12+\n" +
+	"\x11requested_unix_ms\x18\xce\b \x01(\x03R\x0frequestedUnixMs\x121\n" +
+	"\x04lost\x18\xcf\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04lost\x12E\n" +
+	"\x0flost_if_refuted\x18\xd0\b \x03(\v2\x1c.ashlar.record.v1.VersionGapR\rlostIfRefuted\"\xa4\x01\n" +
 	"\fVersionsPast\x12!\n" +
 	"\ffirst_second\x18\x01 \x01(\x03R\vfirstSecond\x12#\n" +
 	"\rlatest_second\x18\x02 \x01(\x03R\flatestSecond\x120\n" +
 	"\x04gaps\x18\x03 \x03(\v2\x1c.ashlar.record.v1.VersionGapR\x04gaps\x12\x1a\n" +
-	"\bimported\x18\x04 \x01(\bR\bimported\"\x8a\x02\n" +
+	"\bimported\x18\x04 \x01(\bR\bimported\"\x99\x02\n" +
 	"\n" +
 	"VersionGap\x128\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\".ashlar.record.v1.VersionGap.CauseR\x05cause\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x03R\x05first\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\x03R\x04last\"\x97\x01\n" +
+	"\x04last\x18\x03 \x01(\x03R\x04last\"\xa6\x01\n" +
 	"\x05Cause\x12\n" +
 	"\n" +
 	"\x06PURGED\x10\x00\x12\v\n" +
@@ -866,11 +909,13 @@ const file_record_snapshot_proto_rawDesc = "" +
 	"\tREORDERED\x10\x04\x12\t\n" +
 	"\x05CLOCK\x10\x05\x12\x0e\n" +
 	"\n" +
-	"UNRECORDED\x10\x06\x12\n" +
+	"UNRECORDED\x10\x06\x12\r\n" +
+	"\tRECOVERED\x10\a\x12\n" +
 	"\n" +
-	"\x06BEFORE\x10\a\x12\x11\n" +
-	"\rNOT_FINALIZED\x10\b\x12\r\n" +
-	"\tIMPORTING\x10\tB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x06BEFORE\x10\b\x12\x11\n" +
+	"\rNOT_FINALIZED\x10\t\x12\r\n" +
+	"\tIMPORTING\x10\n" +
+	"B9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_snapshot_proto_rawDescOnce sync.Once
@@ -917,13 +962,15 @@ var file_record_snapshot_proto_depIdxs = []int32{
 	8,  // 11: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
 	12, // 12: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
 	12, // 13: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
-	11, // 14: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
-	0,  // 15: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	11, // 14: ashlar.record.v1.Past.lost:type_name -> ashlar.record.v1.VersionGap
+	11, // 15: ashlar.record.v1.Past.lost_if_refuted:type_name -> ashlar.record.v1.VersionGap
+	11, // 16: ashlar.record.v1.VersionsPast.gaps:type_name -> ashlar.record.v1.VersionGap
+	0,  // 17: ashlar.record.v1.VersionGap.cause:type_name -> ashlar.record.v1.VersionGap.Cause
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_record_snapshot_proto_init() }

@@ -575,6 +575,48 @@ func (m *Past) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LostIfRefuted) > 0 {
+		for iNdEx := len(m.LostIfRefuted) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.LostIfRefuted[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x45
+			i--
+			dAtA[i] = 0x82
+		}
+	}
+	if len(m.Lost) > 0 {
+		for iNdEx := len(m.Lost) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Lost[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x44
+			i--
+			dAtA[i] = 0xfa
+		}
+	}
+	if m.RequestedUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RequestedUnixMs))
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0xf0
+	}
+	if m.ChangedUnixMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ChangedUnixMs))
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0xe8
+	}
 	if m.GapsSinceUnixMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.GapsSinceUnixMs))
 		i--
@@ -1028,6 +1070,24 @@ func (m *Past) SizeVT() (n int) {
 	}
 	if m.GapsSinceUnixMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.GapsSinceUnixMs))
+	}
+	if m.ChangedUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ChangedUnixMs))
+	}
+	if m.RequestedUnixMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.RequestedUnixMs))
+	}
+	if len(m.Lost) > 0 {
+		for _, e := range m.Lost {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if len(m.LostIfRefuted) > 0 {
+		for _, e := range m.LostIfRefuted {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2476,6 +2536,112 @@ func (m *Past) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 1101:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ChangedUnixMs", wireType)
+			}
+			m.ChangedUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ChangedUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1102:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RequestedUnixMs", wireType)
+			}
+			m.RequestedUnixMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RequestedUnixMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 1103:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Lost", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Lost = append(m.Lost, &VersionGap{})
+			if err := m.Lost[len(m.Lost)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 1104:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LostIfRefuted", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LostIfRefuted = append(m.LostIfRefuted, &VersionGap{})
+			if err := m.LostIfRefuted[len(m.LostIfRefuted)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

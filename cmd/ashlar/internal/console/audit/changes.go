@@ -19,7 +19,8 @@ import (
 
 const (
 	maxSenders = 20
-	// burstPause separates the bursts of one sender.
+	// burstPause separates the bursts of one sender. It is longer than the pause between the audit log's summaries, so
+	// that an attack with breaks is one row.
 	burstPause = 10 * time.Minute
 )
 
