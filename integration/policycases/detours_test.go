@@ -169,7 +169,10 @@ func (c *cluster) testTrashOfDeletedBucket(t *testing.T) {
 func (c *cluster) testGatewayBucket(t *testing.T) {
 	ctx := t.Context()
 	clients := c.setUp(t, "closed", Case{
-		Keys:   []Key{own, guest, {Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))}, {Name: "gateway", Allow: "gateway"}, {Name: "historian", Allow: "gateway all,history:*"}},
+		Keys: []Key{
+			own, guest, {Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))}, {Name: "gateway", Allow: "gateway"},
+			{Name: "historian", Allow: "gateway all,history:*"},
+		},
 		Policy: policy(deny(everybody, "s3:*Object", "BUCKET/*.key")),
 	})
 	must(t, errorOf(c.operator.CreateBucket(ctx, "drafts", client.BucketChange{})))
@@ -232,7 +235,7 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		{"own", "rm", "setup/host1", refused},
 		{"gateway", "put", "setup/host1", refused},
 		{"gateway", "cp -r to", "setu", refused},
-		{"own", "put", "last-export/0", refused},
+		{"own", "put", "last-export/0", 0},
 		{"own", "put", "missing-replica/old", refused},
 		{"own", "put", "minio-move", refused},
 		{"own", "rm", "minio-marks/old/deleted/0", refused},
@@ -240,7 +243,7 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		{"gateway", "put", "gateway/host/127.0.0.1:9000", 0},
 		{"own", "get", "gateway/host/127.0.0.1:9000", 0},
 		{"own", "rm", "gateway/host/127.0.0.1:9000", refused},
-		{"gateway", "put", "last-export/0", refused},
+		{"gateway", "put", "minio-move", refused},
 		{"gateway", "cp -r to", "minio", refused},
 		{"own", "put", record("old/a", "1"), 0},
 		{"own", "put", part("1"), 0},

@@ -3,7 +3,6 @@ package api
 import (
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/exportrecord"
 	"github.com/ashlar/ashlar/internal/gatewayrecord"
 	"github.com/ashlar/ashlar/internal/movemark"
 	"github.com/ashlar/ashlar/internal/setuprecord"
@@ -12,7 +11,8 @@ import (
 )
 
 // A wildcard grant reaches protocol.GatewayBucket, for the sake of old gateways. The cluster also keeps records there, which
-// decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change them.
+// decide what `ashlar doctor` reports and what a move from MinIO serves. Only their authors may change them. The
+// records of exports and of leading slashes are not listed, because keys with wildcard grants have always written those.
 var recordKinds = []struct {
 	prefix string
 	// isOfGateways admits gateways as well as operators.
@@ -20,7 +20,6 @@ var recordKinds = []struct {
 	// isPrivate also bars others from reading.
 	isPrivate bool
 }{
-	{prefix: exportrecord.Prefix},
 	{prefix: gatewayrecord.Prefix, isOfGateways: true},
 	{prefix: movemark.RecordPrefix},
 	{prefix: protocol.MissingReplicaPrefix},

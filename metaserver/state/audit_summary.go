@@ -141,13 +141,19 @@ func weighSummary(row *pb.AuditRow) uint64 {
 
 func (a *applier) addSummary(key []byte, row *pb.AuditRow) {
 	a.store(key, row)
-	ofSender := a.countSummary(row, 1)
-	switch {
-	case a.cluster.AuditSummaries <= protocol.MaxAuditSummaries:
-	case ofSender > senderShare:
-		a.evictSummary(func(other *pb.AuditRow) bool { return shareOf(other) == shareOf(row) })
-	default:
-		a.evictSummary(func(*pb.AuditRow) bool { return true })
+	sender := a.countSummary(row, 1)
+	if a.cluster.AuditSummaries <= protocol.MaxAuditSummaries {
+		return
+	}
+	var victim keyed[*pb.AuditRow]
+	if own := shareOf(row); sender.Summaries > senderShare {
+		victim, sender.EvictionCursor = a.chooseVictim(sender.EvictionCursor, func(other *pb.AuditRow) bool { return shareOf(other) == own })
+		a.store(keyAuditSender(row), sender)
+	} else {
+		victim, a.cluster.AuditEvictionCursor = a.chooseVictim(a.cluster.AuditEvictionCursor, func(*pb.AuditRow) bool { return true })
+	}
+	if a.err == nil {
+		a.evictSummary(victim)
 	}
 }
 
@@ -156,8 +162,8 @@ func (a *applier) deleteSummary(key []byte, row *pb.AuditRow) {
 	a.countSummary(row, ^uint32(0))
 }
 
-// countSummary adds a summary to the counts, or subtracts it if sign is ^0. It returns the count of its sender.
-func (a *applier) countSummary(row *pb.AuditRow, sign uint32) uint32 {
+// countSummary adds a summary to the counts, or subtracts it if sign is ^0. It returns the row of its sender.
+func (a *applier) countSummary(row *pb.AuditRow, sign uint32) *record.AuditSender {
 	key, sender := keyAuditSender(row), &record.AuditSender{}
 	a.load(key, sender)
 	a.cluster.AuditSummaries += sign
@@ -167,22 +173,25 @@ func (a *applier) countSummary(row *pb.AuditRow, sign uint32) uint32 {
 	} else {
 		a.store(key, sender)
 	}
-	return sender.Summaries
+	return sender
 }
 
-// evictSummary deletes the lightest of the next few candidates, and of equals the latest. The cursor goes round the table,
+// chooseVictim returns the lightest of the next few candidates, and of equals the latest. The cursor goes round the table,
 // so small bursts thin out with age, and a large one yields only to neighbors that are all larger.
-func (a *applier) evictSummary(isCandidate func(*pb.AuditRow) bool) {
-	sample := a.sampleSummaries(a.cluster.AuditEvictionCursor, isCandidate)
+func (a *applier) chooseVictim(cursor []byte, isCandidate func(*pb.AuditRow) bool) (victim keyed[*pb.AuditRow], next []byte) {
+	sample := a.sampleSummaries(cursor, isCandidate)
 	if len(sample) < evictionSample {
 		sample = a.sampleSummaries(nil, isCandidate)
 	}
 	if a.err != nil {
-		return
+		return victim, cursor
 	}
-	a.cluster.AuditEvictionCursor = append(slices.Clone(sample[len(sample)-1].key), 0)
+	next = append(slices.Clone(sample[len(sample)-1].key), 0)
 	slices.Reverse(sample)
-	victim := slices.MinFunc(sample, func(x, y keyed[*pb.AuditRow]) int { return cmp.Compare(weighSummary(x.row), weighSummary(y.row)) })
+	return slices.MinFunc(sample, func(x, y keyed[*pb.AuditRow]) int { return cmp.Compare(weighSummary(x.row), weighSummary(y.row)) }), next
+}
+
+func (a *applier) evictSummary(victim keyed[*pb.AuditRow]) {
 	a.deleteSummary(victim.key, victim.row)
 	burstKey, burst := keyAuditBurst(victim.row), &record.AuditBurst{}
 	if a.load(burstKey, burst) && bytes.Equal(burst.Open, victim.key) {

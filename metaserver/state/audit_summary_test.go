@@ -34,7 +34,7 @@ func sampleRowsOfAudit() []sample {
 	return []sample{
 		{"Cluster with summaries", &record.Cluster{AuditSummaries: 1, AuditEvictionCursor: []byte("cursor")}},
 		{"AuditBurst", &record.AuditBurst{Merged: []byte("m"), Last: []byte("l"), Open: []byte("o"), HasSurged: true}},
-		{"AuditSender", &record.AuditSender{Summaries: 1}},
+		{"AuditSender", &record.AuditSender{Summaries: 1, EvictionCursor: []byte("cursor")}},
 		{"PrefixJob with a sender", &record.PrefixJob{Sender: &pb.AuditRow{ByKey: "by"}}},
 		{"AuditRow with names", &pb.AuditRow{
 			ByKeyName: "by", KeyName: "key", ClientFrom: []byte{10, 0, 0, 7}, ForAnonymous: true, ForLocalKey: "local",

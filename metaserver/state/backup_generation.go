@@ -42,7 +42,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 		a.cluster.RecoveredAt = VersionToPB(a.version())
 	}
 	a.endGenerationOfPast()
-	a.noteLostTimes(q.Lossless)
+	a.noteLostTimes(q)
 	a.cluster.Generation, a.cluster.Counter = q.Generation, 0
 	first := VersionToPB(a.takeVersion())
 	if a.m.enforces(GenerationFloor) {

@@ -33,6 +33,8 @@ type applier struct {
 	// needsDate is set if the running command has changed a bucket with a trash, so the date-to-version index for
 	// point-in-time reads needs an update (snapshot_dates.go).
 	needsDate bool
+	// datesVersions is set if the running command has changed a bucket with versioning (snapshot_recovery.go).
+	datesVersions bool
 	// keepsNullVersions is set during a step of a restore, which only adds versions even while versioning is suspended.
 	keepsNullVersions bool
 	// usageChanges has each bucket whose usage the entry has changed.
@@ -166,10 +168,8 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	a.nowUnixMs, a.asked = c.NowUnixMs, a.askedBy(c)
 	before := a.version()
 	result := k.run(a, c)
+	a.noteChangeDate(before)
 	a.noteDate(before)
-	if a.version() != before {
-		a.noteChangeDate()
-	}
 	a.auditRemoved()
 	// If this command has just raised the feature level to 2, start counting elapsed time in the log. For any other
 	// command, this call adds no time.

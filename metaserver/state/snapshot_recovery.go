@@ -3,36 +3,39 @@ package state
 import (
 	"github.com/ashlar/ashlar/internal/dated"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // Recovered metadata lacks the changes that followed its backup. Neither the trash nor the versions can tell what a bucket held
 // between its last known change and the recovery, so those times are a gap (version_gaps.go) of every bucket.
 
-// noteChangeDate runs after each command that has changed the metadata.
-func (a *applier) noteChangeDate() {
+// noteChangeDate runs after each command. before is the log version before the command.
+func (a *applier) noteChangeDate(before protocol.Version) {
+	isOfClient := (a.needsDate || a.datesVersions) && a.asked.request != Leader
+	a.datesVersions = false
 	keepsHistory := a.cluster.VersioningUsed || len(a.cluster.Past.GetDates()) > 0
-	if a.level() < dated.Level || !keepsHistory {
+	if a.level() < dated.Level || !keepsHistory || a.version() == before || a.nowUnixMs == 0 {
 		return
 	}
 	past := a.ensurePast()
 	past.ChangedUnixMs = a.nowUnixMs
-	if a.asked.request != Leader {
+	if isOfClient || past.RequestedUnixMs == 0 {
 		past.RequestedUnixMs = a.nowUnixMs
 	}
 }
 
 // noteLostTimes records the gap of the recovery that the running command completes.
-func (a *applier) noteLostTimes(isLossless bool) {
+func (a *applier) noteLostTimes(q *record.StartGeneration) {
 	past := a.cluster.Past
 	if past.GetChangedUnixMs() == 0 {
 		return
 	}
 	from := past.ChangedUnixMs
-	if a.cluster.Met != nil {
-		from = past.RequestedUnixMs // The leader has worked on rolled-back metadata until a node showed it a newer version.
+	if q.HasRun || a.cluster.Met != nil {
+		from = past.RequestedUnixMs // The servers' own changes since the rollback say nothing about when it was.
 	}
 	past.LostIfRefuted = addGap(nil, record.VersionGap_RECOVERED, from, a.nowUnixMs)
-	if !isLossless {
+	if !q.Lossless {
 		a.confirmLostTimes()
 	}
 }

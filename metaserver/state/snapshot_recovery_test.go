@@ -11,15 +11,16 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// TestRecoveryRefusesTheTimesThatItLost: a client's last change is at second 110, the leader's at 150, and the recovery at 200.
+// TestRecoveryRefusesTheTimesThatItLost: clients last change the buckets at second 110, other metadata at 150, and the recovery is at 200.
 func TestRecoveryRefusesTheTimesThatItLost(t *testing.T) {
 	for _, tc := range []struct {
-		name                                string
-		isRolledBack, isLossless, isRefuted bool
-		firstLost                           int64
+		name                                        string
+		hasRun, isRolledBack, isLossless, isRefuted bool
+		firstLost                                   int64
 	}{
 		{name: "restored", firstLost: 151},
 		{name: "rolled back", isRolledBack: true, firstLost: 111},
+		{name: "started by an operator", hasRun: true, firstLost: 111},
 		{name: "lossless", isLossless: true, firstLost: 201},
 		{name: "refuted", isLossless: true, isRefuted: true, firstLost: 151},
 	} {
@@ -31,9 +32,11 @@ func TestRecoveryRefusesTheTimesThatItLost(t *testing.T) {
 			}}}))
 			m.mustApply(atSecond(110, inlineCommit("docs", "a", "kept")))
 			m.mustApply(atSecond(110, inlineCommit("bin", "a", "kept")))
-			ofLeader := atSecond(150, createBucketCommand("other", nil))
+			ofLeader := atSecond(140, inlineCommit("docs", "b", "by a job"))
 			ofLeader.Request = state.Leader
 			m.mustApply(ofLeader)
+			m.mustApply(atSecond(150, createBucketCommand("other", nil)))
+			m.mustApply(atSecond(0, createBucketCommand("undated", nil)))
 
 			newer := registerCommand(1, 2)
 			newer.GetRegister().HighestSeen = versionPB(protocol.Version{Generation: 1, Counter: m.Version().Counter + 1})
@@ -41,7 +44,7 @@ func TestRecoveryRefusesTheTimesThatItLost(t *testing.T) {
 				m.applyOne(atSecond(190, newer))
 			}
 			m.mustApply(atSecond(200, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{
-				Generation: 9, Lossless: tc.isLossless,
+				Generation: 9, Lossless: tc.isLossless, HasRun: tc.hasRun,
 			}}}))
 			if tc.isRefuted {
 				m.mustApply(atSecond(210, newer))

@@ -81,6 +81,7 @@ func (a *applier) dateChange(bucket string) int64 {
 	if !a.recordsGaps(bucket) {
 		return a.nowUnixMs
 	}
+	a.datesVersions = true
 	now, latest := a.nowUnixMs/1000, versionsPastOf(a.cluster, a.timelineOf(bucket)).LatestSecond
 	if now <= latest && latest-now <= maxLateSeconds {
 		return max(a.nowUnixMs, latest*1000)

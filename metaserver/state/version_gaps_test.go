@@ -40,6 +40,7 @@ func sampleGaps() []*record.Command {
 		atSecond(140, purgeCommand("gaps", "a", protocol.NullVersionID)),
 		atSecond(150, restoreSecondCommand("gaps", dated.Time{Second: 125})),
 		atSecond(150, restoreSecondCommand("gaps", dated.Time{Second: 135})),
+		atSecond(160, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 80, HasRun: true}}}),
 	}
 }
 

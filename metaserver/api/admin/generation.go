@@ -34,7 +34,7 @@ func (s *server) startGeneration(ctx context.Context, q StartGeneration) (Genera
 			a.UncheckedNodes = len(unchecked)
 		}
 		_, err := s.propose(ctx, &record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{
-			Generation: a.Generation, PausedClasses: state.HeldByRestore,
+			Generation: a.Generation, PausedClasses: state.HeldByRestore, HasRun: true,
 		}}})
 		return err
 	})

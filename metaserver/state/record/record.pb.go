@@ -3089,10 +3089,12 @@ func (x *Cluster) GetAuditEvictionCursor() []byte {
 
 // AuditSender counts the summaries of one sender. Its changes and its bursts are counted apart.
 type AuditSender struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Summaries     uint32                 `protobuf:"varint,1,opt,name=summaries,proto3" json:"summaries,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Summaries uint32                 `protobuf:"varint,1,opt,name=summaries,proto3" json:"summaries,omitempty"`
+	// Where the next eviction of its own summaries begins.
+	EvictionCursor []byte `protobuf:"bytes,2,opt,name=eviction_cursor,json=evictionCursor,proto3" json:"eviction_cursor,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AuditSender) Reset() {
@@ -3130,6 +3132,13 @@ func (x *AuditSender) GetSummaries() uint32 {
 		return x.Summaries
 	}
 	return 0
+}
+
+func (x *AuditSender) GetEvictionCursor() []byte {
+	if x != nil {
+		return x.EvictionCursor
+	}
+	return nil
 }
 
 // AuditBurst has the keys of the three newest summaries of one sender, bucket and kind. Each may have been evicted.
@@ -3477,9 +3486,10 @@ const file_record_proto_rawDesc = "" +
 	"\fwrong_parity\x18\xd5\x02 \x01(\v2\x16.ashlar.v1.WrongParityR\vwrongParity\x12:\n" +
 	"\faccess_rules\x18\xe8\a \x01(\v2\x16.ashlar.v1.AccessRulesR\vaccessRules\x12(\n" +
 	"\x0faudit_summaries\x18\xe0\b \x01(\rR\x0eauditSummaries\x123\n" +
-	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"+\n" +
+	"\x15audit_eviction_cursor\x18\xe1\b \x01(\fR\x13auditEvictionCursor\"T\n" +
 	"\vAuditSender\x12\x1c\n" +
-	"\tsummaries\x18\x01 \x01(\rR\tsummaries\"k\n" +
+	"\tsummaries\x18\x01 \x01(\rR\tsummaries\x12'\n" +
+	"\x0feviction_cursor\x18\x02 \x01(\fR\x0eevictionCursor\"k\n" +
 	"\n" +
 	"AuditBurst\x12\x16\n" +
 	"\x06merged\x18\x01 \x01(\fR\x06merged\x12\x12\n" +

@@ -162,7 +162,9 @@ type StartGeneration struct {
 	// from a backup without its secrets.
 	ForgetAuthorities bool `protobuf:"varint,3,opt,name=forget_authorities,json=forgetAuthorities,proto3" json:"forget_authorities,omitempty"`
 	// Level 3: this metadata is believed to have every committed entry of the old group.
-	Lossless      bool `protobuf:"varint,4,opt,name=lossless,proto3" json:"lossless,omitempty"`
+	Lossless bool `protobuf:"varint,4,opt,name=lossless,proto3" json:"lossless,omitempty"`
+	// Level 8: the metaservers have run on this metadata since it was rolled back.
+	HasRun        bool `protobuf:"varint,1100,opt,name=has_run,json=hasRun,proto3" json:"has_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +223,13 @@ func (x *StartGeneration) GetForgetAuthorities() bool {
 func (x *StartGeneration) GetLossless() bool {
 	if x != nil {
 		return x.Lossless
+	}
+	return false
+}
+
+func (x *StartGeneration) GetHasRun() bool {
+	if x != nil {
+		return x.HasRun
 	}
 	return false
 }
@@ -527,14 +536,15 @@ const file_record_backup_proto_rawDesc = "" +
 	"\x05begun\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05begun\"B\n" +
 	"\rReleaseBackup\x121\n" +
 	"\n" +
-	"if_version\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\xa3\x01\n" +
+	"if_version\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\xbd\x01\n" +
 	"\x0fStartGeneration\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
 	"generation\x12%\n" +
 	"\x0epaused_classes\x18\x02 \x01(\rR\rpausedClasses\x12-\n" +
 	"\x12forget_authorities\x18\x03 \x01(\bR\x11forgetAuthorities\x12\x1a\n" +
-	"\blossless\x18\x04 \x01(\bR\blossless\"J\n" +
+	"\blossless\x18\x04 \x01(\bR\blossless\x12\x18\n" +
+	"\ahas_run\x18\xcc\b \x01(\bR\x06hasRun\"J\n" +
 	"\x0eInventoryTaken\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12$\n" +
 	"\x03due\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x03due\"\x7f\n" +

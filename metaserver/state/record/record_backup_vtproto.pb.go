@@ -193,6 +193,18 @@ func (m *StartGeneration) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasRun {
+		i--
+		if m.HasRun {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x44
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.Lossless {
 		i--
 		if m.Lossless {
@@ -606,6 +618,9 @@ func (m *StartGeneration) SizeVT() (n int) {
 	}
 	if m.Lossless {
 		n += 2
+	}
+	if m.HasRun {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1077,6 +1092,26 @@ func (m *StartGeneration) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Lossless = bool(v != 0)
+		case 1100:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasRun", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasRun = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

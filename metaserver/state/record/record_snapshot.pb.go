@@ -591,7 +591,7 @@ type Past struct {
 	// When feature level 8 began, if a bucket had versioning by then.
 	GapsSinceUnixMs int64 `protobuf:"varint,1100,opt,name=gaps_since_unix_ms,json=gapsSinceUnixMs,proto3" json:"gaps_since_unix_ms,omitempty"`
 	// From feature level 8 on, once a bucket has had a trash or versioning (state/snapshot_recovery.go): the dates of the last
-	// change, and of the last one that the leader did not propose by itself.
+	// change, and of the last one that a client made in such a bucket.
 	ChangedUnixMs   int64 `protobuf:"varint,1101,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
 	RequestedUnixMs int64 `protobuf:"varint,1102,opt,name=requested_unix_ms,json=requestedUnixMs,proto3" json:"requested_unix_ms,omitempty"`
 	// The times whose changes a recovery may have lost. They apply to all buckets.

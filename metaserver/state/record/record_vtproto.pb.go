@@ -4434,6 +4434,13 @@ func (m *AuditSender) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EvictionCursor) > 0 {
+		i -= len(m.EvictionCursor)
+		copy(dAtA[i:], m.EvictionCursor)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EvictionCursor)))
+		i--
+		dAtA[i] = 0x12
+	}
 	if m.Summaries != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Summaries))
 		i--
@@ -6769,6 +6776,10 @@ func (m *AuditSender) SizeVT() (n int) {
 	_ = l
 	if m.Summaries != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Summaries))
+	}
+	l = len(m.EvictionCursor)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -15707,6 +15718,40 @@ func (m *AuditSender) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EvictionCursor", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EvictionCursor = append(m.EvictionCursor[:0], dAtA[iNdEx:postIndex]...)
+			if m.EvictionCursor == nil {
+				m.EvictionCursor = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -84,6 +84,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	}
 	if t, ok := dated.Parse(at); ok {
 		again = t.String()
+	} else if out.Incomplete != "" {
+		again = dated.Time{Second: m.Found().Time.Unix(), AcceptsIncomplete: true}.String()
 	}
 	if !f.noUndo {
 		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {

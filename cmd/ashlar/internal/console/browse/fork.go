@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/dated"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // forkBucket starts a fork of the bucket and redirects to the new bucket, whose listing shows the fork's progress.
@@ -19,6 +20,9 @@ func forkBucket(r *web.Request) error {
 	p, err := openPlace(r)
 	if err != nil {
 		return err
+	}
+	if p.Moment.Incomplete != "" {
+		return protocol.Errorf(protocol.BeyondHorizon, "%s Choose a complete time to fork", p.Moment.Incomplete)
 	}
 	var job client.Version
 	err = s3.Adoption{Client: r.Direct}.ForChange(r.DirectContext(), p.Bucket, func() (err error) {
@@ -41,7 +45,8 @@ func forkBucket(r *web.Request) error {
 // buckets.
 func (p place) UnfinishedFork() string { return report.UnfinishedForkText(p.Settings) }
 
-// CanFork is false for a published snapshot, for an unfinished fork, and for a time that only object versions have.
+// CanFork is false for a published snapshot, for an unfinished fork, and for a time that is incomplete or that only object
+// versions have.
 func (p place) CanFork() bool {
-	return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" && !dated.Is(p.Moment.Version)
+	return p.Settings.Shows.Snapshot == "" && p.UnfinishedFork() == "" && p.Moment.Incomplete == "" && !dated.Is(p.Moment.Version)
 }
