@@ -302,7 +302,8 @@ func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Cl
 	switch {
 	case current != nil:
 		subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
-		next = fmt.Sprintf("to end that secret and accept the declared one, give the line %s:SECRET on standard input to `ashlar %s`",
+		next = fmt.Sprintf("if the key was rotated, declare its new secret; "+
+			"to end the key's secret and accept the declared one instead, give the line %s:SECRET on standard input to `ashlar %s`",
 			subject.ID, advice.Join(k.listImportArgs(current)...))
 	case k.onlyNew:
 		next = "start the server with a first key that has another id, or with none"

@@ -41,7 +41,13 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 				rules = &read
 			}
 			return cmdutil.WithClient(cmd, a, func(c *client.Client) error {
-				return printExpiries(a, c.PreviewLifecycle(cmd.Context(), cmdutil.BucketArgument(args), rules, int(days)), onlyTotals)
+				ctx, bucket := cmd.Context(), cmdutil.BucketArgument(args)
+				if rules == nil {
+					cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(ctx, c, bucket))
+				} else if b, err := c.Bucket(ctx, bucket); err == nil { // The dry run itself reports an error.
+					cmdutil.WarnUnlessEmpty(a, apply.WarnOfHiding(b, *rules))
+				}
+				return printExpiries(a, c.PreviewLifecycle(ctx, bucket, rules, int(days)), onlyTotals)
 			})
 		},
 	}
