@@ -170,7 +170,9 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 	ctx := t.Context()
 	clients := c.setUp(t, "closed", Case{
 		Keys: []Key{
-			own, guest, {Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))}, {Name: "gateway", Allow: "gateway"},
+			own, guest,
+			{Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))},
+			{Name: "gateway", Allow: "gateway"},
 			{Name: "historian", Allow: "gateway all,history:*"},
 		},
 		Policy: policy(deny(everybody, "s3:*Object", "BUCKET/*.key")),
