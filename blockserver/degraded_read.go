@@ -40,9 +40,9 @@ const (
 )
 
 // newFetcher returns a Fetcher that may use this much of the memory for blocks.
-func (s *Server) newFetcher(client *rpc.Client, memory int64, shared *semaphore.Weighted, timeout time.Duration) *pieces.Fetcher {
+func (s *Server) newFetcher(memory int64, shared *semaphore.Weighted, timeout time.Duration) *pieces.Fetcher {
 	return pieces.New(pieces.Config{
-		Store: s.store, Client: client, Self: s.cfg.Advertise, Patience: timeout, Memory: memory, Charge: s.charge,
+		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: timeout, Memory: memory, Charge: s.charge,
 		Shared: shared, ChargeStripe: s.memory.chargeStripe, Indexes: s.cfg.SharedMemory.indexes, Direct: s.cfg.Direct,
 		Caller: func() direct.Caller {
 			return direct.Caller{Cluster: s.store.Cluster(), Trust: s.cfg.trust, IsNode: true}

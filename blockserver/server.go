@@ -28,9 +28,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// longestTransfer is the time for the largest block at the lowest throughput that a server accepts.
-const longestTransfer = rpc.DefaultTimeout + protocol.MaxStoredSize/rpc.MinBodyRate*time.Second
-
 // Server is a running blockserver. All methods are safe for concurrent use.
 type Server struct {
 	cfg     Config
@@ -47,11 +44,10 @@ type Server struct {
 	devices, fileSystems map[string]uint64
 	// refused counts the clients that were refused.
 	refused trust.Refusals
-	// orders carries out the leader's orders. peers is the client that calls other servers. transfers fetches blocks
-	// for orders, and leaves it to each request to end when it makes no progress.
-	orders           *orders.Worker
-	peers, transfers *rpc.Client
-	scrub            *scrub.Scrub
+	// orders carries out the leader's orders. peers is the client that calls other servers.
+	orders *orders.Worker
+	peers  *rpc.Client
+	scrub  *scrub.Scrub
 	// users measures the load of client block requests. Background work ordered by the leader, and the scrub, are
 	// throttled while it is high.
 	users *yield.Gate
@@ -179,21 +175,18 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	})
 	s.relays = relay.NewPaths(s.findRelays, cfg.Logger)
 	context.AfterFunc(s.life, s.relays.Close)
-	peers := rpc.ClientConfig{
+	s.peers = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.store.Cluster(), Generation: s.ownGeneration, MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta,
 		Relays: s.relays,
-	}
-	s.peers = rpc.NewClient(peers)
-	peers.Timeout = longestTransfer
-	s.transfers = rpc.NewClient(peers)
+	})
 	// Use one worker per disk for the leader's orders, but few enough that a quarter of the memory is left for clients
 	// even if each worker holds a block of the largest size.
 	workers := min(len(cfg.Data), int(cfg.MaxMemory*3/4/protocol.MaxBlockSize))
 	s.orders = orders.New(orders.Config{
-		Workers: workers, Store: s.store, Users: s.users, Client: s.transfers,
-		Pieces: s.newFetcher(s.transfers, cfg.MaxMemory/ordersShare, cfg.SharedMemory.orders, orderIdleTimeout), Charge: s.charge, Logger: cfg.Logger,
+		Workers: workers, Store: s.store, Users: s.users, Client: s.peers,
+		Pieces: s.newFetcher(cfg.MaxMemory/ordersShare, cfg.SharedMemory.orders, orderIdleTimeout), Charge: s.charge, Logger: cfg.Logger,
 	})
-	s.degradedReads = s.newFetcher(s.peers, cfg.MaxMemory/readsShare, cfg.SharedMemory.reads, readIdleTimeout)
+	s.degradedReads = s.newFetcher(cfg.MaxMemory/readsShare, cfg.SharedMemory.reads, readIdleTimeout)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
 	s.local = &directNode{s: s}
@@ -338,7 +331,6 @@ func (s *Server) close(ctx context.Context) error {
 	s.cut = s.rpc.Shutdown(ctx)
 	s.end()
 	s.peers.Close()
-	s.transfers.Close()
 	s.background.Wait()
 	s.work.Lock()
 	defer s.work.Unlock()

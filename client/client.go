@@ -41,8 +41,7 @@ const (
 	// DefaultCloseTimeout bounds how long Close waits for transfers that are still
 	// running.
 	DefaultCloseTimeout = 5 * time.Second
-	// longestCall bounds any call, whatever its context allows. It is long enough for a
-	// large block on a slow link and for a long ExchangeTimeout.
+	// longestCall bounds any call that is not bounded by its progress, whatever its context allows.
 	longestCall = 10 * time.Minute
 )
 

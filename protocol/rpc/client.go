@@ -198,7 +198,7 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 	if !streams {
 		end.at = end.at.Add(timeAtMinRate(len(req.Body())))
 	}
-	if at, ok := ctx.Deadline(); ok && at.Before(end.at) {
+	if at, ok := ctx.Deadline(); ok && (at.Before(end.at) || ctx.Value(boundKey{}) != nil) {
 		end = deadline{at: at, ofCaller: true}
 	}
 	safe := req.Header.IsGet() || req.Header.IsHead()

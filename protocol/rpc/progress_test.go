@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/valyala/fasthttp"
 )
@@ -39,5 +40,21 @@ func TestProgress(t *testing.T) {
 		}
 		fasthttp.ReleaseRequest(req)
 		fasthttp.ReleaseResponse(resp)
+	}
+}
+
+func TestBoundByProgressReplacesTheTimeout(t *testing.T) {
+	s := NewServer(ServerConfig{Name: "test"})
+	s.HandleRaw("/empty", func(*fasthttp.RequestCtx) error { return nil })
+	addr := startServer(t, s)
+	c := NewClient(ClientConfig{Timeout: time.Nanosecond})
+	defer c.Close()
+	if err := c.Do(t.Context(), addr, "/empty", &fasthttp.Request{}, &fasthttp.Response{}); err == nil {
+		t.Error("a request has outlasted the timeout")
+	}
+	bounded, end := BoundByProgress(t.Context(), time.Minute, 0)
+	defer end()
+	if err := c.Do(bounded, addr, "/empty", &fasthttp.Request{}, &fasthttp.Response{}); err != nil {
+		t.Error(err)
 	}
 }
