@@ -55,6 +55,8 @@ func (v *version) isLocked() bool { return v.lock != lock{} }
 type bucket struct {
 	w           *world
 	name, owner string
+	// keepsNullVersions is set during a restore that only adds versions, even while versioning is suspended.
+	keepsNullVersions bool
 	// born tells a bucket from an earlier one of the same name.
 	born     int
 	settings map[string]string
@@ -128,7 +130,8 @@ func (b *bucket) all(yield func(string, *version) bool) {
 // put stores a new version. Unless versioning is enabled, it replaces the null version.
 func (b *bucket) put(name string, f facts) *version {
 	f.ID, f.Modified = "", ""
-	if b.versioning() != enabled {
+	getsID := b.versioning() == enabled || b.versioning() == suspended && b.keepsNullVersions
+	if !getsID {
 		f.ID = nullID
 		if at := slices.IndexFunc(b.versions[name], func(v *version) bool { return v.ID == nullID }); at >= 0 {
 			b.remove(name, b.versions[name][at])

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ashlar/ashlar/internal/dated"
 )
 
 var copySteps = []step{
@@ -117,6 +119,8 @@ func restoreSnapshot(w *world) bool {
 	past, present := pick(w, b.snapshots...), b.currents()
 	done := decode[struct{ Undo string }](w, w.active.run("snapshot", "restore", b.name, past.name))
 	b.snapshots = append(b.snapshots, snapshot{done.Undo, present})
+	b.keepsNullVersions = w.active.featureLevel() >= dated.Level
+	defer func() { b.keepsNullVersions = false }()
 	for _, name := range objectNames {
 		switch was, is := past.objects[name], present[name]; {
 		case was == nil && is != nil:
