@@ -91,7 +91,9 @@ func (s *store) remove() {
 			for pod in $(kubectl get pods --output name); do echo "== $pod"; kubectl logs --all-containers --tail 30 $pod; done`)
 		s.t.Log(state)
 	}
-	_, err := s.try("kubectl uncordon node1; kubectl delete statefulsets,cronjobs,jobs,pods --all --grace-period 1 --wait=false")
+	// A cascade would delete the pods with their full grace period. They would then wait ten minutes for each other, and
+	// the drain of a later scenario would wait for them.
+	_, err := s.try("kubectl uncordon node1; kubectl delete statefulsets,cronjobs,jobs --all --cascade=orphan; kubectl delete pods --all --grace-period 1")
 	check(s.t, err)
 }
 
