@@ -193,6 +193,7 @@ func prepareStart(s *store) func() {
 // those of the larger store have grown to their limit.
 func prepareStartAfterKill(s *store) func() {
 	s.removeRules()
+	s.restart() // With an even number of starts, every try would meet the same merges (mostTries).
 	s.stop()
 	for _, file := range s.listJournals() {
 		must(s.t, os.Remove(file))
