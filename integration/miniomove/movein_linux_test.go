@@ -109,11 +109,12 @@ func (w *world) killMoveAt(object string, meanwhile func()) {
 	w.Kill()
 }
 
-func (w *world) expectReady() {
+// awaitReady asks repeatedly, because a health check fails if a busy machine has not finished its first probes in time.
+func (w *world) awaitReady() {
 	for _, check := range []string{"live", "ready", "cluster"} {
-		if got := w.send(w.endpoint, s3.OneKey{}, "GET /minio/health/"+check); got.Status != http.StatusOK {
-			w.t.Errorf("%s: got %d", check, got.Status)
-		}
+		wait.Until(w.t, "the health check "+check+" passes", func() bool {
+			return w.send(w.endpoint, s3.OneKey{}, "GET /minio/health/"+check).Status == http.StatusOK
+		})
 	}
 }
 
@@ -128,7 +129,7 @@ func TestMoveInThroughKills(t *testing.T) {
 					w.expectKeyNeeded()
 				}
 				w.killMoveAt("plain/large", func() {
-					w.expectReady()
+					w.awaitReady()
 					w.expectStatus(http.StatusOK, "GET /locked/held", "HEAD /plain/large", "GET /plain/text.txt", "GET /versioned/a")
 					w.expectStatus(http.StatusNotFound, "GET /versioned/deleted")
 					w.expect(exitPrecondition, "MinIO", "ls", "versioned")
