@@ -73,7 +73,7 @@ func (c *Cluster) foundEncrypted(ctx context.Context) error {
 	return err
 }
 
-// spareJoins is how often metaservers can be replaced.
+// spareJoins is how many servers of a role can be replaced or added.
 const spareJoins = 10
 
 // makeToken gives members a join token for their next start on an empty folder.

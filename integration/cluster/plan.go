@@ -116,6 +116,10 @@ func (c *Cluster) AddBlockserver() (*Member, error) {
 		return nil, err
 	}
 	m := c.Block[number-1]
+	if c.cfg.Secrets != "" {
+		m.args, m.token = append(m.args, c.rootKeyFlag()), c.Block[0].token
+		m.begin = m.joinFlags(c.Meta[0].Admin)
+	}
 	return m, m.Start()
 }
 

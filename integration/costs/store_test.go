@@ -50,7 +50,7 @@ type store struct {
 const smallCache = "--metadata-cache=16MiB"
 
 func newStore(t *testing.T) *store {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*cluster.ScenarioTimeout) // All jobs share one store.
+	ctx, cancel := context.WithTimeout(t.Context(), cluster.ScenarioTimeout)
 	t.Cleanup(cancel)
 	return &store{t: t, ctx: ctx, random: chance.New(t)}
 }
