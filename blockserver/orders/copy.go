@@ -47,7 +47,7 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 		return protocol.Claim{}, protocol.Errorf(protocol.InvalidArgument, "a copy order must name 1 to %d sources, not %d", protocol.MaxSources, len(sources))
 	}
 	put := store.PutRequest{Hash: h, Version: v, Ordered: true, CanWait: o.GetCanWait()}
-	if err := w.checkRoom(&put, o); err != nil {
+	if err := w.checkRoom(put, o); err != nil {
 		return protocol.Claim{}, err
 	}
 	f := &fetched{worker: w, path: protocol.PathBlocks + "/" + h.String(), size: -1}
@@ -87,8 +87,9 @@ func (w *Worker) fetch(ctx context.Context, h protocol.Hash, v protocol.Version,
 }
 
 // checkRoom returns Full if the block of an order would be refused, so that it is not fetched in vain.
-func (w *Worker) checkRoom(put *store.PutRequest, o *pb.Order) error {
-	return w.cfg.Store.CheckRoomFor(put, int(min(o.GetSize(), protocol.MaxStoredSize)))
+func (w *Worker) checkRoom(put store.PutRequest, o *pb.Order) error {
+	put.PlainSize = int(min(o.GetPlainSize(), protocol.MaxBlockSize))
+	return w.cfg.Store.CheckRoomFor(&put, int(min(o.GetSize(), protocol.MaxStoredSize)))
 }
 
 // isAboutBytes reports whether err means that a source has sent wrong bytes or a wrong

@@ -39,11 +39,13 @@ type bed struct {
 	w     *orders.Worker
 }
 
-func newBed(t *testing.T) *bed {
+func newBed(t *testing.T) *bed { return newBedWithLimits(t, 0, store.Marks{}) }
+
+func newBedWithLimits(t *testing.T, capacity uint64, marks store.Marks) *bed {
 	t.Helper()
 	b := &bed{t: t, disk: crashfs.New(crashfs.Config{})}
 	var err error
-	if b.store, err = store.Open(store.Config{Dirs: []store.Dir{{Path: "disk", FS: b.disk}}}); err != nil {
+	if b.store, err = store.Open(store.Config{Dirs: []store.Dir{{Path: "disk", FS: b.disk, Capacity: capacity}}, Marks: marks}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.store.Close() })

@@ -41,7 +41,7 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 		return nil, protocol.Errorf(protocol.NotFound, "this node has no good file of block %s, and the order names no source or stripe descriptor", h)
 	}
 	put := store.PutRequest{Hash: h, Version: v, Zstd: true, KeepForm: true, Ordered: true, CanWait: o.GetCanWait()}
-	if err := w.checkRoom(&put, o); err != nil {
+	if err := w.checkRoom(put, o); err != nil {
 		return nil, err
 	}
 	q := pieces.Request{Hash: h, Form: o.GetForm(), Plain: len(o.GetForm()) == 0, Size: o.GetSize(), Sources: o.GetSources()}

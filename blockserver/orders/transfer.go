@@ -92,7 +92,8 @@ func (all *transfers) close() {
 	all.group.Wait()
 }
 
-// carryOutTransfer starts a transfer when the link has capacity for it, or waits for the one that an earlier batch has started.
+// carryOutTransfer starts a transfer when the disks and the link have capacity for it, or waits for the one that an earlier
+// batch has started.
 func (w *Worker) carryOutTransfer(ctx context.Context, t task) *pb.OrderAnswer {
 	all, size := w.transfers, estimateBytes(t.order)
 	if earlier := all.find(t.order); earlier != nil {
@@ -103,12 +104,18 @@ func (w *Worker) carryOutTransfer(ctx context.Context, t task) *pb.OrderAnswer {
 	}
 	inSlice, cancel := context.WithDeadline(ctx, t.end)
 	defer cancel()
+	endArrival, hasSpace := w.awaitSpace(inSlice, t.order)
+	if !hasSpace {
+		return handedBackResult(t.order)
+	}
 	if t.isLate(ctx) || !all.flow.Acquire(inSlice, size) {
+		endArrival()
 		return handedBackResult(t.order)
 	}
 	leave := w.awaitTurn(ctx, t)
 	defer leave()
 	return all.await(ctx, all.start(t.order, func(ctx context.Context) *pb.OrderAnswer {
+		defer endArrival()
 		begun := time.Now()
 		result := w.carryOutOne(ctx, t)
 		all.flow.Release(size, begun, result.Ack != nil || result.Surveyed != nil)

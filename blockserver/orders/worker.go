@@ -34,7 +34,7 @@ const (
 // Config is what a Worker needs.
 type Config struct {
 	Store *store.Store
-	// Client fetches blocks from other nodes. Each request is bounded by its progress, so its timeout should be long.
+	// Client fetches blocks from other nodes. Each request is bounded by its progress.
 	Client *rpc.Client
 	// Pieces fetches and reconstructs the shards of stripes.
 	Pieces *pieces.Fetcher
@@ -53,6 +53,7 @@ type Worker struct {
 	cfg       Config
 	batches   chan struct{}
 	transfers *transfers
+	arrivals  arrivals
 
 	mu sync.Mutex
 	// met is the highest fencing token (a leader's recovery generation and Raft term) seen in any request. Orders with

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/blockindex"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -242,10 +244,16 @@ func (d *disk) checkRoom(why purpose, size int64) error {
 	return d.checkMarks(why, size, space)
 }
 
-func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
+// resolvePurpose returns the purpose whose watermarks apply now.
+func (d *disk) resolvePurpose(why purpose) purpose {
 	if why == forOrder && d.needsAllSpace != nil && d.needsAllSpace() {
-		why = forClient
+		return forClient
 	}
+	return why
+}
+
+func (d *disk) checkMarks(why purpose, size int64, space durable.Space) error {
+	why = d.resolvePurpose(why)
 	high, low := d.marks.limits(why)
 	if err := d.checkInodes(why, space, d.marks.inodesToKeep(why, space)); err != nil {
 		return err
@@ -355,9 +363,41 @@ func (s *Store) CheckRoomFor(r *PutRequest, size int) error {
 		return nil
 	}
 	defer s.endOperation()
+	if size > 0 {
+		size += blockfile.HeaderSize + blockindex.Size(max(r.PlainSize, size))
+	}
 	_, err := s.chooseDisk(r.purpose(), int64(size))
 	if protocol.KindOf(err) != protocol.Full || len(s.findCopies(r.Hash)) > 0 {
 		return nil
 	}
 	return err
+}
+
+// RoomFor returns about how many more bytes the disks take for requests like r, in blocks of size stored bytes. Free
+// space that two disks share counts for each. isRefusing is true if all disks have already stopped taking such blocks.
+func (s *Store) RoomFor(r *PutRequest, size int) (room uint64, isRefusing bool) {
+	if s.beginOperation(context.Background()) != nil {
+		return 0, true
+	}
+	defer s.endOperation()
+	isRefusing = true
+	for _, d := range s.disks {
+		why := d.resolvePurpose(r.purpose())
+		if d.checkUsable() != nil || d.full[why].Load() {
+			continue
+		}
+		left := d.roomFor(why)
+		room += left - left%uint64(max(size, 1))
+		isRefusing = false
+	}
+	return room, isRefusing
+}
+
+func (d *disk) roomFor(why purpose) uint64 {
+	capacity, room, err := d.capacityAndRoom()
+	if err != nil || d.marks.High == 0 {
+		return room
+	}
+	high, _ := d.marks.limits(why)
+	return room - min(room, capacity-percentOf(capacity, high))
 }

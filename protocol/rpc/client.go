@@ -28,7 +28,8 @@ type ClientConfig struct {
 	// rejects other clusters.
 	Cluster protocol.ID
 	// Timeout bounds one call, including the wait for a connection. The time that the
-	// body needs at MinBodyRate is added. The context may end the call earlier.
+	// body needs at MinBodyRate is added. The context may end the call earlier, and one of BoundByProgress
+	// replaces the timeout.
 	Timeout time.Duration
 	// MaxConnsPerHost bounds the connections to one address; further calls wait.
 	MaxConnsPerHost int
@@ -198,7 +199,9 @@ func (c *Client) exchangeWithRetry(ctx context.Context, h *host, req *fasthttp.R
 	if !streams {
 		end.at = end.at.Add(timeAtMinRate(len(req.Body())))
 	}
-	if at, ok := ctx.Deadline(); ok && (at.Before(end.at) || ctx.Value(boundKey{}) != nil) {
+	at, hasDeadline := ctx.Deadline()
+	isSooner, isBoundByProgress := hasDeadline && at.Before(end.at), ctx.Value(boundKey{}) != nil
+	if isSooner || isBoundByProgress {
 		end = deadline{at: at, ofCaller: true}
 	}
 	safe := req.Header.IsGet() || req.Header.IsHead()

@@ -86,7 +86,7 @@ func (n *node) start(capacity uint64) {
 	w.must(err)
 	w.must(n.store.SetRegistration(storetest.Cluster, protocol.NodeID(n.id), protocol.Incarnation(n.registered.Incarnation), n.registered.DiskNumbers))
 	var serving sync.WaitGroup
-	client := rpc.ClientConfig{Timeout: time.Hour, MaxAnswer: protocol.MaxStoredSize, WrapConn: func(dialed net.Conn) net.Conn {
+	client := rpc.ClientConfig{MaxAnswer: protocol.MaxStoredSize, WrapConn: func(dialed net.Conn) net.Conn {
 		source := w.nodeAt(dialed.RemoteAddr().String())
 		if accepted, err := source.port.Accept(); err == nil {
 			_ = accepted.Close()
@@ -96,9 +96,6 @@ func (n *node) start(capacity uint64) {
 		serving.Go(func() { source.serve(far, &n.link) })
 		return near
 	}}
-	if w.mutant == fixedDeadline {
-		client.Timeout = rpc.DefaultTimeout
-	}
 	n.config = orders.Config{
 		Store: n.store, Client: rpc.NewClient(client), Logger: slog.New(slog.DiscardHandler),
 		Charge: func(int) (func(), error) { return func() {}, nil },
@@ -126,7 +123,11 @@ func (n *node) serve(conn net.Conn, to *link) {
 		}
 		head := fmt.Appendf(nil, "HTTP/1.1 200 OK\r\n%s: %s\r\nContent-Encoding: zstd\r\nContent-Length: %d\r\n\r\n",
 			protocol.HeaderRequest, req.Header.Peek(protocol.HeaderRequest), len(frames))
+		begun := time.Now()
 		for packet := range slices.Chunk(append(head, frames...), 16<<10) {
+			if n.w.mutant == fixedDeadline && time.Since(begun) > rpc.DefaultTimeout {
+				return
+			}
 			to.carry(len(packet), n.w.rate)
 			if _, err := conn.Write(packet); err != nil {
 				return
