@@ -33,11 +33,13 @@ func (d *decider) guardRecords(q access.Request) error {
 	}
 	sender, reads := d.caller.sender(), q.Action.Verbs()&access.Read != 0
 	for _, kind := range recordKinds {
-		covers := strings.HasPrefix(q.Name, kind.prefix) || q.IsPrefix && strings.HasPrefix(kind.prefix, q.Name)
+		isInside, encloses := strings.HasPrefix(q.Name, kind.prefix), q.IsPrefix && strings.HasPrefix(kind.prefix, q.Name)
+		isPrivateAndRelayed := kind.isPrivate && d.caller.via != nil
 		switch {
-		case !covers, reads && !kind.isPrivate:
+		case !isInside && !encloses:
+		case reads && !kind.isPrivate:
 		case kind.isOfGateways && sender.IsGateway():
-		case sender.IsOperator() && (d.caller.via == nil || !kind.isPrivate):
+		case sender.IsOperator() && !isPrivateAndRelayed:
 		default:
 			return protocol.RefusedGrant.Errorf("%s/%s has records of the cluster, so this request needs an operator", q.Bucket, kind.prefix)
 		}

@@ -11,7 +11,8 @@ import (
 
 // noteChangeDate runs after each command. before is the log version before the command.
 func (a *applier) noteChangeDate(before protocol.Version) {
-	isOfClient := (a.needsDate || a.datesVersions) && a.asked.request != Leader
+	changesHistory := a.needsDate || a.datesVersions
+	isOfClient := changesHistory && a.asked.request != Leader
 	a.datesVersions = false
 	keepsHistory := a.cluster.VersioningUsed || len(a.cluster.Past.GetDates()) > 0
 	if a.level() < dated.Level || !keepsHistory || a.version() == before || a.nowUnixMs == 0 {

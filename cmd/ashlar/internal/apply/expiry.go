@@ -29,7 +29,7 @@ func WarnOfHiding(b client.Bucket, c lifecycle.Config) string {
 		ids = append(ids[:maxNamedRules], "and more")
 	}
 	return fmt.Sprintf("the bucket %s has versions, so expiry only hides them behind delete markers, and frees no space (rules: %s); "+
-		"to delete the versions a week after they are hidden, add a rule with `expire-noncurrent-after: 7d` and without `keep-noncurrent`", b.Name, strings.Join(ids, ", "))
+		"to delete versions a week after they are hidden or overwritten, add a rule with `expire-noncurrent-after: 7d` and without `keep-noncurrent`", b.Name, strings.Join(ids, ", "))
 }
 
 // DeletesData reports whether a rule deletes an object or a version, and does not only hide it.

@@ -119,6 +119,7 @@ func TestRestoreFromVersions(t *testing.T) {
 	s.put("changed", "again")
 	must(t, s.Client.Delete(t.Context(), "docs", "purged", client.WithVersionID(purged.VersionID)))
 	s.Get(s.url("", "at", at)).Expect(200, "may be incomplete")
+	s.Post(s.url("/fork", "at", at), "name", "fork-of-what-is-left").Expect(410, "Choose a complete time")
 	review = s.Get(s.url("/restore", "at", at)).Expect(200, "may be incomplete", "Restore what is left")
 	s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(410, "may be incomplete")
 	s.expect("changed", "again")

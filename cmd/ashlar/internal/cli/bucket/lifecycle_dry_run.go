@@ -44,8 +44,8 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 				ctx, bucket := cmd.Context(), cmdutil.BucketArgument(args)
 				if rules == nil {
 					cmdutil.WarnUnlessEmpty(a, apply.ReadHidingWarning(ctx, c, bucket))
-				} else if b, err := c.Bucket(ctx, bucket); err == nil { // The dry run itself reports an error.
-					cmdutil.WarnUnlessEmpty(a, apply.WarnOfHiding(b, *rules))
+				} else {
+					noteEffects(ctx, a, c, bucket, *rules)
 				}
 				return printExpiries(a, c.PreviewLifecycle(ctx, bucket, rules, int(days)), onlyTotals)
 			})
