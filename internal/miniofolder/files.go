@@ -25,6 +25,9 @@ func isFile(path string) bool {
 // openFile treats all but regular files as absent, since a folder can be named xl.meta.
 func openFile(path string) (*os.File, int64, error) {
 	f, err := os.OpenFile(path, readFlags, 0)
+	if errors.Is(err, syscall.EAGAIN) && isFile(path) {
+		f, err = os.Open(path) // A file server such as Samba has a lease on it, which the kernel ends within a bounded time.
+	}
 	if err != nil {
 		return nil, 0, err
 	}
