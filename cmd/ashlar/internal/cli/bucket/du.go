@@ -124,7 +124,14 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 	add("multipart uploads", u.Uploads)
 	add("total", u.Total)
 	if u.Quota != (client.Amount{}) {
-		rows = append(rows, []string{"quota", bucketsetting.ObjectQuotaText(u.Quota.Objects), bucketsetting.QuotaText(u.Quota.Bytes)})
+		objects, size := "no limit", "no limit"
+		if u.Quota.Objects > 0 {
+			objects = bucketsetting.ObjectQuotaText(u.Quota.Objects)
+		}
+		if u.Quota.Bytes > 0 {
+			size = bucketsetting.QuotaText(u.Quota.Bytes)
+		}
+		rows = append(rows, []string{"quota", objects, size})
 	}
 	if u.DeleteMarkers > 0 {
 		add("delete markers (not in the total)", client.Amount{Objects: u.DeleteMarkers})
