@@ -108,8 +108,7 @@ func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, sen
 		}
 	}
 	if !isWithin(c.passed.Load(), passMemory) {
-		return refuse("ServiceUnavailable",
-			"this gateway cannot exchange data with most blockservers, although the leader reaches them; check the firewall, MTU, routes and DNS of its machine")
+		return c.explainSilence()
 	}
 	s := c.awaitSurvey(newest)
 	if !s.isOf(machines) {
@@ -121,6 +120,15 @@ func (c *selfCheck) findFault(ctx context.Context, status *pb.ClusterStatus, sen
 			"the clock of this gateway differs so much from those of the other machines that it refuses valid signatures; set it, and synchronize it with NTP")
 	}
 	return nil
+}
+
+// explainSilence blames the network only once a survey has failed. Until then, the probes may just be slow.
+func (c *selfCheck) explainSilence() error {
+	if last := c.lastFinished(); last == nil || last.hasPassed() {
+		return refuse("ServiceUnavailable", "this gateway is still waiting for most blockservers to respond; try again in a few seconds")
+	}
+	return refuse("ServiceUnavailable",
+		"this gateway cannot exchange data with most blockservers, although the leader reaches them; check the firewall, MTU, routes and DNS of its machine")
 }
 
 // chooseMachines returns some blockservers that the leader reaches, by host.
@@ -143,6 +151,10 @@ func (c *selfCheck) awaitSurvey(s *survey) *survey {
 	case <-s.done:
 	case <-time.After(surveyWait - time.Since(s.began)):
 	}
+	return c.lastFinished()
+}
+
+func (c *selfCheck) lastFinished() *survey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.finished
@@ -169,6 +181,15 @@ func (c *selfCheck) joinSurvey(machines map[string][]string, send probeFunc) *su
 
 func (s *survey) isOf(machines map[string][]string) bool {
 	return s != nil && maps.EqualFunc(s.machines, machines, slices.Equal)
+}
+
+func (s *survey) hasPassed() bool {
+	select {
+	case <-s.passed:
+		return true
+	default:
+		return false
+	}
 }
 
 func (c *selfCheck) runSurvey(s *survey, send probeFunc) {

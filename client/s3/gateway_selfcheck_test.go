@@ -73,14 +73,18 @@ func TestSelfCheck(t *testing.T) {
 			for _, served := range c.requests {
 				check.noteRequest(&served)
 			}
-			for range 2 {
+			first := c.fault
+			if c.fault != "" && strings.Contains(c.hosts, "stalled") {
+				first = "still waiting"
+			}
+			for _, want := range []string{first, c.fault} {
 				began := time.Now()
 				ctx, cancel := context.WithTimeout(t.Context(), healthTimeout)
 				err := check.findFault(ctx, status, probe)
 				cancel()
 				isLate := err == nil && time.Since(began) > surveyWait
-				if (err == nil) != (c.fault == "") || !strings.Contains(fmt.Sprint(err), c.fault) || isLate {
-					t.Errorf("%q after %d requests: %v after %v, want %q", c.hosts, len(c.requests), err, time.Since(began), c.fault)
+				if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) || isLate {
+					t.Errorf("%q after %d requests: %v after %v, want %q", c.hosts, len(c.requests), err, time.Since(began), want)
 				}
 				time.Sleep(2 * surveyTimeout)
 			}
