@@ -156,7 +156,7 @@ func (o *operator) slip(kind string, wrong, right line) {
 		// This is no refusal. An enabled service that waits for its cluster keeps the new settings, and says so.
 	case h.readSettings() != settings:
 		o.t.Errorf("%s is refused, but has changed\n%s\ninto\n%s", wrong, settings, h.readSettings())
-	case running != "" && h.listRunning() != running:
+	case running != "" && !h.isLockedOut && h.listRunning() != running:
 		o.t.Errorf("%s is refused, and now %q runs instead of %q", wrong, h.listRunning(), running)
 	}
 }

@@ -266,7 +266,10 @@ func restoreWithoutRecoveryKey(o *operator) {
 	lines := rewrite(o.read(restorePage, "Restore without the recovery key"), "--restore-generation 2", generation)
 	o.typeLines(lines[0])
 	o.typeLines(o.read(deployPage, "Log in")[0])
+	gateway := o.listHosts("s3")[0]
+	gateway.isLockedOut = true
 	o.follow(deployPage, "Start the other metaservers", "Start the blockservers", "Start the gateway")
+	gateway.isLockedOut = false
 	o.typeLines(lines[1:]...)
 	// The gateway has got a new key when it joined again.
 	o.you.must("for id in $1; do ashlar key revoke $id; done", gatewayKeys)

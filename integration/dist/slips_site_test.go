@@ -46,6 +46,8 @@ type host struct {
 	folders []string
 	// flags has what the right lines have asked of its service.
 	flags map[string]string
+	// isLockedOut marks a gateway whose cluster has replaced its CA. It serves nothing, and starts again only with a token.
+	isLockedOut bool
 }
 
 func newSite(ctx context.Context, t *testing.T) *site {
